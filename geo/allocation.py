@@ -17,9 +17,9 @@ from typing import Final, NamedTuple
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match, fit, matches_in_steps
+from passby.geo.match_score import ScorePart, points_of
 from passby.geo.order_book import Book
-from passby.geo.quantity_rules import is_by_number
-from passby.geo.score import ScorePart, points_of
+from passby.geo.quantity_matching import is_by_number
 
 SUGGEST_ROUNDS_MAX: Final = 24
 """Maximum number of rounds in which `suggest` drops a single below-minimum share.

@@ -38,7 +38,7 @@ from passby.geo.cells import (
 )
 from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.geo.product_kinds import UNKNOWN, is_unknown
-from passby.geo.quantity_rules import comparable
+from passby.geo.quantity_matching import comparable
 
 COVERS_REMEMBERED: Final = 4096
 """Maximum number of cached neighbourhoods, each a set of about 80 grid cells.

@@ -4,7 +4,7 @@
 breaks. `matches_for_request` and `matches_for_offer` search an order book in three stages:
 
 1. The index and its unit and price marks rule out most listings (`book_index`).
-2. `score_vectorised` computes the exact scores of the remaining candidates.
+2. `match_score_vectorised` computes the exact scores of the remaining candidates.
 3. `fit` builds a full `Match` for each of the best candidates.
 """
 
@@ -24,17 +24,11 @@ from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import distance_m, spread_m
 from passby.geo.kind_filter import labels_for
 from passby.geo.limits import ANY_PRICE_MINOR, DEFAULT_RADIUS_M
+from passby.geo.match_score import Features, ScoreReason, explain, score, trust_in_thousandths
+from passby.geo.match_score_vectorised import REFUSED, points
 from passby.geo.order_book import Book
 from passby.geo.product_kinds import is_same
-from passby.geo.quantity_rules import can_compare, taken
-from passby.geo.score import (
-    Features,
-    ScoreReason,
-    explain,
-    score,
-    trust_in_thousandths,
-)
-from passby.geo.score_vectorised import REFUSED, points
+from passby.geo.quantity_matching import can_compare, taken
 from passby.protocol.payloads import Window
 
 MATCHES_MAX: Final = 1_000

@@ -21,11 +21,11 @@ from typing import Final, NamedTuple, TypeVar
 
 import msgspec
 
-from passby.ledger.device_status import statement_in
+from passby.ledger.device_chain_status import statement_in
 from passby.ledger.merkle import BLOCK, block_of
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_types import NOTHING_PRUNED, PrunedHistory, Stored, id8, until_ms, vouch_in
-from passby.ledger.verdicts import ChainRule, Head
+from passby.ledger.validation_verdicts import ChainRule, Head
 from passby.protocol.codec import decode, encode
 from passby.protocol.entry import SALT_BYTES, Entry, Record, carried_hash, entry_id, parse_entry
 from passby.protocol.entry_types import PLACED_TYPES, TRADE_TYPES, EntryType, check_form

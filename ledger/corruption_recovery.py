@@ -25,7 +25,7 @@ from passby.ledger.rows_sqlite import record_in
 from passby.ledger.schema import SEQ_BITS, Connection, SqliteError, open_damaged
 from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.store_types import SignatureResults, checked_payload
-from passby.ledger.verdicts import Evidence, ProofTopic
+from passby.ledger.validation_verdicts import Evidence, ProofTopic
 from passby.ledger.witness import EMPTY, CosignedTree
 from passby.ledger.write_batch import Batch, ListedRow, NoteChanges, RowKey
 from passby.protocol.entry import HASH_BYTES, SALT_BYTES, Entry, Record, parse_entry

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import assert_never
 
 from passby.ledger.ingest import append_signed, ingest
-from passby.ledger.verdicts import Append, Breach, Duplicate, Fork, Frozen, Missing
+from passby.ledger.validation_verdicts import Append, Breach, Duplicate, Fork, Frozen, Missing
 from passby.ledger.write_batch import Batch, Overlay, View
 from passby.protocol.entry import SALT_BYTES, Body, Record, payload_hash, sign
 from passby.protocol.entry_types import EntryType, check_shape

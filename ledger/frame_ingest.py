@@ -12,7 +12,16 @@ from collections.abc import Sequence
 import msgspec
 
 from passby.ledger.ingest import SignatureCheck, Spread, admit
-from passby.ledger.verdicts import Append, Breach, Duplicate, Fork, Frozen, Head, Missing, Outcome
+from passby.ledger.validation_verdicts import (
+    Append,
+    Breach,
+    Duplicate,
+    Fork,
+    Frozen,
+    Head,
+    Missing,
+    Outcome,
+)
 from passby.ledger.write_batch import Batch, Overlay, View
 from passby.protocol.entry import Record, read_records
 from passby.protocol.entry_types import TRADE_TYPES, EntryType

@@ -39,8 +39,8 @@ from passby.ledger.checkpoint import (
     parse_checkpoint,
     read_claim,
 )
-from passby.ledger.verdicts import ChainRule, Evidence
-from passby.ledger.verdicts import ProofTopic as EvidenceKind
+from passby.ledger.validation_verdicts import ChainRule, Evidence
+from passby.ledger.validation_verdicts import ProofTopic as EvidenceKind
 from passby.protocol.codec import encode_uvarint, read_bytes, read_uvarint
 from passby.protocol.entry import Entry, parse_entry
 from passby.protocol.entry_types import EntryType, check_shape

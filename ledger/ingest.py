@@ -10,7 +10,7 @@
     none of these                                      Append
 
 A frozen author may still finish open trades, and a revoked entry is accepted if another person
-relies on it (see `ledger.device_status`).
+relies on it (see `ledger.device_chain_status`).
 
 `admit` takes the records that a peer sent, checks their format, keys and signatures, and validates
 each against the stored state and the preceding records. It returns a `Batch`. Nothing is written
@@ -28,9 +28,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum, auto
 from typing import Final, assert_never
 
-from passby.ledger.device_status import FREE, ChainStanding, is_revoked, statement_in
+from passby.ledger.device_chain_status import FREE, ChainStanding, is_revoked, statement_in
 from passby.ledger.fraud_proof import FORK_RULE, Element, proof_in, survives
-from passby.ledger.verdicts import (
+from passby.ledger.validation_verdicts import (
     Append,
     Breach,
     ChainRule,
@@ -44,7 +44,7 @@ from passby.ledger.verdicts import (
     Rejected,
     Verdict,
 )
-from passby.ledger.verdicts import ProofTopic as EvidenceKind
+from passby.ledger.validation_verdicts import ProofTopic as EvidenceKind
 from passby.ledger.write_batch import Appended, Batch, Overlay, View
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import TRADE_TYPES, EntryType, check_form

@@ -26,6 +26,7 @@ from passby.protocol.entry import SALT_BYTES, Entry, Record, encode_record, read
 from passby.protocol.entry_types import EntryType, check_form
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.handover_secret import secret_hash
+from passby.protocol.item_event_payloads import Product, read_short_code
 from passby.protocol.item_events import (
     ItemEventKind,
     ItemState,
@@ -44,7 +45,6 @@ from passby.protocol.keys import (
 )
 from passby.protocol.limits import OWNERS_MAX, THING_HISTORY_MAX
 from passby.protocol.payloads import Genesis, decode_payload
-from passby.protocol.product_description import Product, read_short_code
 from passby.protocol.trade_model import uint_fact
 
 # Serial numbers: one entry commits to a whole batch, and each item has an inclusion proof.

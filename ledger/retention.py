@@ -15,7 +15,7 @@ from typing import Final
 import msgspec
 
 from passby.ledger.checkpoint import SignedCheckpoint
-from passby.ledger.device_status import stand_ins
+from passby.ledger.device_chain_status import stand_ins
 from passby.ledger.merkle import BLOCK, block_of, block_root, root_at
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.protocol.entry import Entry, Record

@@ -13,7 +13,7 @@ from passby.ledger.merkle import BLOCK
 from passby.ledger.retention import PrunableBlock
 from passby.ledger.schema import CHUNKS, FOLDS, SEQ_BITS, SEQ_MASK, Connection
 from passby.ledger.store_types import ABANDONED, id8, until_ms
-from passby.ledger.verdicts import Evidence, Head
+from passby.ledger.validation_verdicts import Evidence, Head
 from passby.ledger.witness import CosignedTree
 from passby.ledger.write_batch import NoteChanges
 from passby.protocol.entry import SALT_BYTES, Entry, Record, parse_entry, payload_hash

@@ -15,7 +15,7 @@ from typing import Final, NamedTuple, TypeAlias, TypeVar
 import msgspec
 
 from passby.ledger.checkpoint import SignedCheckpoint, merged
-from passby.ledger.device_status import RootStatementIndex
+from passby.ledger.device_chain_status import RootStatementIndex
 from passby.ledger.limits import SAME_NAME_SHOWN, STATEMENTS_MAX
 from passby.ledger.write_batch import Batch
 from passby.protocol.entry import HASH_BYTES, SALT_BYTES, Entry, Record, payload_hash

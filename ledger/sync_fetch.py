@@ -26,7 +26,7 @@ from passby.ledger.sync_events import (
     SyncEvent,
 )
 from passby.ledger.sync_serve import Range
-from passby.ledger.verdicts import Head as LocalHead
+from passby.ledger.validation_verdicts import Head as LocalHead
 from passby.protocol.entry import Record, read_record
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import (

@@ -15,7 +15,7 @@ import msgspec
 
 from passby.ledger.limits import OUTGOING_MAX
 from passby.ledger.sync_events import HeadChanges, NamedHeads, ResumeState, Wanted
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import (
     CREDIT_MAX,

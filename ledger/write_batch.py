@@ -12,8 +12,8 @@ from typing import Protocol, TypeAlias
 
 import msgspec
 
-from passby.ledger.device_status import FREE, ChainStanding, stands
-from passby.ledger.verdicts import Append, Evidence, Head, Outcome
+from passby.ledger.device_chain_status import FREE, ChainStanding, stands
+from passby.ledger.validation_verdicts import Append, Evidence, Head, Outcome
 from passby.protocol.entry import Entry, Record
 from passby.protocol.root_statements import Statement
 from passby.protocol.stock_accounting import LotStock, Reserve
@@ -131,7 +131,7 @@ class View(Protocol):
     def finishes(self, entry: Entry) -> bool:
         """Return whether an author frozen for misbehaviour may append `entry` to finish a trade.
 
-        The trade must be open. See `device_status.finishes`.
+        The trade must be open. See `device_chain_status.finishes`.
         """
 
 

@@ -2,8 +2,8 @@
 
 A node loads modules and templates on first use and starts child processes. After an upgrade, those
 would come from the new version. `track` therefore records the installation at start-up, and from
-then on the process refuses to load a file that has changed. `daemon.auto_restart` ends this state
-by restarting the node.
+then on the process refuses to load a file that has changed. `daemon.restart_after_upgrade` ends
+this state by restarting the node.
 
 In a process that has called neither `track` nor `follow_parent`, all checks pass.
 """

@@ -20,7 +20,7 @@ The kinds of event have these effects:
 - used, wasted, recycled, split, merged_into, handed_on: reduce the quantity.
 - opened, measured, repaired, part_in, part_out, lost, found, described: leave it unchanged.
 
-`protocol.product_description` defines the payloads. See docs/reference/protocol/items.md.
+`protocol.item_event_payloads` defines the payloads. See docs/reference/protocol/items.md.
 """
 
 from __future__ import annotations
@@ -36,6 +36,13 @@ from msgspec import Meta
 from passby.protocol.codec import encode, encode_uvarint, read_bytes, read_uvarint
 from passby.protocol.entry import HASH_BYTES, SALT_BYTES, payload_hash
 from passby.protocol.errors import Code, RemoteError
+from passby.protocol.item_event_payloads import (
+    Detail,
+    Product,
+    Signed,
+    decode_detail,
+    encode_detail,
+)
 from passby.protocol.keys import SigningKey, verify
 from passby.protocol.limits import (
     AMOUNT_MAX,
@@ -43,13 +50,6 @@ from passby.protocol.limits import (
     LIFE_EVENT_MAX,
     LIFE_STEPS_MAX,
     PAYLOAD_MAX,
-)
-from passby.protocol.product_description import (
-    Detail,
-    Product,
-    Signed,
-    decode_detail,
-    encode_detail,
 )
 
 _WORK_PREFIX: Final = b"\x01PL1"

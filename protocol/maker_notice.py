@@ -22,6 +22,7 @@ from passby.protocol.codec import Value, decode, encode
 from passby.protocol.entry import ENTRY_MAX, Record, encode_record, parse_entry, read_record
 from passby.protocol.entry_types import EntryType, check_form, check_record, check_signature
 from passby.protocol.errors import Code, RemoteError
+from passby.protocol.item_event_payloads import Key, Product
 from passby.protocol.keys import (
     KEY_BYTES,
     SIGNATURE_BYTES,
@@ -45,7 +46,6 @@ from passby.protocol.limits import (
     PAYLOAD_MAX,
 )
 from passby.protocol.payloads import Gtin, Hash, Link, Millis, Salt, Text, Title, Word
-from passby.protocol.product_description import Key, Product
 from passby.protocol.sealed_box import SEAL_BYTES, BoxKey, seal_bytes
 
 # Ranges of consecutive serial numbers, such as `A0001` to `A9999`.

@@ -1,7 +1,7 @@
 """Data model of a trade, with the detection of breaches and the tracking of custody.
 
-`protocol.trade` builds a `Trade` from entries, and `protocol.trade_turns` derives the next steps
-from it. See docs/reference/protocol/trades.md.
+`protocol.trade` builds a `Trade` from entries, and `protocol.trade_next_steps` derives the next
+steps from it. See docs/reference/protocol/trades.md.
 """
 
 from __future__ import annotations

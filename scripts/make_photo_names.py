@@ -22,9 +22,9 @@ from sentencepiece import SentencePieceProcessor
 
 from passby.geo.lexicon.classify import called, listed_categories, listed_text
 from passby.geo.lexicon.name_index import read_lines
-from passby.node.features.photo_recognition.download import HUB
+from passby.node.features.photo_recognition.embedding_matching import STEP, VECTORS
 from passby.node.features.photo_recognition.image_encoder import Floats, Siglip, tensors, unit
-from passby.node.features.photo_recognition.name_matching import STEP, VECTORS
+from passby.node.features.photo_recognition.model_download import HUB
 
 UNSEEN = ("rides", "services")
 """The categories that are excluded from photo recognition because they cannot be photographed."""

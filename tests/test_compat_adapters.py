@@ -21,7 +21,7 @@ from tests.node.street import street
 from passby.geo.book_lots import Side
 from passby.geo.order_book import Book
 from passby.node.api.app import make_app
-from passby.node.api.local_client import LocalApi
+from passby.node.api.in_process_client import LocalApi
 from passby.node.compat import call_adapters, feature_files, node_components, pages
 from passby.node.compat import signature_adapters as proxies
 from passby.node.home.data_directory import Home

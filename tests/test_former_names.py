@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 import pytest
 from tests.ledger.authors import Author
-from tests.node.market.test_own_offers import HERE, Household
+from tests.node.market.test_edit_own_listings import HERE, Household
 
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.import_aliases import PARTS

@@ -14,14 +14,14 @@ from starlette.responses import Response
 from passby.geo.book_lots import Side
 from passby.ledger.open_lots import said_in
 from passby.node.api.context import RunningApiComponent, RunningNode
-from passby.node.api.routing import ApiComponent
+from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_json import shown_trade
 from passby.node.feature import route
 from passby.node.home.browser_sessions import BrowserSession, Scope
 from passby.node.home.config import KEYS, read_settings, typed_value, with_value
 from passby.node.home.data_directory import Home
 from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
-from passby.node.home.pending_phrase import StoredRecoveryPhrase
+from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
 from passby.node.market.lost_device_listings import OrphanedListing, left_behind, list_again
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant

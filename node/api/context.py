@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from passby.node.api.routing import ApiComponent
+from passby.node.api.route_registration import ApiComponent
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config
@@ -20,7 +20,7 @@ from passby.node.network.interface import RelayUse
 from passby.node.notifications.notice_store import NoticeStore
 from passby.node.notifications.notifier import Notifier
 from passby.node.participant import Participant
-from passby.node.pictures.exchange import Pictures
+from passby.node.pictures.peer_transfer import Pictures
 from passby.node.sync.rollback_check import ReadOnlyMode
 from passby.protocol.errors import LocalError
 

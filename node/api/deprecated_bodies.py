@@ -10,7 +10,7 @@ from __future__ import annotations
 from functools import cache
 from typing import Any
 
-from passby.node.api.routing import BodyHandler, routes
+from passby.node.api.route_registration import BodyHandler, routes
 
 
 @cache

@@ -18,8 +18,8 @@ import trio
 from starlette.types import ASGIApp
 
 from passby.node.api.client import refusal
+from passby.node.api.in_process_client import answer_of
 from passby.node.api.ledger import find_entry, find_lot
-from passby.node.api.local_client import answer_of
 from passby.node.feature import route_of
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant

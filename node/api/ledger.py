@@ -13,7 +13,7 @@ from passby.geo.book_lots import Side
 from passby.ledger.entry_drafts import Draft
 from passby.ledger.open_lots import CountFault, LotCount, LotCounted, said_in
 from passby.node.api.context import RunningApiComponent
-from passby.node.api.routing import ApiComponent
+from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.parsing.json_value import Json, to_jsonable
 from passby.node.participant import Participant

@@ -33,7 +33,7 @@ from passby.node.api.context import RunningApiComponent
 from passby.node.api.device_forwarding import signed_by_lister
 from passby.node.api.ledger import find_lot
 from passby.node.api.paused_offers import resting_offers
-from passby.node.api.routing import ApiComponent, whole_body
+from passby.node.api.route_registration import ApiComponent, whole_body
 from passby.node.feature import route
 from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.market.ended_listings import ended
@@ -47,11 +47,11 @@ from passby.node.market.listing import (
     lot_json,
     read_listed,
 )
+from passby.node.market.listing_edit_entries import thing_named
 from passby.node.market.market import best_matches, shared_out
-from passby.node.market.offer_entries import thing_named
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
-from passby.node.pictures.exchange import Pictures
+from passby.node.pictures.peer_transfer import Pictures
 from passby.node.pictures.sandbox import PHOTO_MAX
 from passby.node.trade.swaps import each_swaps, nearest_swaps
 from passby.protocol.entry import Record

@@ -8,7 +8,7 @@ from passby.geo.lexicon.classify import SURE
 from passby.ledger.open_lots import said_in
 from passby.node.api.ledger import find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S
-from passby.node.api.routing import ApiComponent
+from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.market.find_lots import share_of
 from passby.node.market.listing import ListingWindow
@@ -26,7 +26,7 @@ from passby.node.storage.trade_queries import (
 )
 from passby.node.trade.conversations import Thread, Threads
 from passby.node.trade.limits import QUOTE_FOR_S
-from passby.node.trade.terms_check import SeenLots, check_seen, seen_of
+from passby.node.trade.shown_terms_check import SeenLots, check_seen, seen_of
 from passby.protocol.direct_messages import Bid, MessageKind, MessageText, Payment, Quote
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError

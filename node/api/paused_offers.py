@@ -14,10 +14,10 @@ from typing import Final
 from passby.geo.lexicon.classify import SURE
 from passby.ledger.open_lots import said_in
 from passby.ledger.store_types import until_ms
-from passby.node.api.resolve_matching import telling_words
-from passby.node.market.offer_entries import paused_amount
-from passby.node.parsing.cancellation_reasons import tells_no_longer_good
+from passby.node.api.fuzzy_name_matching import telling_words
+from passby.node.market.listing_edit_entries import paused_amount
 from passby.node.parsing.json_value import Json
+from passby.node.parsing.unavailable_goods_detection import tells_no_longer_good
 from passby.node.participant import Participant
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError

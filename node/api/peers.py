@@ -9,8 +9,8 @@ import trio
 from msgspec import Meta
 
 from passby.node.api.people import PeopleApi
-from passby.node.api.reachability import keeps_out, router_words, what_helps
-from passby.node.api.routing import ApiComponent
+from passby.node.api.reachability_advice import keeps_out, router_words, what_helps
+from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.network.blocklist import Block, BlockKind
 from passby.node.network.reachability import ReachResult

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 
 from passby.ledger.reputation import WHOLE
 from passby.node.api.limits import API_LIST_MAX
-from passby.node.api.reachability import ReachabilityAdvice
-from passby.node.api.routing import ApiComponent
+from passby.node.api.reachability_advice import ReachabilityAdvice
+from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.network.interface import DialError
 from passby.node.parsing.json_value import Json
@@ -21,7 +21,7 @@ from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import KEY_BYTES, is_point
 from passby.protocol.limits import SEQ_MAX
-from passby.protocol.trade_marks import Mark, MarkKind
+from passby.protocol.trade_incidents import Mark, MarkKind
 
 _FULL_KEY = re.compile("[0-9a-f]{64}")
 _JOIN_NOTES: dict[InviteAnswer | None, str] = {

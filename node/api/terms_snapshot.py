@@ -1,7 +1,8 @@
 """Builds the `seen` snapshot of the terms that a user was shown, from API responses.
 
 The CLI, the web UI and other programs send the snapshot back when the user agrees, so that the node
-can refuse if the terms have changed. `node.trade.terms_check` defines the fields and compares them.
+can refuse if the terms have changed. `node.trade.shown_terms_check` defines the fields and compares
+them.
 """
 
 from __future__ import annotations

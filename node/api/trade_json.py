@@ -1,8 +1,8 @@
 """Converts a trade to the JSON representation that the local API returns.
 
 The fields derive from the trade's computed state and from the steps that the protocol allows next
-(`protocol.trade_turns`). Users see only some of those steps, and `_next_steps` alone decides which.
-It drops irrelevant steps, and flags those that are automatic or that nobody is waiting for.
+(`protocol.trade_next_steps`). Users see only some of those steps, and `_next_steps` alone decides
+which. It drops irrelevant steps, and flags those that are automatic or that nobody is waiting for.
 `your_turn`, `waiting_for` and `awaits_person` only filter its result.
 
 The descriptions for display come from `trade_text`.
@@ -25,8 +25,14 @@ from passby.node.api.trade_text import TradeWords, amount_in, answer_to_less, sh
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import lent_s, parties_of, priced_in, receipts_for, terms_in
-from passby.node.trade.balances import Debt, debts_in, kept_money, refunds_of, said_paid_ms
-from passby.node.trade.failure_notices import warnings_of
+from passby.node.trade.failed_trade_detection import warnings_of
+from passby.node.trade.outstanding_payments import (
+    Debt,
+    debts_in,
+    kept_money,
+    refunds_of,
+    said_paid_ms,
+)
 from passby.node.trust.reputation import is_fulfilled
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
@@ -35,7 +41,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import LotTerms, Offer
 from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_model import CallOff, Custody, brought_to, custody_of
-from passby.protocol.trade_turns import Step
+from passby.protocol.trade_next_steps import Step
 
 TRADES_AT_ONCE: Final = 64
 """Number of trades to process before yielding to the event loop. Each takes about 0.1 ms."""

@@ -25,9 +25,9 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Terms
 from passby.protocol.trade import TAKER, Leg, Trade
-from passby.protocol.trade_marks import Mark, MarkKind
+from passby.protocol.trade_incidents import Mark, MarkKind
 from passby.protocol.trade_model import Custody, brought_to, says_call_off
-from passby.protocol.trade_turns import Step
+from passby.protocol.trade_next_steps import Step
 from passby.protocol.units import Unit
 
 # Number of hex digits of an ID in a suggested command.
@@ -39,8 +39,8 @@ def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
     """Return a trade's incidents as JSON, each with a description and any command to resolve it.
 
     An incident ("mark") records a deviation from the agreement, such as a late return, without
-    blaming anyone (see `protocol.trade_marks`). `me` is the user's device that is a party to the
-    trade. The commands also work on the user's other devices.
+    blaming anyone (see `protocol.trade_incidents`). `me` is the user's device that is a party to
+    the trade. The commands also work on the user's other devices.
     """
     return [
         {

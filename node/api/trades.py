@@ -15,15 +15,15 @@ import msgspec
 import trio
 from msgspec import UNSET, Meta
 
-from passby.node.api.automatic_steps import ConfirmationWaiter
 from passby.node.api.device_forwarding import forward_trade_step
 from passby.node.api.ledger import find_entry, find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S, API_LIST_MAX
 from passby.node.api.messages import MessagesApi
 from passby.node.api.paused_offers import pause_if_damaged
-from passby.node.api.routing import ApiComponent
+from passby.node.api.route_registration import ApiComponent
 from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.api.trade_json import own_debts, shown_trade
+from passby.node.api.trade_step_waiting import ConfirmationWaiter
 from passby.node.api.trade_text import another_day_words, named_day
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
@@ -35,9 +35,15 @@ from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import offer_of, parties_of
 from passby.node.trade.accept_lowered_price import LoweredPriceError
-from passby.node.trade.balances import refunds_of
 from passby.node.trade.limits import RESPOND_WITHIN_S
-from passby.node.trade.terms_check import DisplayedTerms, SeenLots, TradeCheck, as_seen, check_seen
+from passby.node.trade.outstanding_payments import refunds_of
+from passby.node.trade.shown_terms_check import (
+    DisplayedTerms,
+    SeenLots,
+    TradeCheck,
+    as_seen,
+    check_seen,
+)
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.direct_messages import Quote
 from passby.protocol.errors import ChangedError, Exit, LocalError, RefusedError, UsageError

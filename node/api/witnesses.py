@@ -8,10 +8,10 @@ from passby.ledger.checkpoint import author_of
 from passby.ledger.witness_policy import NONE, readable
 from passby.node.api.ledger import find_lot
 from passby.node.api.limits import API_LIST_MAX
-from passby.node.api.routing import ApiComponent
+from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.parsing.json_value import Json
-from passby.node.trust.quorum import NoQuorumError, newest_promise
+from passby.node.trust.witness_quorum import NoQuorumError, newest_promise
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError

@@ -11,7 +11,6 @@ import click
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, command, run_instead
-from passby.node.cli.market import found_otherwise
 from passby.node.cli.option_parsers import (
     TypedDeal,
     amount_option,
@@ -22,7 +21,8 @@ from passby.node.cli.option_parsers import (
 )
 from passby.node.cli.quotes import check_price, command_to_take, offer_price, price_line
 from passby.node.cli.render_lots import is_single, listed_by, loan, named, price_of, taking
-from passby.node.cli.resolve import can_be_done, which
+from passby.node.cli.resolve_names import can_be_done, which
+from passby.node.cli.search_listings import found_otherwise
 from passby.node.cli.trade_prompts import anyway_option, question, tell_known
 from passby.node.cli.trade_steps import ask_for
 from passby.node.parsing.datetime_grammar import Now
@@ -392,7 +392,7 @@ def swap_command(
     )
     if not separator_index or separator_index == len(words) - 1:
         raise UsageError(_("What do you want for it?"), "passby swap my lamps for his plum jam")
-    from passby.node.api.resolve_matching import telling_words
+    from passby.node.api.fuzzy_name_matching import telling_words
 
     mine, theirs = (
         deal_in(session, words[:separator_index]),

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from passby.node.manifest import manifests
 from passby.node.nlu.phrase_matcher import plain
-from passby.node.parsing.table_loader import meanings_of, tables
+from passby.node.parsing.word_table_loader import meanings_of, tables
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 

@@ -11,13 +11,13 @@ from typing import Final
 from passby.node.manifest import manifests
 
 DAILY: Final = {
-    "Begin": {"start": "start", "up": "daemon", "status": "daemon"},
+    "Begin": {"start": "web_ui_launch", "up": "daemon", "status": "daemon"},
     "Offer and find": {
         "offer": "lots",
         "give": "lots",
         "lend": "lots",
         "request": "lots",
-        "book": "market",
+        "book": "search_listings",
     },
     "Trade": {
         "buy": "buy",
@@ -48,7 +48,7 @@ SUMMARIES: Final = {
 
 FURTHER: Final = {
     "Your node": {
-        "open": "start",
+        "open": "web_ui_launch",
         "down": "daemon",
         "id": "daemon",
         "config": "settings",
@@ -67,7 +67,7 @@ FURTHER: Final = {
     },
     "Devices, backup": {"init": "init", "backup": "backup", "restore": "backup"},
     "Things and wishes": {
-        "matches": "market",
+        "matches": "search_listings",
         "edit": "edit_offers",
         "pause": "edit_offers",
         "resume": "edit_offers",
@@ -95,7 +95,7 @@ FURTHER: Final = {
         "rate": "trades",
     },
     "Trust and ledger": {"vouch": "peers", "reputation": "trades"},
-    "This program": {"read": "interpret", "version": "daemon", "health": "daemon"},
+    "This program": {"read": "sentence_parsing", "version": "daemon", "health": "daemon"},
 }
 """The commands that `passby --help` lists without a summary, including those of features."""
 
@@ -109,7 +109,7 @@ UNLISTED: Final = {
     "pay": "pay",
     "refund": "pay",
     "swap": "buy",
-    "carriers": "market",
+    "carriers": "search_listings",
 }
 """Commands that work but are left out of the help, because others do the same job."""
 

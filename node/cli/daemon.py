@@ -13,7 +13,7 @@ import click
 from passby.node.api.client import BrokenOffError
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
-from passby.node.cli.trade_state import keep_facts, late_facts
+from passby.node.cli.trade_state_text import keep_facts, late_facts
 from passby.protocol.errors import Exit, LocalError, NotRunningError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -123,7 +123,7 @@ def renew_if_due(session: Session) -> None:
     hours = home.config().trip_hours if home.is_trip else 0
     if not hours or time.time() - home.key_paths[0].stat().st_mtime < hours * 3600:
         return
-    from passby.node.home.trip_renewal import bindings, renew
+    from passby.node.home.travel_key_rotation import bindings, renew
 
     if any(bindings(home, formatting.now_ms())):
         session.note(

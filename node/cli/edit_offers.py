@@ -18,7 +18,6 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import ALIASES, no_command
-from passby.node.cli.confirm_preview import of_all_offers, show_first
 from passby.node.cli.file_arguments import photo_option, taken_photos
 from passby.node.cli.framework import (
     Session,
@@ -29,7 +28,6 @@ from passby.node.cli.framework import (
     run_instead,
     run_line,
 )
-from passby.node.cli.interpret import heard
 from passby.node.cli.lot_input import changed_line, read_news, read_words, typed_fields
 from passby.node.cli.lots import close_if_sure
 from passby.node.cli.option_parsers import (
@@ -40,14 +38,16 @@ from passby.node.cli.option_parsers import (
     span_option,
 )
 from passby.node.cli.render_lots import is_single, named, price_of
-from passby.node.cli.resolve import can_be_done, chosen_line, is_named, thing_in, which
+from passby.node.cli.resolve_names import can_be_done, chosen_line, is_named, thing_in, which
+from passby.node.cli.sentence_confirmation import of_all_offers, show_first
+from passby.node.cli.sentence_parsing import heard
 from passby.node.nlu import reply_words as known
 from passby.node.nlu.keyword_intents import is_typo
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.lot_fields import terms_json
-from passby.node.parsing.months import MONTH_S, months_said
+from passby.node.parsing.month_arithmetic import MONTH_S, months_said
 from passby.node.parsing.prices import parse_terms
 from passby.node.parsing.sentence_to_lot import each_priced
 from passby.node.parsing.times import local_zone, parse_until
@@ -412,7 +412,7 @@ def _before(session: Session, text: str) -> dict[str, Any] | None:
 
     Returns None unless one of the last `_PAGE` ledger entries is an offer that clearly matches.
     """
-    from passby.node.api.resolve_matching import Candidate, named_by, telling_words
+    from passby.node.api.fuzzy_name_matching import Candidate, named_by, telling_words
 
     entries = session.get("/v1/ledger/log", limit=_PAGE)["entries"]
     offers = {

@@ -146,7 +146,7 @@ def every(seconds: int) -> str:
 
     Unlike `span`, this does not round whole months or whole days to weeks.
     """
-    from passby.node.parsing.months import months_in
+    from passby.node.parsing.month_arithmetic import months_in
 
     if months := months_in(seconds):
         return gettext_plural(months, "{number} month", "{number} months")

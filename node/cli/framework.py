@@ -129,7 +129,7 @@ TYPED: Final = "passby.typed"
 UNSEEN: Final = "passby.unseen"
 """Key in click's `Context.meta` for the callback that previews a POST request.
 
-The value is unset or None if no confirmation is pending. See `confirm_preview.show_first`.
+The value is unset or None if no confirmation is pending. See `sentence_confirmation.show_first`.
 """
 
 

@@ -27,7 +27,7 @@ from passby.node.cli.option_parsers import (
     typed_gtin,
 )
 from passby.node.cli.render_lots import named, price_of
-from passby.node.cli.resolve import NamedThing, can_be_done, number_chosen, retyped
+from passby.node.cli.resolve_names import NamedThing, can_be_done, number_chosen, retyped
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.ambiguity import AmbiguousInput, habits_of
 from passby.node.parsing.lot_fields import FIELDS, terms_json

@@ -15,8 +15,8 @@ from passby.node.cli.framework import TYPED, F, Session, agree, clean, command, 
 from passby.node.cli.lot_input import ANY, check_no_door_words, read_lot
 from passby.node.cli.option_parsers import measure_option
 from passby.node.cli.render_lots import match_lines, price_of, said_of, together_lines
-from passby.node.cli.resolve import is_named, which
-from passby.node.cli.trade_state import day
+from passby.node.cli.resolve_names import is_named, which
+from passby.node.cli.trade_state_text import day
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -209,7 +209,7 @@ def lend_command(session: Session, *, price: str | None, **given: Any) -> None:
 def request_command(session: Session, *, price: str | None, if_none: bool, **given: Any) -> None:
     """Ask your neighbours for something you need. Those who have it see that it fits."""
     if if_none:
-        from passby.node.cli.market import book_command, is_offered
+        from passby.node.cli.search_listings import book_command, is_offered
 
         if is_offered(session, given["name"]):
             run_instead(session, book_command, words=given["name"])

@@ -10,7 +10,14 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.option_parsers import price_in
 from passby.node.cli.quotes import offer_price
-from passby.node.cli.resolve import behind, can_be_done, chosen, spoken_of, which, without_joining
+from passby.node.cli.resolve_names import (
+    behind,
+    can_be_done,
+    chosen,
+    spoken_of,
+    which,
+    without_joining,
+)
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -117,7 +124,7 @@ def addressed(session: Session, words: tuple[str, ...]) -> tuple[tuple[str, ...]
         return (tokens[0],), " ".join(tokens[1:])
     # a blank query also finds threads without messages
     threads = session.get("/v1/threads", text=" ")["threads"]
-    from passby.node.api.resolve_matching import Candidate, mentioned
+    from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
     candidates = [
         Candidate(thread["id"], "thread", thread["name"] or "", thread["other_name"] or "")
@@ -189,7 +196,7 @@ def chosen_thread(
         thread for thread in threads if folded(thread["other_name"] or "") == query
     ] or threads
     if len({thread["other"] for thread in threads}) == 1:
-        from passby.node.api.resolve_matching import Candidate, mentioned
+        from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
         mentions = mentioned(
             text, [Candidate(thread["id"], "", thread["name"] or "") for thread in threads]

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
-from passby.node.cli.trade_state import seen
+from passby.node.cli.trade_state_text import seen
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 

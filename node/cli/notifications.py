@@ -10,7 +10,7 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean, command
 from passby.node.cli.option_parsers import change
 from passby.node.cli.render_lots import listed_by, named, price_of
-from passby.node.cli.resolve import which
+from passby.node.cli.resolve_names import which
 from passby.protocol.errors import Exit, RefusedError
 from passby.protocol.i18n import gettext as _
 

@@ -13,8 +13,8 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.messages import payment_lines
 from passby.node.cli.option_parsers import price_in
-from passby.node.cli.resolve import can_be_done, which
-from passby.node.cli.trade_state import seen
+from passby.node.cli.resolve_names import can_be_done, which
+from passby.node.cli.trade_state_text import seen
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
@@ -171,7 +171,7 @@ def _resolve_refund(session: Session, words: Sequence[str]) -> tuple[str, str]:
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise
-        from passby.node.api.resolve_matching import Candidate, mentioned
+        from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
         text = " ".join(words)
         refundable = session.get("/v1/which", **{"for": "refund"}, words="")["found"]

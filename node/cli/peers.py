@@ -11,7 +11,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import Session, clean, command, command_hooks, used_alone
-from passby.node.cli.resolve import which_person
+from passby.node.cli.resolve_names import which_person
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded

@@ -25,7 +25,7 @@ from passby.node.cli.option_parsers import (
     span_option,
     text_option,
 )
-from passby.node.cli.resolve import can_be_done, thing_in, which
+from passby.node.cli.resolve_names import can_be_done, thing_in, which
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.nlu.reply_words import BIDDEN
 from passby.node.parsing.ids import is_id

@@ -13,7 +13,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.node.cli.messages import payment_lines, talk_lines
-from passby.node.cli.trade_state import (
+from passby.node.cli.trade_state_text import (
     agreeing,
     called_off,
     day,

@@ -8,7 +8,7 @@ import click
 
 from passby.node.cli.framework import Session, command, run_instead
 from passby.node.cli.messages import addressed, chosen_thread, say_in, thread_named
-from passby.node.cli.resolve import is_named
+from passby.node.cli.resolve_names import is_named
 from passby.node.cli.trade_steps import accept_command
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _

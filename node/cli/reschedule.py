@@ -10,7 +10,7 @@ from typing import Any, Final
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.node.cli.option_parsers import moment_option
-from passby.node.cli.trade_state import seen
+from passby.node.cli.trade_state_text import seen
 from passby.node.parsing.datetime_grammar import Now, read_when
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.times import local_zone
@@ -57,7 +57,7 @@ def meant_in(session: Session, why: str) -> str | None:
 
     Also returns None if fewer than two trades can be rescheduled.
     """
-    from passby.node.api.resolve_matching import Candidate, mentioned
+    from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
     response = session.get("/v1/which", **{"for": "later"}, words="")
     candidates = [

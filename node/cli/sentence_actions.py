@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from passby.node.cli.command_suggestions import ALIASES, VAGUE, CommandSuggestionError, words_end
-from passby.node.cli.confirm_preview import show_first
 from passby.node.cli.framework import agree, clean, run_line
-from passby.node.cli.interpret import choices_of, heard
-from passby.node.cli.resolve import choice_lines, chosen_line
+from passby.node.cli.resolve_names import choice_lines, chosen_line
+from passby.node.cli.sentence_confirmation import show_first
+from passby.node.cli.sentence_parsing import choices_of, heard
 from passby.node.nlu.phrase_matcher import words_along
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _

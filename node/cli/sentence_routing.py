@@ -27,7 +27,7 @@ from passby.node.cli.framework import Session
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.node.cli.interpret import InterpretedLine
+    from passby.node.cli.sentence_parsing import InterpretedLine
 
 
 _ID: Final = re.compile(r"(?=.*[0-9])(?=.*[a-f])[0-9a-f]{6,64}")
@@ -135,7 +135,7 @@ def _has_id(args: list[str]) -> bool:
 def _parse_to_command(first: str, words: list[str], home: Path | None) -> list[str]:
     """Parse words into a command line, returning them unchanged if they only name an item."""
     # Imported lazily: these load large word lists, and `passby status` must start quickly.
-    from passby.node.cli.interpret import heard_line
+    from passby.node.cli.sentence_parsing import heard_line
     from passby.node.nlu.phrase_commands import SPEAKERS, is_question
     from passby.node.parsing.money_words import CURRENCIES
 

@@ -8,12 +8,12 @@ import click
 
 from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.cli import formatting
-from passby.node.cli.confirm_preview import much_of
 from passby.node.cli.framework import Session, agree, clean, command_hooks
 from passby.node.cli.render_lots import loan
-from passby.node.cli.trade_state import day, seen
-from passby.node.parsing.cancellation_reasons import tells_no_longer_good
+from passby.node.cli.sentence_confirmation import much_of
+from passby.node.cli.trade_state_text import day, seen
 from passby.node.parsing.display_formatting import with_weekdays
+from passby.node.parsing.unavailable_goods_detection import tells_no_longer_good
 from passby.protocol.errors import ChangedError, UsageError
 from passby.protocol.i18n import gettext as _
 

@@ -32,7 +32,7 @@ from passby.node.cli.reschedule import (
     reason_in,
     without_asking,
 )
-from passby.node.cli.resolve import can_be_done, thing_in, which
+from passby.node.cli.resolve_names import can_be_done, thing_in, which
 from passby.node.cli.trade_prompts import (
     anyway_option,
     asked_at_door,
@@ -47,7 +47,7 @@ from passby.node.cli.trade_prompts import (
     yes_to_day,
     yes_to_trade,
 )
-from passby.node.cli.trade_state import day, day_to_agree
+from passby.node.cli.trade_state_text import day, day_to_agree
 from passby.node.cli.trades import tell
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError

@@ -11,8 +11,8 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.option_parsers import amount_option, in_unit, measure_option
 from passby.node.cli.render_trades import kept_lines, rating_lines, trade_lines, trade_row
-from passby.node.cli.resolve import spoken_of, which, which_person
-from passby.node.cli.trade_state import called_off, counted_marks, how_early, state_words
+from passby.node.cli.resolve_names import spoken_of, which, which_person
+from passby.node.cli.trade_state_text import called_off, counted_marks, how_early, state_words
 from passby.node.manifest import manifests
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
+from passby.ledger.author_topic_cells import NAMED, Spoken
 from passby.ledger.checkpoint import SignedCheckpoint
 from passby.ledger.limits import SPOKEN_CELLS_MAX
 from passby.ledger.merkle import BLOCK, HashReader, chain_rows
 from passby.ledger.retention import PrunableBlock
 from passby.ledger.rows_sqlite import CALLS_KEPT_MAX, IMPORT_STEPS_MAX
 from passby.ledger.store_types import PrunedHistory, SignatureResults, Stored, bounded_run, id8
-from passby.ledger.topic_cells import NAMED, Spoken
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
 from passby.protocol.entry import Entry, Record
 from passby.protocol.limits import RUN_MAX

@@ -23,8 +23,8 @@ from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.features.saved_searches.auto_buy import AutoBuy
 from passby.node.features.sensors.commute_learning import CommuteLearner
 from passby.node.features.sensors.components import make_parts
+from passby.node.features.sensors.inventory_rule_runner import RuleDrafts
 from passby.node.features.sensors.registry import Sensors
-from passby.node.features.sensors.rule_drafts import RuleDrafts
 from passby.node.features.sensors.sources import SensorSources
 from passby.node.home.config import Config
 from passby.node.home.data_directory import Home

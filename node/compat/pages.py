@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from passby.node.api.local_client import LocalApi
+from passby.node.api.in_process_client import LocalApi
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.learning.api import LearningFeature
 from passby.node.features.learning.report_text import reason_words

@@ -16,14 +16,14 @@ import click
 
 from passby.node.cli.edit_offers import is_ad, is_talk, offer_as_said
 from passby.node.cli.framework import Session
-from passby.node.cli.interpret import heard as read_words
 from passby.node.cli.option_parsers import moment_option
-from passby.node.cli.resolve import chosen_line
-from passby.node.cli.trade_state import day, day_to_agree, seen
+from passby.node.cli.resolve_names import chosen_line
+from passby.node.cli.sentence_parsing import heard as read_words
+from passby.node.cli.trade_state_text import day, day_to_agree, seen
 from passby.node.nlu import reply_words as known
 from passby.node.nlu.phrase_commands import _phrases
 from passby.node.nlu.phrase_matcher import plain
-from passby.node.parsing.table_loader import words as words_in
+from passby.node.parsing.word_table_loader import words as words_in
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -297,7 +297,7 @@ def spoken_of(text: str, among: Sequence[Matter]) -> list[Matter]:
     Those that match on both are preferred, then those that match on the person. The result is empty
     if `text` mentions neither.
     """
-    from passby.node.api.resolve_matching import Candidate, mentioned
+    from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
     by_id = {matter.id: matter for matter in among}
     candidates = [Candidate(matter.id, "trade", matter.name, matter.who) for matter in among]

@@ -21,9 +21,9 @@ from passby.node.daemon.wiring import keep_backups, make_network, make_participa
 from passby.node.home.crash_log import DaemonRuns
 from passby.node.home.data_directory import Home
 from passby.node.home.restore import take_prepared
-from passby.node.storage.upgrade import Upgrade
+from passby.node.storage.database_migration import Upgrade
 from passby.node.storage.writer_thread import open_storage
-from passby.node.trust.policy_file import PolicyFile
+from passby.node.trust.witness_policy_file import PolicyFile
 
 _POLL_INTERVAL_S: Final = 0.02
 

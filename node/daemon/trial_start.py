@@ -24,7 +24,7 @@ from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
 from passby.node.home.initialize import create_home
 from passby.node.manifest import manifests
-from passby.node.storage.upgrade import Upgrade
+from passby.node.storage.database_migration import Upgrade
 from passby.node.web.http_base import make_environment
 from passby.protocol.errors import LocalError
 

@@ -32,7 +32,6 @@ from passby.node.messages.daily_backup import DailyBackup
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.network.blocklist import Blocklist
 from passby.node.network.connection_gate import Gate
-from passby.node.network.find_peers import PeerFinder
 from passby.node.network.interface import Network, PeerId, RelayingNetwork
 from passby.node.network.known_peers import (
     KnownPeers,
@@ -40,19 +39,20 @@ from passby.node.network.known_peers import (
     bootstrap_addresses_for_backup,
 )
 from passby.node.network.limits import REDIAL_FIRST_S
+from passby.node.network.peer_selection import PeerFinder
 from passby.node.network.reachability import RelayFinder
 from passby.node.notifications.from_events import NotificationProducer
 from passby.node.notifications.notice_store import NoticeStore
 from passby.node.notifications.notifier import Notifier
 from passby.node.parsing.bank_transfer import parse_iban
 from passby.node.participant import Participant, PrivateData
-from passby.node.pictures.exchange import Pictures
+from passby.node.pictures.peer_transfer import Pictures
 from passby.node.pictures.store import PictureStore
 from passby.node.storage.prune import DAY_MS
 from passby.node.storage.writer_thread import InlineStorage, SqliteStorage, Storage
 from passby.node.sync.rollback_check import ReadOnlyMode
-from passby.node.trust.device_identity import Identity
 from passby.node.trust.invite_redemption import InviteAnswer
+from passby.node.trust.own_device_identity import Identity
 from passby.node.trust.witness_key import WitnessGuard
 from passby.protocol.direct_messages import Payment
 from passby.protocol.errors import LocalError

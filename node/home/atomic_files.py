@@ -24,7 +24,7 @@ from typing import IO, Final, Generic, ParamSpec, Protocol, TypeVar
 from passby.node.home.corrupt_files import is_run_here, make_way, read_or_begin, set_aside
 from passby.protocol.errors import ConfigError, Exit, LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.text_encoding import in_utf_8
+from passby.protocol.utf8_conversion import in_utf_8
 
 
 class HasId(Protocol):

@@ -20,7 +20,7 @@ from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.protocol.errors import ConfigError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.price import is_iban
-from passby.protocol.text_encoding import in_utf_8
+from passby.protocol.utf8_conversion import in_utf_8
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -13,7 +13,7 @@
       person             0600, the public root key, hex, while the certificate is pending
       trip               exists on a trip device, whose chain must not reveal its owner
       passby.db          the ledger
-      before/            0700, databases from before an upgrade, see `storage/upgrade.py`
+      before/            0700, databases from before an upgrade, see `storage/database_migration.py`
       upgrade/, since    0700, 0600, exist during an upgrade or after it was rolled back
       words.db           full-text index of the open listings
       books.npz          snapshot of the open listings, saved between runs

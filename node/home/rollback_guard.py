@@ -43,7 +43,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self
 
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 

@@ -18,7 +18,7 @@ from passby.node.lab.signal_cleanup import with_cleanup
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from passby.node.lab.simulate.recall import RecallRun
+    from passby.node.lab.simulate.product_recall import RecallRun
     from passby.node.lab.simulate.scenario import Scenario
     from passby.node.lab.simulate.scenario_runner import SeedRun
 
@@ -127,18 +127,18 @@ def bench_command(
     """Measure how fast passby is on this computer."""
     from passby.node.lab.bench import (
         api_latency,
-        footprint,
         guest_hosting,
         item_histories,
         learn,
         ledger,
-        market,
+        matching_speed_and_quality,
         mesh,
         mesh_churn,
         name_classification,
         photo_recognition,
         sensor_readings,
         soak,
+        startup_time_and_memory,
         sync,
         web_latency,
     )
@@ -149,12 +149,12 @@ def bench_command(
         "ledger": ledger.run,
         "learn": partial(learn.run, data=data),
         "sync": sync.run,
-        "market": partial(market.run, data=data),
+        "market": partial(matching_speed_and_quality.run, data=data),
         "pages": web_latency.run,
         "photos": partial(photo_recognition.run, data=data, home=session.path),
         "sensors": sensor_readings.run,
         "things": item_histories.run,
-        "small": footprint.run,
+        "small": startup_time_and_memory.run,
         "soak": soak.run,
         "words": partial(name_classification.run, things=things),
         "mesh": partial(mesh_churn.run, nodes=nodes)
@@ -267,7 +267,7 @@ def _simulate_recall(session: Session, nodes: int, seeds: Iterable[int]) -> int:
     """Run the product recall scenario for each seed, and return 1 if any run fails its checks."""
     import msgspec
 
-    from passby.node.lab.simulate.recall import recall
+    from passby.node.lab.simulate.product_recall import recall
 
     failed = 0
     for seed in seeds:

@@ -26,7 +26,7 @@ from numpy.typing import NDArray
 
 from passby.geo.book_lots import Side
 from passby.geo.order_book import Book
-from passby.node.parsing.import_files import DAMAGED_ZIP
+from passby.node.parsing.import_file_helpers import DAMAGED_ZIP
 
 SHELF_EVERY_S: Final = 60
 """Seconds between checks of whether the order books have changed enough for a new snapshot."""

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final, Literal, NamedTuple
 
 from passby.ledger.open_lots import cell_until
-from passby.node.market.offer_entries import first_of, listing_of, paused_amount
+from passby.node.market.listing_edit_entries import first_of, listing_of, paused_amount
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import MOMENTS
 from passby.node.storage.chains import Chains

@@ -22,9 +22,9 @@ from passby.geo.kind_filter import in_category, labels_for
 from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.geo.map_cells import map_cell, slots_in
 from passby.geo.match import Match
+from passby.geo.match_score import DISTANCE_HALF_M
 from passby.geo.order_book import Book
 from passby.geo.product_kinds import CategoryFilter, name_of, triples
-from passby.geo.score import DISTANCE_HALF_M
 from passby.ledger.open_lots import said_in
 from passby.node.market.fulltext import WordSearch
 from passby.node.market.name_classifier import OTHER, NameClassifier

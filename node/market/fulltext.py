@@ -20,8 +20,8 @@ from numpy.typing import NDArray
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import distance_m
+from passby.geo.match_score import DISTANCE_HALF_M
 from passby.geo.order_book import Book
-from passby.geo.score import DISTANCE_HALF_M
 from passby.ledger.fulltext_sqlite import LotText, TextIndex
 from passby.ledger.open_lots import said_in
 from passby.ledger.reader_sqlite import SqliteReader

@@ -29,7 +29,7 @@ from passby.node.parsing.amount_words import NUMBERS
 from passby.node.parsing.amounts import TypedAmount, parse_amount, show_amount
 from passby.node.parsing.prices import parse_price
 from passby.node.parsing.quantity_phrase import take_amount
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit

@@ -17,7 +17,7 @@ from passby.ledger.entry_drafts import Draft
 from passby.ledger.open_lots import cell_until, said_in
 from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
-from passby.node.market.offer_entries import (
+from passby.node.market.listing_edit_entries import (
     Lister,
     as_told,
     first_of,

@@ -20,14 +20,12 @@ from msgspec import Meta
 from passby.ledger.open_lots import cell_until
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import PrivateFile
+from passby.node.market.edit_own_listings import OwnOffers
 from passby.node.market.listing import WholeAmount
-from passby.node.market.offer_entries import (
-    listing_of,
-)
-from passby.node.market.own_offers import OwnOffers
+from passby.node.market.listing_edit_entries import listing_of
 from passby.node.parsing.json_value import HexText, Json
 from passby.node.parsing.lot_fields import MOMENTS
-from passby.node.parsing.months import months_in, months_later
+from passby.node.parsing.month_arithmetic import months_in, months_later
 from passby.node.parsing.times import from_ms, local_zone, to_ms
 from passby.node.storage.chains import Chains
 from passby.protocol.errors import LocalError, RefusedError, UsageError

@@ -15,8 +15,8 @@ from multiaddr import Multiaddr
 
 from passby.node.home.port_owner import explain_listen_port_in_use
 from passby.node.net_libp2p import limits
+from passby.node.network.default_gateway import passing_addresses
 from passby.node.network.interface import PortTakenError
-from passby.node.network.routing_table import passing_addresses
 from passby.protocol.discovery_messages import SeenAddress
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _

@@ -40,7 +40,7 @@ from libp2p.transport.upgrader import TransportUpgrader
 
 from passby.node.net_libp2p import limits
 from passby.node.net_libp2p.addresses import new_tcp
-from passby.node.net_libp2p.noise_session import SecureLine
+from passby.node.net_libp2p.noise_fast_path import SecureLine
 from passby.node.network.limits import SCORE_FLOOD, STREAMS_PER_PEER_MAX
 from passby.node.network.subnets import owner_of
 

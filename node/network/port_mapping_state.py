@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 from typing import Final
 
-from passby.node.network.routing_table import Router
+from passby.node.network.default_gateway import Router
 from passby.node.network.subnets import Address, is_private_address
 
 LEASE_S: Final = 1200

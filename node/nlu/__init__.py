@@ -8,8 +8,8 @@ instead of a result.
 Two entry points produce command lines:
 
 - `dispatch.meant` interprets a sentence by itself, using the parser and fixed phrase patterns.
-- `multi_action.steps_in` splits a sentence into clauses and ranks the candidate actions for each
-  clause against the user's trades, conversations and listings.
+- `clause_splitting.steps_in` splits a sentence into clauses and ranks the candidate actions for
+  each clause against the user's trades, conversations and listings.
 
 Identifiers in this package call an intent a "deed" or "do", an action a "step", a listing a "lot",
 and the arguments of a command a "line".

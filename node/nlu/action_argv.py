@@ -24,11 +24,11 @@ from passby.node.nlu.to_argv import amount_typed, has_day, line_of
 from passby.node.parsing.calendar_words import MONTHS, WEEKDAYS
 from passby.node.parsing.epoch_ms import from_ms
 from passby.node.parsing.prices import show_money
-from passby.node.parsing.table_loader import lines_of, tables, words
+from passby.node.parsing.word_table_loader import lines_of, tables, words
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.node.nlu.clause import Clause
+    from passby.node.nlu.clause_analysis import Clause
     from passby.node.nlu.dialogue_context import Subject
     from passby.node.nlu.parser import KnownHere
     from passby.node.parsing.datetime_grammar import Now

@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.nlu import reply_words as known
 from passby.node.nlu.action_argv import StepLine, line_alone, line_for
-from passby.node.nlu.clause import name_stems, stem
+from passby.node.nlu.clause_analysis import name_stems, stem
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS
 from passby.node.nlu.phrase_matcher import plain
-from passby.node.parsing.table_loader import lines_of, tables, words
+from passby.node.parsing.word_table_loader import lines_of, tables, words
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from passby.node.nlu.clause import Clause
+    from passby.node.nlu.clause_analysis import Clause
     from passby.node.nlu.dialogue_context import Subject
     from passby.node.nlu.parser import KnownHere
     from passby.node.parsing.datetime_grammar import Now

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from passby.node.parsing.amount_words import CONTAINERS, ENGLISH_CONTAINERS
 from passby.node.parsing.prices import DECIMALS
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 
 if TYPE_CHECKING:
     from passby.node.nlu.parse_result import ReadSentence

@@ -13,7 +13,7 @@ from passby.node.nlu.slot_values import people
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.epoch_ms import from_ms
 from passby.node.parsing.ids import SURE_ID
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:

@@ -23,7 +23,7 @@ from passby.node.nlu.to_argv import line_of
 from passby.node.nlu.tokenizer import TypedWord, words_of
 from passby.node.parsing.calendar_words import AT
 from passby.node.parsing.epoch_ms import from_ms
-from passby.node.parsing.table_loader import words as listed
+from passby.node.parsing.word_table_loader import words as listed
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence

@@ -11,7 +11,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.nlu.phrase_matcher import BESIDE_TIMES, TIMES, plain
-from passby.node.parsing.table_loader import lines_of, tables, words
+from passby.node.parsing.word_table_loader import lines_of, tables, words
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 from passby.node.nlu import slot_values
 from passby.node.nlu.clarification import UnclearError, ask_if_unclear, ask_of_ride, left_over
 from passby.node.nlu.parse_result import Question, ReadSentence, SaidMeaning
-from passby.node.nlu.relabelling import relabelled
+from passby.node.nlu.slot_label_correction import relabelled
 from passby.node.nlu.slot_values import Writing
 from passby.node.nlu.tagger import TOKEN, Tagged, network
 from passby.node.nlu.time_slots import past, when
@@ -30,7 +30,7 @@ from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import from_ms
 from passby.node.parsing.limits import SENTENCE_MAX
 from passby.node.parsing.money_words import CURRENCIES
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 from passby.protocol.i18n import gettext as _
 
 __all__ = ["KnownHere", "Question", "ReadSentence", "read"]

@@ -16,7 +16,7 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from passby.node.parsing import calendar_words
-from passby.node.parsing.table_loader import phrases, tables, words
+from passby.node.parsing.word_table_loader import phrases, tables, words
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -29,7 +29,7 @@ from passby.node.parsing.calendar_words import LENGTHS
 from passby.node.parsing.money_words import CURRENCIES, EACH, FOR, GIFTS, PER, WHOLE
 from passby.node.parsing.numbers import DIGITS, parse_number
 from passby.node.parsing.prices import UnclearCurrency, parse_price
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit

@@ -53,9 +53,9 @@ from passby.node.parsing.datetime_grammar import (
 )
 from passby.node.parsing.day_phrases import normalise_day_phrases
 from passby.node.parsing.epoch_ms import from_ms, to_ms
-from passby.node.parsing.periods import parse_period
+from passby.node.parsing.reporting_periods import parse_period
 from passby.node.parsing.sentence_times import timely_words
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 

@@ -15,7 +15,7 @@ from passby.node.nlu.parse_result import ReadSentence
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.calendar_words import DAYS_ON, HOLIDAYS, HOURS_TODAY, MONTHS, WEEKDAYS
 from passby.node.parsing.prices import DECIMALS
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 from passby.protocol.i18n import gettext as _
 
 _UNITS: Final = {"hour": "hours", "day": "days", "seat": "seats", "piece": "pieces"}

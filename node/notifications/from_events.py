@@ -18,7 +18,7 @@ import trio
 from passby.geo.book_lots import Side
 from passby.ledger.frame_ingest import AffectedRecords
 from passby.ledger.open_lots import said_in
-from passby.node.market.offer_entries import first_id, newest_id, paused_by
+from passby.node.market.listing_edit_entries import first_id, newest_id, paused_by
 from passby.node.messages.message_store import is_between_devices
 from passby.node.notifications.notice_store import Kind, Notice, NoticeStore, notice_id, shortened
 from passby.node.parsing.amounts import TypedAmount
@@ -26,7 +26,7 @@ from passby.node.parsing.display_formatting import show_amount, show_money
 from passby.node.parsing.times import local_zone, show_moment
 from passby.node.participant import Participant
 from passby.node.trade.conversations import Threads
-from passby.node.trade.failure_notices import TradeFailure
+from passby.node.trade.failed_trade_detection import TradeFailure
 from passby.node.trade.limits import LOT_SETTLES_S
 from passby.protocol.direct_messages import Bid, Message, MessageKind, MessageText, Quote
 from passby.protocol.entry import Entry, Record
@@ -334,7 +334,7 @@ def things_spoken_of(node: Participant, had: Collection[bytes]) -> Iterator[Noti
     """Yield notifications for offers that changed or ended after the user enquired about them.
 
     An enquiry is a recent chat message or bid, or a pending proposal. Failed proposals are reported
-    separately, by `passby.node.trade.failure_notices`.
+    separately, by `passby.node.trade.failed_trade_detection`.
 
     Args:
         node: the running node.

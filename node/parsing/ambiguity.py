@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final, Literal, NamedTuple
 
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Final
 
-from passby.node.parsing.table_loader import meanings_of, tables, words
+from passby.node.parsing.word_table_loader import meanings_of, tables, words
 
 _TABLES: Final = tables(__file__)
 

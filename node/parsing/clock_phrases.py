@@ -10,7 +10,7 @@ from passby.node.parsing.amount_words import NUMBERS
 from passby.node.parsing.calendar_words import (
     OCLOCK,
 )
-from passby.node.parsing.table_loader import meanings_of, words
+from passby.node.parsing.word_table_loader import meanings_of, words
 
 
 class TimeOfDay(NamedTuple):

@@ -30,7 +30,7 @@ from passby.node.parsing.calendar_words import (
 from passby.node.parsing.clock_phrases import TimeOfDay, read_clock
 from passby.node.parsing.day_phrases import Days, read_days
 from passby.node.parsing.epoch_ms import from_ms, to_ms
-from passby.node.parsing.months import months_later
+from passby.node.parsing.month_arithmetic import months_later
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 

@@ -17,10 +17,10 @@ from typing import Any, Final, NamedTuple
 from passby.node.parsing.amounts import Measure, parse_amount
 from passby.node.parsing.gtin import product_gtin
 from passby.node.parsing.numbers import DIGITS, parse_number, shown
-from passby.node.parsing.periods import parse_period
 from passby.node.parsing.prices import parse_price
-from passby.node.parsing.table_loader import either, lines_of, tables
+from passby.node.parsing.reporting_periods import parse_period
 from passby.node.parsing.times import parse_moment
+from passby.node.parsing.word_table_loader import either, lines_of, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit

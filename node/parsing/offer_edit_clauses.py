@@ -30,8 +30,8 @@ from passby.node.parsing.sentence_per_person_limits import (
     take_share,
 )
 from passby.node.parsing.sentence_times import Times, take_times
-from passby.node.parsing.table_loader import phrases, tables, words
 from passby.node.parsing.times import from_ms, to_ms
+from passby.node.parsing.word_table_loader import phrases, tables, words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.price import Price

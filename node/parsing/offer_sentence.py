@@ -27,7 +27,6 @@ from passby.node.parsing.quantity_phrase import (
     tidy_name,
 )
 from passby.node.parsing.sentence_audience import TrustedFirst, check_trust, take_trust
-from passby.node.parsing.sentence_loan_periods import hours_said, offered_again, with_times
 from passby.node.parsing.sentence_money import (
     Falling,
     Priced,
@@ -60,10 +59,11 @@ from passby.node.parsing.sentence_per_person_limits import (
     take_place,
     take_share,
 )
+from passby.node.parsing.sentence_time_classification import hours_said, offered_again, with_times
 from passby.node.parsing.sentence_times import Times, take_times
 from passby.node.parsing.sentence_words import BEFORE, MONEY_THINGS, RIDES
-from passby.node.parsing.table_loader import words
 from passby.node.parsing.times import show_span
+from passby.node.parsing.word_table_loader import words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit

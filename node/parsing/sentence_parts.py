@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.datetime_grammar import Span
-from passby.node.parsing.months import months_in
+from passby.node.parsing.month_arithmetic import months_in
 from passby.node.parsing.prices import TypedPrice, show_money, show_price
 from passby.node.parsing.times import from_ms, show_hours, show_moment, show_until
 from passby.protocol.i18n import gettext as _

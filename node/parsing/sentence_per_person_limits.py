@@ -33,7 +33,7 @@ from passby.node.parsing.sentence_words import (
     SAYS_LEND,
     SAYS_OFFER,
 )
-from passby.node.parsing.table_loader import words as words_of
+from passby.node.parsing.word_table_loader import words as words_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit

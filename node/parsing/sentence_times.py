@@ -47,7 +47,7 @@ from passby.node.parsing.datetime_grammar import (
 )
 from passby.node.parsing.day_phrases import normalise_day_phrases
 from passby.node.parsing.money_words import FOR
-from passby.node.parsing.months import MONTH_S, months_said
+from passby.node.parsing.month_arithmetic import MONTH_S, months_said
 from passby.node.parsing.sentence_parts import GAP, SaidWord, cut, words_in
 from passby.node.parsing.sentence_words import DENIED, DONE, LOOSE, RESERVED
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from passby.node.parsing.table_loader import phrases, tables, words
+from passby.node.parsing.word_table_loader import phrases, tables, words
 
 _TABLES: Final = tables(__file__)
 

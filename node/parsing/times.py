@@ -19,7 +19,7 @@ from zoneinfo import ZoneInfo
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.limits import TYPED_MAX
 from passby.node.parsing.numbers import shown
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural

@@ -3,7 +3,7 @@
     stdin:  the image file
     stdout: sketch b12 ‖ length of the small JPEG u32 ‖ small JPEG ‖ large JPEG
 
-`exchange.py` starts this program and validates its output.
+`peer_transfer.py` starts this program and validates its output.
 """
 
 from __future__ import annotations

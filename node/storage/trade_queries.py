@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
 from passby.ledger.audit import lent_in, loan_s
-from passby.ledger.device_status import stand_ins, stands_among
+from passby.ledger.device_chain_status import stand_ins, stands_among
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import TRADE_TYPES, EntryType, Receipted
@@ -15,9 +15,9 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import FUTURE_MAX_S, TRADE_STEPS_MAX
 from passby.protocol.payloads import LotTerms, Offer, Propose, Terms, decode_payload, terms_hash
 from passby.protocol.trade import Leg, Trade, TradeState, fold
-from passby.protocol.trade_marks import Mark, marks
+from passby.protocol.trade_incidents import Mark, marks
 from passby.protocol.trade_model import causes
-from passby.protocol.trade_turns import Step
+from passby.protocol.trade_next_steps import Step
 
 LOT_ENTRIES_BEHIND_MAX: Final = 256
 """Maximum number of an offer's newest entries to search for an adjust that answers a trade.
@@ -266,7 +266,7 @@ def marks_in(chains: Chains, trade: Trade, later_ms: int | None) -> tuple[Mark, 
 
     The result includes those that take effect only in the future. `later_ms` is the postponed
     deadline on which the parties have agreed, if this device knows of one. See
-    `passby.protocol.trade_marks.marks`.
+    `passby.protocol.trade_incidents.marks`.
     """
     return marks(trade, lent_in(trade, chains.reader.record), later_ms)
 

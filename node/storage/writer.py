@@ -27,7 +27,7 @@ from typing import Any, Protocol
 from passby.ledger.corruption_recovery import sound_to
 from passby.ledger.frame_ingest import AffectedRecords, IngestSummary
 from passby.ledger.store_sqlite import SqliteStore
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.ledger.write_batch import Batch, Overlay
 from passby.node.storage.limits import BULK_MIN
 from passby.node.storage.writer_tasks import AnyWriterTask, Call, Intake, ValidatedTask

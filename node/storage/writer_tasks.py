@@ -24,7 +24,7 @@ from typing import Final, Generic, TypeAlias, TypeVar
 from passby.ledger.frame_ingest import AffectedRecords, Frames, IngestSummary, places_in
 from passby.ledger.ingest import SignatureCheck, accuse, admit
 from passby.ledger.store_sqlite import SqliteStore
-from passby.ledger.verdicts import Append, Breach, Evidence, Fork, Outcome
+from passby.ledger.validation_verdicts import Append, Breach, Evidence, Fork, Outcome
 from passby.ledger.write_batch import Batch, NoteChanges, Overlay, View
 from passby.node.storage.limits import BULK_MIN
 from passby.protocol.entry import Record

@@ -23,7 +23,7 @@ import trio
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
-from passby.ledger.verdicts import Evidence, Head, Outcome
+from passby.ledger.validation_verdicts import Evidence, Head, Outcome
 from passby.node.home.rollback_guard import NAME as GUARD_NAME
 from passby.node.home.rollback_guard import RollbackGuard, machine_id
 from passby.node.storage.bulk_ingest_process import BulkProcess

@@ -27,9 +27,9 @@ from passby.node.storage.batching import Wakeup
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import BULK_MIN
 from passby.node.storage.writer_tasks import Intake, PeerFrames
-from passby.node.sync.gap_repair import GapFiller, PeerGaps
+from passby.node.sync.incomplete_entry_repair import GapFiller, PeerGaps
 from passby.node.sync.rollback_check import OwnAsked
-from passby.node.sync.source_choice import ChainsAsked
+from passby.node.sync.source_peer_selection import ChainsAsked
 from passby.protocol.entry import read_record
 from passby.protocol.errors import DamagedError, LocalError, RemoteError
 from passby.protocol.keys import verify

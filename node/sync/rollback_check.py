@@ -27,7 +27,7 @@ import trio
 
 from passby.ledger.entry_drafts import Draft
 from passby.ledger.sync import SyncSession
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.node.home.rollback_guard import CopiedError, MovedError, RestoredError
 from passby.node.network.interface import Network, PeerId
 from passby.node.network.limits import SCORE_REJECT

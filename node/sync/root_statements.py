@@ -20,7 +20,7 @@ from typing import Final
 
 import trio
 
-from passby.ledger.device_status import has_say, statement_in
+from passby.ledger.device_chain_status import has_say, statement_in
 from passby.ledger.frame_ingest import AffectedRecords
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import BULK_SLICE

@@ -8,16 +8,16 @@ the buyer the "taker", and each offer in a trade a "lot" or "leg".
 - `proposal`, `swaps`: build a proposal.
 - `accept`, `proposal_checks`: validate and accept a proposal, and manage the waiting list.
 - `accept_lowered_price`: accept a proposal after the offer's price was lowered.
-- `terms_check`: verify that the terms to be signed are those that the user saw.
+- `shown_terms_check`: verify that the terms to be signed are those that the user saw.
 - `handover`: handover codes, handovers, returns and receipts.
 - `quotes`: negotiate a price with bids and quotes before a proposal.
 - `automation_rules`: the user's automation rules in `rules.toml`.
 - `reschedule`: agree on a new deadline for a handover or a loan.
-- `device_takeover`: continue the trades of a lost device.
+- `lost_device_trades`: continue the trades of a lost device.
 - `balances`: outstanding payments and refunds.
 - `fulfilled_requests`: close a request once its full amount has been received.
 - `pending_ratings`: publish a rating once its trade is finished.
 - `conversations`: group messages into chat threads.
-- `contact_details`: send the pickup address and payment details.
-- `failure_notices`: report trades that fell through.
+- `pickup_and_payment_details`: send the pickup address and payment details.
+- `failed_trade_detection`: report trades that fell through.
 """

@@ -25,15 +25,15 @@ import msgspec
 import trio
 
 from passby.node.clock import Clock
+from passby.node.market.edit_own_listings import OwnOffers
 from passby.node.market.find_lots import is_swapped_only
-from passby.node.market.own_offers import OwnOffers
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of, terms_in
 from passby.node.trade.fulfilled_requests import FulfilledRequests
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.trade.price_negotiation import Quotes
-from passby.node.trade.terms_check import as_seen, seen_of
+from passby.node.trade.shown_terms_check import as_seen, seen_of
 from passby.node.trade.trade_service import TradeService
 from passby.protocol.direct_messages import Message, MessageKind, Quote
 from passby.protocol.entry import Record

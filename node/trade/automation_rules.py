@@ -55,8 +55,8 @@ from passby.protocol.errors import ConfigError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.payloads import Offer
-from passby.protocol.text_encoding import in_utf_8
 from passby.protocol.trade import Trade
+from passby.protocol.utf8_conversion import in_utf_8
 
 log = logging.getLogger(__name__)
 _ANY_CURRENCY = "EUR"

@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from passby.ledger.open_lots import said_in
+from passby.node.market.listing_edit_entries import first_id, newest_id
 from passby.node.market.market import Market
-from passby.node.market.offer_entries import first_id, newest_id
 from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains

@@ -19,7 +19,7 @@ from passby.ledger.entry_drafts import Draft, ReserveStock, Resolve
 from passby.node.trade.handover import offer_seq
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TAKER, Leg, Trade
-from passby.protocol.trade_turns import Step, cancel_names, release_causes
+from passby.protocol.trade_next_steps import Step, cancel_names, release_causes
 
 CONFIRM_WITHIN_S: Final = 24 * 3600
 """Seconds for which reserved stock waits for the buyer's confirm. The buyer may be offline."""

@@ -12,7 +12,7 @@ import trio
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match, fit, same_product
-from passby.geo.quantity_rules import can_compare
+from passby.geo.quantity_matching import can_compare
 from passby.ledger.open_lots import said_in
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import PrivateFile

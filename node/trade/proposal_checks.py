@@ -18,7 +18,7 @@ from collections.abc import Set as AbstractSet
 from functools import partial
 from typing import Final
 
-from passby.ledger.device_status import certificate_in
+from passby.ledger.device_chain_status import certificate_in
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import show_amount
@@ -32,7 +32,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer, Terms, at_quoted, terms_of
 from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_model import brought_to
-from passby.protocol.trade_turns import Step
+from passby.protocol.trade_next_steps import Step
 
 HANDOVER_WITHIN_S: Final = 7 * 24 * 3600
 """Default seconds until the handover deadline if the offer has no pickup window.

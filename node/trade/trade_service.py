@@ -31,8 +31,8 @@ from passby.node.trade.limits import HANDOVER_GRACE_S, RESPOND_WITHIN_S
 from passby.node.trade.open_trades import OpenSteps, OpenTrades, is_gift, is_smaller_gift
 from passby.node.trade.proposal import Carriers, ProposedLots, ends_of, parts_of, proposal_entry
 from passby.node.trade.proposal_checks import binds_too_long, in_time, is_restricted_for
+from passby.node.trade.shown_terms_check import TermsCheck, TradeCheck
 from passby.node.trade.swaps import even, wanted_of
-from passby.node.trade.terms_check import TermsCheck, TradeCheck
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
@@ -40,7 +40,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, encode_payload
 from passby.protocol.trade import TAKER, Leg, Trade
 from passby.protocol.trade_model import TradeState, call_off_tag, may_hold_goods
-from passby.protocol.trade_turns import Step, call_off_steps
+from passby.protocol.trade_next_steps import Step, call_off_steps
 
 REASON_CHANGED_MIND: Final = 1
 REASON_LAPSED: Final = 2

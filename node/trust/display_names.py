@@ -17,7 +17,7 @@ from passby.ledger.limits import SAME_NAME_SHOWN
 from passby.ledger.open_lots import updates_of
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_types import PREFIX_MIN
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType

@@ -41,7 +41,7 @@ from passby.protocol.errors import RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, Offer, decode_payload, encode_payload, plain_text
 from passby.protocol.trade import Trade, TradeState
-from passby.protocol.trade_marks import Mark, MarkKind
+from passby.protocol.trade_incidents import Mark, MarkKind
 from passby.protocol.trade_model import CallOff
 
 REPUTATION_AGAIN_MS: Final = 1000

@@ -20,7 +20,7 @@ import hashlib
 import logging
 from collections.abc import Iterable
 
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.ledger.witness import CosignedTree
 from passby.node.home.corrupt_files import read_or_begin
 from passby.node.home.data_directory import Home

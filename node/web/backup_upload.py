@@ -12,7 +12,7 @@ import trio
 from mnemonic import Mnemonic
 
 from passby.node.home.backup import MAGIC, Backup, split_recovery_phrase
-from passby.node.home.pending_phrase import WORDS
+from passby.node.home.pending_recovery_phrase import WORDS
 from passby.node.manifest import apply_restore_hooks
 from passby.node.messages.daily_backup import fetch_backup_from
 from passby.node.parsing.times import local_zone

@@ -14,7 +14,7 @@ from typing import Any, Final
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.parsing.amounts import TypedAmount, show_amount
 from passby.node.parsing.prices import decimals_of
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import current_language, gettext_plural
 from passby.protocol.i18n import gettext as _

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.name_classifier import listed_names
 from passby.node.parsing.sentence_to_lot import lent_until_ms
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.web import formatting
 from passby.node.web.request_context import RequestContext
 from passby.protocol.i18n import gettext as _

@@ -17,7 +17,7 @@ from markupsafe import Markup
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
-from passby.node.api.routing import validate_arguments
+from passby.node.api.route_registration import validate_arguments
 from passby.node.api.service import Service
 from passby.node.home.browser_sessions import BrowserSession
 from passby.node.idle_scheduling import collect_when_idle
@@ -25,7 +25,7 @@ from passby.node.manifest import Slot, web_uis
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.trust.invite_link import Invite
-from passby.node.web.form_postprocessing import refill_rejected_form, without_forbidden
+from passby.node.web.form_html_rewriting import refill_rejected_form, without_forbidden
 from passby.node.web.http_base import SentForm
 from passby.node.web.security import proof
 from passby.node.web.session_scopes import may, node_for

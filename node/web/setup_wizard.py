@@ -28,7 +28,7 @@ from starlette.types import ASGIApp
 
 from passby.geo.places.geocode import country_name, disambiguate, search_places
 from passby.geo.places.reverse_geocode import Place, Point
-from passby.node.api.routing import language_in
+from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
 from passby.node.home.browser_sessions import BrowserSessions, remove_opening_page
 from passby.node.home.config import PAGE, first_config

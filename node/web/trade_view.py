@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from datetime import tzinfo
 from typing import Any, Final, Literal, NamedTuple
 
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.web import formatting
 from passby.node.web.lot_view import picture_of
 from passby.node.web.stale_pages import shown_trade

@@ -30,7 +30,7 @@ import torch
 from torch import nn
 
 from passby.node.nlu.tagger import PIECES, TOKEN, pieces
-from passby.node.parsing.table_loader import words as listed
+from passby.node.parsing.word_table_loader import words as listed
 
 HERE: Final = Path(__file__).parent
 TARGET: Final = HERE.parents[1] / "node" / "nlu" / "data" / "network.npz"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import AsyncExitStack
 
 import pytest
-from tests.node.network.test_find_peers import Node, make, up
+from tests.node.network.test_peer_selection import Node, make, up
 from tests.node.networks import eventually
 
 from passby.node.network import limits
@@ -32,7 +32,7 @@ def lying(liar: Node, gang: list[str]) -> None:
 async def test_liars_of_one_subnet_do_not_keep_a_node_from_the_others(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("passby.node.network.find_peers.NEIGHBOURS_WANTED", LIARS)
+    monkeypatch.setattr("passby.node.network.peer_selection.NEIGHBOURS_WANTED", LIARS)
     victim = make("victim")
     gang = [make(f"liar {n}", "127.0.66.1") for n in range(LIARS)]
     honest = [make(f"honest {n}", f"127.0.{n + 1}.1") for n in range(2)]
@@ -53,7 +53,7 @@ async def test_liars_of_one_subnet_do_not_keep_a_node_from_the_others(
 async def test_a_restart_among_liars_leads_back_to_the_anchors(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("passby.node.network.find_peers.ANCHOR_AFTER_S", 0)
+    monkeypatch.setattr("passby.node.network.peer_selection.ANCHOR_AFTER_S", 0)
     victim = make("victim")
     gang = [make(f"liar {n}", "127.0.66.1") for n in range(LIARS)]
     honest = [make(f"honest {n}", f"127.0.{n + 1}.1") for n in range(limits.ANCHORS)]

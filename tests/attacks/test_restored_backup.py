@@ -33,7 +33,7 @@ from passby.node.participant import NETWORK_ID
 from passby.node.storage.writer_thread import open_storage
 from passby.node.sync.replication import SYNC_PROTOCOL
 from passby.node.sync.rollback_check import OWN_HEAD_GIVEN_WITHIN_S, OWN_HEAD_WAIT_S
-from passby.node.trust.device_identity import Identity
+from passby.node.trust.own_device_identity import Identity
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError, UsageError

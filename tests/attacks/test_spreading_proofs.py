@@ -14,7 +14,7 @@ from passby.ledger.audit import AuthorScope, audit
 from passby.ledger.audit_chain import AuditExit
 from passby.ledger.fraud_proof import prove_evidence
 from passby.ledger.ingest import SignatureCheck
-from passby.ledger.verdicts import Evidence
+from passby.ledger.validation_verdicts import Evidence
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.lab.simulate.node_cluster import (

@@ -8,7 +8,7 @@ from tests.node.street import HOME, Household, street
 
 from passby.geo.cells import topic_cell
 from passby.ledger.ingest import SignatureCheck
-from passby.ledger.verdicts import Duplicate
+from passby.ledger.validation_verdicts import Duplicate
 from passby.node.network.interface import GossipVerdict
 from passby.protocol.entry import Record, encode_record
 from passby.protocol.gossip_topics import topic_for

@@ -14,7 +14,7 @@ from tests.node.trust.test_witness import cover, policy, reserved
 from passby.ledger.checkpoint import RootClaim, WitnessKey, cosigned_at, origin_of, sign_checkpoint
 from passby.ledger.fraud_proof import ROOTS_RULE, Proof, ProofKind, prove_evidence
 from passby.ledger.merkle import consistency_proof, root_at
-from passby.ledger.verdicts import ProofTopic as EvidenceKind
+from passby.ledger.validation_verdicts import ProofTopic as EvidenceKind
 from passby.ledger.witness import (
     AddCheckpoint,
     AskKey,
@@ -33,8 +33,8 @@ from passby.node.lab.simulate.memory_network import MemoryNetwork
 from passby.node.network.interface import Stream
 from passby.node.network.rpc import ask, read_framed
 from passby.node.participant import NETWORK_ID
-from passby.node.trust.quorum import NoQuorumError
 from passby.node.trust.witness import CHECKPOINT_PROTOCOL, WITNESS_PEER_BURST, WITNESS_PROTOCOL
+from passby.node.trust.witness_quorum import NoQuorumError
 from passby.protocol.errors import Exit, RemoteError
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import ADD_CHECKPOINT_MAX, WITNESS_REPLY_MAX

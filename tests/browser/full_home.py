@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.lab.bench.restart import CENTRE, bulk_ingest, listed_records
+from passby.node.lab.bench.large_ledger_startup import CENTRE, bulk_ingest, listed_records
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.node.lab.demo.trade_scenes import leave_half_done, offer_with_photos
 

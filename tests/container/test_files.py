@@ -10,10 +10,7 @@ from pathlib import Path
 
 from tests.container.image import ROOT, left_out, steps
 
-from passby.node.features.autostart.units import (
-    DAEMON_FILES_MAX,
-    DAEMON_MEMORY_MAX,
-)
+from passby.node.features.autostart.service_files import DAEMON_FILES_MAX, DAEMON_MEMORY_MAX
 from passby.node.features.guest_hosting.limits import HOST_ENDS_WITHIN_S
 from passby.node.home.config import PORT
 
@@ -36,7 +33,7 @@ def test_an_image_is_made_of_the_package_and_of_nothing_private() -> None:
     is_left_out = left_out((ROOT / ".dockerignore").read_text("utf-8"))
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     needed = ["pyproject.toml", "constraints.txt", project["readme"], *project["license-files"]]
-    needed += ["src/passby/node", "node/cli/start.py", "scripts/container.sh"]
+    needed += ["src/passby/node", "node/cli/web_ui_launch.py", "scripts/container.sh"]
     assert not [name for name in needed if is_left_out(name)]
     private = [".git/config", "home/keys/ledger.key", "words.txt", "node/__pycache__/a.pyc"]
     assert all(map(is_left_out, private))

@@ -25,7 +25,7 @@ from tests.shell import ForkedNode, run_passby
 
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.api.client import Client
-from passby.node.api.routing import routes
+from passby.node.api.route_registration import routes
 from passby.node.home.corrupt_files import all_aside
 from passby.node.home.data_directory import Home
 from passby.node.home.rollback_guard import RollbackGuard, machine_id

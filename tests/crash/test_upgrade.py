@@ -16,7 +16,7 @@ from passby.ledger.schema import VERSION
 from passby.ledger.side_databases import version_of
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.home.corrupt_files import all_aside
-from passby.node.storage.upgrade import Upgrade
+from passby.node.storage.database_migration import Upgrade
 from passby.protocol.errors import LocalError, RefusedError
 
 OLD = Path(__file__).parents[1] / "ledger" / "schemas" / "9.db"

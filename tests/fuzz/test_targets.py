@@ -24,7 +24,7 @@ SLOW = frozenset({"code"})
 _READS = re.compile(r"(decode|parse|read)(_\w+)?")
 _RAW = {"bytes", "str", "bytes | bytearray", "bytearray"}
 _WRAPPERS = {
-    "node.api.parse_preview.parse_field",
+    "node.api.sentence_preview.parse_field",
     "node.features.discovery.port_mapping.parse_if_ours",
 }
 """Local functions that only pass their input to a parser that has its own target."""

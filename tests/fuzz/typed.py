@@ -44,8 +44,8 @@ from passby.node.parsing.gtin import parse_gtin
 from passby.node.parsing.numbers import parse_number
 from passby.node.parsing.offer_edits import LotFacts, read_change
 from passby.node.parsing.offer_sentence import read_sentence
-from passby.node.parsing.periods import parse_period
 from passby.node.parsing.prices import parse_price, parse_terms
+from passby.node.parsing.reporting_periods import parse_period
 from passby.node.parsing.times import parse_moment, parse_until, parse_window
 from passby.node.trade.automation_rules import parse_rules
 from passby.node.trust.invite_link import Invite
@@ -295,7 +295,7 @@ TARGETS = [
     _typed(
         "period",
         lambda text: parse_period(text, NOW_MS, UTC),
-        "node.parsing.periods.parse_period",
+        "node.parsing.reporting_periods.parse_period",
     ),
     _typed(
         "sentence",

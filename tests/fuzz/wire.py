@@ -32,7 +32,7 @@ from passby.ledger.fraud_proof import (
     verify_proof,
 )
 from passby.ledger.item_provenance import encode_history, read_history
-from passby.ledger.verdicts import ProofTopic as EvidenceKind
+from passby.ledger.validation_verdicts import ProofTopic as EvidenceKind
 from passby.ledger.witness import (
     AskNewest,
     encode_question,
@@ -44,7 +44,7 @@ from passby.ledger.witness import (
 )
 from passby.ledger.witness_policy import parse_policy
 from passby.node.features.audit.proof_bundle import check_bundle, decode_bundle, encode_bundle
-from passby.node.features.items.standards.scanned_code import read_minted_code
+from passby.node.features.items.standards.gs1_barcodes import read_minted_code
 from passby.node.features.learning.search_counts import encode_searches, parse_searches
 from passby.protocol import direct_messages, discovery_messages
 from passby.protocol.backup_messages import (
@@ -74,6 +74,13 @@ from passby.protocol.entry_types import SHAPES, EntryType, check_shape
 from passby.protocol.errors import Code, LocalError, RemoteError
 from passby.protocol.gossip_topics import topic_cell, topic_for
 from passby.protocol.gossip_validation import Reject, validate_gossip
+from passby.protocol.item_event_payloads import (
+    Material,
+    Product,
+    decode_detail,
+    encode_detail,
+    read_short_code,
+)
 from passby.protocol.item_events import read_steps, replay_item_events
 from passby.protocol.keys import Certificate, SigningKey, certificate_commitment
 from passby.protocol.mailbox_requests import (
@@ -111,13 +118,6 @@ from passby.protocol.picture import (
     parse_picture_asked,
 )
 from passby.protocol.price import Price
-from passby.protocol.product_description import (
-    Material,
-    Product,
-    decode_detail,
-    encode_detail,
-    read_short_code,
-)
 from passby.protocol.root_statements import ForkResolution, Opening, Revocation, parse_statement
 from passby.protocol.sealed_box import BoxKey, seal, unseal
 from passby.protocol.sync_messages import (
@@ -753,7 +753,7 @@ TARGETS = [
         lambda data: decode_detail(data, Product),
         None,
         (encode_detail(Product(name="Drill", materials=(Material("steel", 900, 40),))),),
-        ("protocol.product_description.decode_detail",),
+        ("protocol.item_event_payloads.decode_detail",),
         packed_at=0,
     ),
     Target(
@@ -779,7 +779,7 @@ TARGETS = [
         lambda data: read_minted_code(data.decode("utf-8", "surrogateescape")),
         None,
         tuple(code.encode() for code in NOTICES["codes"]),
-        ("node.features.items.standards.scanned_code.read_minted_code",),
+        ("node.features.items.standards.gs1_barcodes.read_minted_code",),
         LocalError,
         text=True,
     ),
@@ -788,7 +788,7 @@ TARGETS = [
         read_short_code,
         None,
         (bytes.fromhex(THINGS["short_code"]["code"]),),
-        ("protocol.product_description.read_short_code",),
+        ("protocol.item_event_payloads.read_short_code",),
     ),
     Target(
         "thing_history",

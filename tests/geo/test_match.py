@@ -29,8 +29,8 @@ from passby.geo.match import (
     matches_for_offer,
     matches_for_request,
 )
+from passby.geo.match_score import EXPIRY_HALF_S, WEIGHTS, Features, ScorePart, explain, score
 from passby.geo.order_book import Book
-from passby.geo.score import EXPIRY_HALF_S, WEIGHTS, Features, ScorePart, explain, score
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.payloads import Condition, Offer, Request, Window
 from passby.protocol.price import Price

@@ -7,7 +7,7 @@ import random
 import pytest
 from tests.geo.lots_made import DAY_MS, NOW_MS, offer, request
 
-from passby.geo import allocation, match, score_vectorised
+from passby.geo import allocation, match, match_score_vectorised
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.geo.order_book import Book
@@ -50,7 +50,7 @@ def test_only_the_best_are_looked_at_one_by_one(
     right = [one for one in fitted if isinstance(one, match.Match)]
     right.sort(key=lambda one: (-one.points, one.offer.id))
     book, looked_at = book_of(Side.OFFER, there), []
-    monkeypatch.setattr(score_vectorised, "_ROWS_AT_ONCE", 64)
+    monkeypatch.setattr(match_score_vectorised, "_ROWS_AT_ONCE", 64)
     monkeypatch.setattr(book, "lot_at", lambda at: looked_at.append(at) or Book.lot_at(book, at))
     assert match.matches_for_request(book, wish, NOW_MS, TOP, trust=trust) == right[:TOP]
     assert len(looked_at) == TOP

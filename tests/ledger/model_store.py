@@ -7,7 +7,7 @@ from itertools import islice
 from typing import Final
 
 from passby.ledger.checkpoint import SignedCheckpoint, author_of
-from passby.ledger.device_status import (
+from passby.ledger.device_chain_status import (
     ChainStanding,
     Device,
     RootStatementIndex,
@@ -45,7 +45,7 @@ from passby.ledger.store_types import (
     until_ms,
     vouch_in,
 )
-from passby.ledger.verdicts import Evidence, Head
+from passby.ledger.validation_verdicts import Evidence, Head
 from passby.ledger.witness import EMPTY, CosignedTree
 from passby.ledger.write_batch import (
     Batch,

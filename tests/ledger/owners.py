@@ -9,6 +9,7 @@ from tests.protocol.chains import Deal, Party, digest
 from passby.ledger.item_provenance import ThingHistory, check, encode_history, read_history
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import (
     ItemEventKind,
     ItemState,
@@ -16,7 +17,6 @@ from passby.protocol.item_events import (
     next_step,
     replay_item_events,
 )
-from passby.protocol.product_description import Detail, Product
 from passby.protocol.trade import TAKER
 from passby.protocol.units import Unit
 

@@ -26,7 +26,7 @@ from passby.ledger.entry_drafts import (
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
-from passby.ledger.verdicts import Evidence, Head, ProofTopic
+from passby.ledger.validation_verdicts import Evidence, Head, ProofTopic
 from passby.ledger.write_batch import Appended, Batch
 from passby.protocol.entry import Body, Entry, Record, entry_id, sign
 from passby.protocol.entry_types import EntryType

@@ -30,8 +30,8 @@ from passby.ledger.fraud_proof import (
 )
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore
-from passby.ledger.verdicts import Evidence
-from passby.ledger.verdicts import ProofTopic as EvidenceKind
+from passby.ledger.validation_verdicts import Evidence
+from passby.ledger.validation_verdicts import ProofTopic as EvidenceKind
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RemoteError

@@ -44,8 +44,8 @@ from passby.ledger.fraud_proof import (
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.merkle import inclusion_proof, root_at, rows_of
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.ledger.verdicts import Evidence
-from passby.ledger.verdicts import ProofTopic as EvidenceKind
+from passby.ledger.validation_verdicts import Evidence
+from passby.ledger.validation_verdicts import ProofTopic as EvidenceKind
 from passby.ledger.write_batch import Batch
 from passby.protocol.errors import RemoteError
 from passby.protocol.limits import CLAIM_NOTE_MAX

@@ -12,7 +12,7 @@ from tests.ledger.authors import Author, replace_stock
 from passby.ledger.fraud_proof import prove_evidence
 from passby.ledger.ingest import SIGNATURES_SPREAD_MIN, SignatureCheck, admit, runs
 from passby.ledger.store_sqlite import MemoryStore
-from passby.ledger.verdicts import (
+from passby.ledger.validation_verdicts import (
     Append,
     Breach,
     ChainRule,

@@ -28,8 +28,8 @@ from passby.ledger.store_sqlite import MemoryStore
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RemoteError
+from passby.protocol.item_event_payloads import Minted, Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Minted, Product
 from passby.protocol.trade import TAKER
 
 PEOPLE = 4

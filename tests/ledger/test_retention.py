@@ -26,7 +26,7 @@ from passby.ledger.merkle import BLOCK, root_at, rows_of
 from passby.ledger.retention import Retention
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
 from passby.ledger.store_types import Freed
-from passby.ledger.verdicts import Append
+from passby.ledger.validation_verdicts import Append
 from passby.ledger.witness_policy import NO_POLICY, Policy, k_of
 from passby.node.features.audit.proof_bundle import BundleSubject, gather
 from passby.protocol.entry import Record, parse_entry

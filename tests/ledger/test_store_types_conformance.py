@@ -18,7 +18,7 @@ from passby.ledger.limits import SPOKEN_CELLS_MAX
 from passby.ledger.reader_sqlite import NOTED_MAX, SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.store_types import HELD_ASKED_MAX, AmbiguousError, Derived, Footprint, id8
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.ledger.write_batch import Batch, ImportStep, ListedRow, NoteChanges, Overlay
 from passby.node.compat import memory_store
 from passby.protocol.entry import Record

@@ -25,7 +25,7 @@ from passby.ledger.sync_events import (
     Received,
     SyncEvent,
 )
-from passby.ledger.verdicts import Head, Missing
+from passby.ledger.validation_verdicts import Head, Missing
 from passby.protocol.entry import Body, Record, payload_hash, read_records, sign
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import SigningKey

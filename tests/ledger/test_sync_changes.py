@@ -20,7 +20,7 @@ from passby.ledger.sync_events import (
 )
 from passby.ledger.sync_fetch import LACKING_MAX
 from passby.ledger.sync_serve import CHANGES_EVERY
-from passby.ledger.verdicts import Head as LocalHead
+from passby.ledger.validation_verdicts import Head as LocalHead
 from passby.protocol.entry import Body, Record, encode_record, sign
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import SEQ_MAX

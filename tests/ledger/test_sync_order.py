@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from passby.ledger.sync import TRANSITIONS, Phase, SyncSession
 from passby.ledger.sync_events import Compare, Ended, Received
-from passby.ledger.verdicts import Head as LocalHead
+from passby.ledger.validation_verdicts import Head as LocalHead
 from passby.protocol.entry import Body, Record, encode_record, sign
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import SigningKey

@@ -8,7 +8,7 @@ from tests.ledger.authors import Author
 from passby.ledger.fraud_proof import FORK_RULE, Proof, ProofKind, proof_frames
 from passby.ledger.sync import SyncSession
 from passby.ledger.sync_events import Accused
-from passby.ledger.verdicts import Head as LocalHead
+from passby.ledger.validation_verdicts import Head as LocalHead
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import PROOFS_PER_SESSION_MAX, SEQ_MAX, UNKNOWN_FRAMES_MAX
 from passby.protocol.sync_messages import Feature, FrameKind, FrameReader, frame

@@ -24,7 +24,7 @@ from passby.node.market.listing import draft_of, read_listed
 from passby.node.network.interface import Network
 from passby.node.participant import NETWORK_ID, Participant, PrivateData
 from passby.node.storage.writer_thread import InlineStorage, open_storage
-from passby.node.trust.device_identity import Identity
+from passby.node.trust.own_device_identity import Identity
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.trade import Trade, TradeState

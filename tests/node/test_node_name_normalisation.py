@@ -20,9 +20,9 @@ from passby.geo.places.geocode import find_place
 from passby.geo.places.reverse_geocode import fold
 from passby.geo.product_kinds import kind_of
 from passby.ledger.fulltext_sqlite import LotText, TextIndex, contains_words
-from passby.node.api.resolve_matching import plain_words
-from passby.node.features.saved_searches.garage import words_of
-from passby.node.parsing.table_loader import folded_words
+from passby.node.api.fuzzy_name_matching import plain_words
+from passby.node.features.saved_searches.owned_vehicles_and_devices import words_of
+from passby.node.parsing.word_table_loader import folded_words
 from passby.protocol.errors import RefusedError
 from passby.protocol.text_folding import folded
 

@@ -6,7 +6,7 @@ from tests.protocol.chains import T0, Deal, Party
 
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import Trade, TradeState
-from passby.protocol.trade_turns import Step, turns
+from passby.protocol.trade_next_steps import Step, turns
 
 
 def rules(trade: Trade) -> set[str]:

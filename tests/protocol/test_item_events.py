@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from passby.protocol.errors import RemoteError
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import (
     ItemEventKind,
     LifeStep,
@@ -20,7 +21,6 @@ from passby.protocol.item_events import (
     signed_work,
 )
 from passby.protocol.keys import SigningKey
-from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
 FLUID = Product(name="Brake fluid DOT 4", unit=Unit.MILLILITRE, opened_for_s=1000)

@@ -18,6 +18,7 @@ from passby.protocol.entry import (
 )
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RemoteError
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import MAKER_NOTICE_LASTS_MAX_S
 from passby.protocol.maker_notice import (
@@ -31,7 +32,6 @@ from passby.protocol.maker_notice import (
     is_current,
     read_notice,
 )
-from passby.protocol.product_description import Product
 
 MAKER = SigningKey(bytes(32))
 AT_MS = 1_800_000_000_000

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.items.standards.scanned_code import read_minted_code
+from passby.node.features.items.standards.gs1_barcodes import read_minted_code
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.maker_notice import (
     AnswerMail,

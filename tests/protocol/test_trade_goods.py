@@ -7,7 +7,7 @@ from tests.protocol.expectations import expect, may
 
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TAKER, TradeState, fold
-from passby.protocol.trade_turns import release_causes
+from passby.protocol.trade_next_steps import release_causes
 
 DISPUTE = 72 * HOUR
 

@@ -17,7 +17,13 @@ from passby.protocol.errors import RemoteError
 from passby.protocol.handover_secret import secret_hash
 from passby.protocol.trade import TAKER, Trade, TradeState, fold
 from passby.protocol.trade_model import call_off_tag
-from passby.protocol.trade_turns import Step, call_off_steps, cancel_names, release_causes, turns
+from passby.protocol.trade_next_steps import (
+    Step,
+    call_off_steps,
+    cancel_names,
+    release_causes,
+    turns,
+)
 
 # Where each lot's goods go: one giver, two givers, a carrier, two givers with one carrier,
 # two carriers in a row.

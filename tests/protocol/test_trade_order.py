@@ -13,7 +13,7 @@ from tests.protocol.chains import CONFIRM_BY, DAY, HANDOVER_UNTIL, HOUR, T0, Dea
 from passby.protocol.entry import Body, Entry, parse_entry, sign
 from passby.protocol.entry_types import SHAPES, EntryType
 from passby.protocol.trade import Trade
-from passby.protocol.trade_turns import turns, why_not
+from passby.protocol.trade_next_steps import turns, why_not
 
 
 def _history(topology: int) -> Deal:

@@ -14,13 +14,13 @@ from ipaddress import ip_address
 import trio
 
 from passby.node.features.discovery.port_mapping import close_port, open_by_nat_pmp, open_port
+from passby.node.network.default_gateway import router_v4, router_v6
 from passby.node.network.port_mapping_state import (
     MappingProtocol,
     NotOpened,
     OpenedPort,
     WantedPort,
 )
-from passby.node.network.routing_table import router_v4, router_v6
 from passby.node.network.subnets import Address
 
 NONCE = b"n" * 12

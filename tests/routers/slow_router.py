@@ -67,8 +67,8 @@ async def ask() -> None:
     from ipaddress import ip_address
 
     from passby.node.features.discovery import upnp
+    from passby.node.network.default_gateway import Router
     from passby.node.network.port_mapping_state import OpenedPort, WantedPort
-    from passby.node.network.routing_table import Router
 
     upnp.FIND_UPNP_S = 60  # type: ignore[misc]  # patience with a busy machine
     wanted = WantedPort(Router(ip_address(ROUTER)), ip_address("192.168.1.2"), 4411)

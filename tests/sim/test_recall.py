@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from passby.node.lab.simulate.recall import HEARD_WITHIN_S, recall
+from passby.node.lab.simulate.product_recall import HEARD_WITHIN_S, recall
 
 pytestmark = pytest.mark.slow
 

@@ -38,11 +38,11 @@ from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.market.listing import draft_of, read_listed
-from passby.node.market.offer_entries import first_id
+from passby.node.market.listing_edit_entries import first_id
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trade import handover
-from passby.node.trust.device_identity import Identity
+from passby.node.trust.own_device_identity import Identity
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey

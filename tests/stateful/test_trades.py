@@ -50,13 +50,13 @@ from passby.node.trade import handover as codes_module
 from passby.node.trade.price_negotiation import Quotes
 from passby.node.trade.trade_service import TradeService
 from passby.node.trade.waitlist import WaitingList
-from passby.node.trust.device_identity import Identity
+from passby.node.trust.own_device_identity import Identity
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.trade import TAKER, Trade, TradeState
 from passby.protocol.trade_model import custody_of
-from passby.protocol.trade_turns import Step, turns
+from passby.protocol.trade_next_steps import Step, turns
 
 T = TypeVar("T")
 T0 = 1_700_000_000_000

@@ -33,7 +33,7 @@ from passby.ledger.fraud_proof import (
     stripped,
     verify_proof,
 )
-from passby.ledger.verdicts import ChainRule
+from passby.ledger.validation_verdicts import ChainRule
 from passby.node.features.audit.proof_bundle import (
     Bundle,
     BundleSubject,

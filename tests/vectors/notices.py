@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from passby.ledger.item_provenance import SerialTree, serial_leaf
-from passby.node.features.items.standards.scanned_code import minted_codes
+from passby.node.features.items.standards.gs1_barcodes import minted_codes
 from passby.protocol.entry import Body, Record, encode_record, payload_hash, sign
 from passby.protocol.entry_types import EntryType
+from passby.protocol.item_event_payloads import Product, encode_detail
 from passby.protocol.keys import SigningKey
 from passby.protocol.maker_notice import (
     AnswerMail,
@@ -21,7 +22,6 @@ from passby.protocol.maker_notice import (
     sign_words,
     signed_notice,
 )
-from passby.protocol.product_description import Product, encode_detail
 from passby.protocol.sealed_box import BoxKey
 
 _AT_MS = 1_800_000_000_000

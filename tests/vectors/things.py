@@ -5,9 +5,9 @@ from __future__ import annotations
 from tests.ledger.owners import Owner, give, hand_over
 
 from passby.ledger.item_provenance import SerialTree, serial_leaf, title_lies
+from passby.protocol.item_event_payloads import Product, short_code
 from passby.protocol.item_events import ItemEventKind, encode_steps
 from passby.protocol.keys import SigningKey
-from passby.protocol.product_description import Product, short_code
 
 
 def things() -> dict[str, object]:

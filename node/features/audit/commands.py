@@ -194,7 +194,7 @@ def _snapshot(reader: SqliteReader, entry_count: int, *, signatures: bool) -> It
 
 def _load_policy(path: Path, *, must_exist: bool) -> Policy | None:
     from passby.ledger.witness_policy import parse_policy
-    from passby.node.trust.policy_file import read_policy
+    from passby.node.trust.witness_policy_file import read_policy
 
     try:
         return parse_policy(read_policy(path))

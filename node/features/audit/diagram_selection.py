@@ -19,7 +19,7 @@ import msgspec
 from passby.ledger.audit_chain import DeviceStatusSummary, Finding, Report, Severity
 from passby.ledger.open_lots import said_in
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.node.features.audit.proof_bundle import Bundle
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType

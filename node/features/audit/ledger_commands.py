@@ -252,6 +252,7 @@ def _parse_days(text: str | None) -> int | None:
 def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -> dict[str, Any]:
     from passby.ledger.store_sqlite import SqliteStore
     from passby.node.home.follow_list import FollowedAuthors
+    from passby.node.storage.database_migration import Upgrade
     from passby.node.storage.prune import (
         DAY_MS,
         checked_keep_ms,
@@ -259,9 +260,8 @@ def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -
         plain_freed,
         prune_alone,
     )
-    from passby.node.storage.upgrade import Upgrade
     from passby.node.trust.display_names import held_name
-    from passby.node.trust.policy_file import PolicyFile
+    from passby.node.trust.witness_policy_file import PolicyFile
     from passby.protocol.keys import Certificate
 
     home, now_ms = session.home, formatting.now_ms()
@@ -449,7 +449,7 @@ def policy_check(session: Session, *, file: Path | None) -> None:
 
 def _load_policy(path: Path, *, missing: bool) -> Policy:
     from passby.ledger.witness_policy import NO_POLICY, parse_policy
-    from passby.node.trust.policy_file import read_policy
+    from passby.node.trust.witness_policy_file import read_policy
 
     try:
         return parse_policy(read_policy(path))

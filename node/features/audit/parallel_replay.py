@@ -18,7 +18,7 @@ from typing import Any, Final, TypeAlias
 from passby.ledger.audit import Replayed
 from passby.ledger.audit_chain import ChainAudit, Report
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.protocol.errors import DamagedError, LocalError
 
 AUDIT_HOLDS_MAX: Final = 100

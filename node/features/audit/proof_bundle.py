@@ -42,7 +42,7 @@ from passby.ledger.fraud_proof import (
 )
 from passby.ledger.merkle import block_of
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.ledger.verdicts import ChainRule
+from passby.ledger.validation_verdicts import ChainRule
 from passby.protocol.codec import encode_uvarint, read_bytes, read_uvarint
 from passby.protocol.entry import HASH_BYTES, SALT_BYTES, Entry, Record, parse_entry, payload_hash
 from passby.protocol.entry_types import EntryType, check_shape, check_signature

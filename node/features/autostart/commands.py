@@ -17,7 +17,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, command
-from passby.node.features.autostart.units import (
+from passby.node.features.autostart.service_files import (
     DAEMON_MEMORY_MAX,
     HOST_MEMORY_MAX,
     SYSTEM_HOME,

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from passby.node.api.service import Service
-    from passby.node.features.community_node.offer_reports import OfferFlag, TakenDownOffer
+    from passby.node.features.community_node.offer_moderation import OfferFlag, TakenDownOffer
     from passby.node.parsing.json_value import Json
     from passby.protocol.entry import Record
 
@@ -127,7 +127,7 @@ class OfferReportsFeature(NodeFeature):
     """Handles users' reports about offers, and the offers that this node has taken down."""
 
     def __init__(self, node: Service) -> None:
-        from passby.node.features.community_node.offer_reports import TakenDown
+        from passby.node.features.community_node.offer_moderation import TakenDown
 
         self._service, self._node = node, node.participant
         self._language = node.spoken
@@ -136,7 +136,7 @@ class OfferReportsFeature(NodeFeature):
         self._node.chains.on_records(self._notify_of_reports)
 
     def _notify_of_reports(self, records: Sequence[Record]) -> None:
-        from passby.node.features.community_node.offer_reports import is_flag, notify_flag
+        from passby.node.features.community_node.offer_moderation import is_flag, notify_flag
 
         for record in filter(is_flag, records):
             is_community_node = self._service.feature(CommunityNodeFeature).is_on
@@ -151,7 +151,7 @@ class OfferReportsFeature(NodeFeature):
 
         Without `lot`, lists the open offers that have reports, and all taken-down offers.
         """
-        from passby.node.features.community_node.offer_reports import flags_of
+        from passby.node.features.community_node.offer_moderation import flags_of
         from passby.node.idle_scheduling import collect_when_idle
 
         node = self._node
@@ -220,7 +220,7 @@ class OfferReportsFeature(NodeFeature):
 
         The reason `nothing` retracts the user's earlier report.
         """
-        from passby.node.features.community_node.offer_reports import flag
+        from passby.node.features.community_node.offer_moderation import flag
 
         await flag(self._node, self._find_lot(lot), _REASONS[why], text.strip())
         return await self.show(lot)
@@ -236,7 +236,7 @@ class OfferReportsFeature(NodeFeature):
             RefusedError: the offer is the user's own, or `why` is empty and it was not taken down.
         """
         from passby.ledger.open_lots import said_in
-        from passby.node.features.community_node.offer_reports import TakenDownOffer
+        from passby.node.features.community_node.offer_moderation import TakenDownOffer
 
         record = self._find_lot(lot)
         entry, original_id, why = record.entry, _original_id(record), why.strip()
@@ -266,6 +266,6 @@ class OfferReportsFeature(NodeFeature):
 
 
 def _original_id(record: Record) -> bytes:
-    from passby.node.market.offer_entries import first_of
+    from passby.node.market.listing_edit_entries import first_of
 
     return first_of(record) or record.entry.id

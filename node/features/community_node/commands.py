@@ -8,7 +8,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean, command
-from passby.node.cli.resolve import spoken_of, which
+from passby.node.cli.resolve_names import spoken_of, which
 from passby.node.features.autostart.commands import start_with_computer
 from passby.node.features.community_node.api import CommunityNodeFeature, OfferReportsFeature
 from passby.protocol.errors import RefusedError, UsageError

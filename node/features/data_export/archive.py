@@ -42,7 +42,7 @@ from passby.node.features.data_export.record_text import (
 from passby.node.features.data_export.trade_receipt import receipt
 from passby.node.home.atomic_files import place_to_write
 from passby.node.parsing.csv_escaping import cell, text_cell
-from passby.node.parsing.lot_row import photo_name
+from passby.node.parsing.lot_row_export import photo_name
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _

@@ -12,11 +12,11 @@ from datetime import UTC, tzinfo
 from typing import Any, Final, NamedTuple
 
 from passby.node.cli import formatting
-from passby.node.cli.trade_state import state_words
+from passby.node.cli.trade_state_text import state_words
 from passby.node.parsing.csv_escaping import Cell, decimal
-from passby.node.parsing.lot_row import cells_of, photo_name
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.lot_row_export import cells_of, photo_name
 from passby.node.parsing.times import show_moment
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.picture import NAMED_BYTES

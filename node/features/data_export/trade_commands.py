@@ -10,7 +10,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import Command, Session, command
-from passby.node.cli.resolve import which
+from passby.node.cli.resolve_names import which
 from passby.protocol.i18n import gettext as _
 
 

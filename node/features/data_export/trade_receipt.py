@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, Final
 
 from passby.node.cli import formatting
-from passby.node.cli.trade_state import state_words
+from passby.node.cli.trade_state_text import state_words
 from passby.node.features.audit.report_templates import template
 from passby.node.parsing.prices import decimals_of
 from passby.node.parsing.times import from_ms

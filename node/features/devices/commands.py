@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from passby.ledger.device_status import Device
+    from passby.ledger.device_chain_status import Device
     from passby.ledger.reader_sqlite import SqliteReader
     from passby.protocol.entry import Entry, Record
     from passby.protocol.keys import Certificate
@@ -273,7 +273,7 @@ def _trip_genesis(session: Session, reader: SqliteReader, device: str) -> Entry 
     A trip device is a pseudonymous device for travel, whose first (genesis) entry does not reveal
     its owner. Returns None in all other cases.
     """
-    from passby.ledger.device_status import certificate_in
+    from passby.ledger.device_chain_status import certificate_in
 
     if not is_id(device):
         return None
@@ -332,7 +332,7 @@ def device_words(session: Session) -> None:
     Two of them, typed from paper, show that you have them; then the home forgets them.
     """
     from passby.node.cli.init import word_rows
-    from passby.node.home.pending_phrase import StoredRecoveryPhrase
+    from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
 
     stored_phrase = StoredRecoveryPhrase(session.home.unwritten_path)
     words = stored_phrase.read()
@@ -421,7 +421,7 @@ def branch_to_keep(
             branch contains a trade entry.
         UsageError: `prefix` does not select exactly one branch.
     """
-    from passby.ledger.verdicts import ProofTopic
+    from passby.ledger.validation_verdicts import ProofTopic
     from passby.protocol.root_statements import ForkResolution, may_be_abandoned
 
     proof = next(iter(reader.evidence(key)), None)

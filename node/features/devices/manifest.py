@@ -10,6 +10,6 @@ FEATURE: Final = Manifest(
     package=__package__,
     commands=(
         CommandRef("device", "Devices, backup", after="init"),
-        CommandRef("trip", "Devices, backup", after="device", module="trip_commands"),
+        CommandRef("trip", "Devices, backup", after="device", module="travel_key_commands"),
     ),
 )

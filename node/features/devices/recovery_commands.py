@@ -12,7 +12,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.backup import open_ledger, root_of_words
 from passby.node.cli.framework import Session, clean
-from passby.node.cli.trade_state import state_words
+from passby.node.cli.trade_state_text import state_words
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import (
     DamagedError,
@@ -24,7 +24,7 @@ from passby.protocol.errors import (
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.ledger.device_status import Device
+    from passby.ledger.device_chain_status import Device
     from passby.ledger.reader_sqlite import SqliteReader
     from passby.protocol.keys import Certificate, SigningKey
 
@@ -51,7 +51,7 @@ def own_devices(reader: SqliteReader, mine: Certificate) -> list[Device]:
 
     `mine` is this device's certificate.
     """
-    from passby.ledger.device_status import Device
+    from passby.ledger.device_chain_status import Device
 
     devices = reader.devices(mine.root)
     if all(device.key != mine.device for device in devices):
@@ -88,7 +88,7 @@ def own_device_key(session: Session, reader: SqliteReader, mine: Certificate, te
 def _device_named(
     session: Session, reader: SqliteReader, certificate: Certificate, text: str
 ) -> bytes:
-    from passby.node.api.resolve_matching import Candidate, named_by, question, telling_words
+    from passby.node.api.fuzzy_name_matching import Candidate, named_by, question, telling_words
     from passby.node.trust.display_names import name_in
 
     devices = []

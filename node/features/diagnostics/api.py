@@ -67,7 +67,7 @@ class DiagnosticsFeature(NodeFeature):
             await trio.sleep(LOOK_S)
 
     def _list_faults(self) -> HomeFaults:
-        from passby.node.features.diagnostics.file_checks import home_faults
+        from passby.node.features.diagnostics.corrupt_file_report import home_faults
 
         return {"faults": list(home_faults(self._home, self._ledger_errors))}
 

@@ -13,7 +13,7 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.features.diagnostics.responses import HomeFaults
-    from passby.node.storage.upgrade import Upgrade
+    from passby.node.storage.database_migration import Upgrade
 
 repair_command = CommandGroup(
     "repair", help="See which files of your home cannot be read, and bring them back."
@@ -68,7 +68,7 @@ def upgrade_command(session: Session, *, undo: bool) -> None:
     Stop your node, install the new version, and start it again. It changes your home at its first
     start, and keeps what was there for two weeks.
     """
-    from passby.node.storage.upgrade import Upgrade
+    from passby.node.storage.database_migration import Upgrade
     from passby.node.version import own_version
 
     home = session.home

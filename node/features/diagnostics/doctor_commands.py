@@ -291,7 +291,7 @@ def _check_keys(home: Home) -> CheckResult:
 
 def _check_policy(home: Home) -> CheckResult:
     from passby.ledger.witness_policy import parse_policy
-    from passby.node.trust.policy_file import read_policy
+    from passby.node.trust.witness_policy_file import read_policy
 
     try:
         policy = parse_policy(read_policy(home.policy_path))

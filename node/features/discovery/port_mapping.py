@@ -30,6 +30,7 @@ from passby.node.features.discovery.pcp_messages import (
     parse_pcp_answer,
     parse_port_answer,
 )
+from passby.node.network.default_gateway import Router, passing_addresses, router_v4, router_v6
 from passby.node.network.port_mapping_state import (
     LEASE_S,
     MappingProtocol,
@@ -40,7 +41,6 @@ from passby.node.network.port_mapping_state import (
     WantedPort,
     read_opened,
 )
-from passby.node.network.routing_table import Router, passing_addresses, router_v4, router_v6
 from passby.node.network.subnets import Address, ip_in, is_private_address, read_ip
 from passby.protocol.errors import RemoteError
 

@@ -35,7 +35,7 @@ def totals_command(session: Session, *, when: tuple[str, ...], each: bool) -> No
     on which its receipt was signed. Saved is how much less you paid than was first asked for as
     much of the same thing.
     """
-    from passby.node.parsing.periods import parse_period
+    from passby.node.parsing.reporting_periods import parse_period
 
     period = parse_period(" ".join(when) or _("this year"), formatting.now_ms(), local_zone())
     totals = session.get("/v1/totals", from_ms=period.from_ms, until_ms=period.until_ms)

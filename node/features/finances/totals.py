@@ -20,14 +20,14 @@ from typing import NamedTuple, TypeVar
 
 from passby.ledger.open_lots import said_in
 from passby.node.api.limits import API_LIST_MAX
-from passby.node.api.routing import ApiComponent
+from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_json import own_debts, own_trades, shown_debt
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.prices import show_money
 from passby.node.parsing.times import from_ms as moment_at
 from passby.node.parsing.times import local_zone
 from passby.node.storage.trade_queries import priced_in, terms_in
-from passby.node.trade.balances import (
+from passby.node.trade.outstanding_payments import (
     COUNTED,
     Debt,
     GetRecord,

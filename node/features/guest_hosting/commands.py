@@ -11,7 +11,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean
 from passby.node.features.autostart.commands import has_unit
-from passby.node.features.autostart.units import SYSTEM_HOME
+from passby.node.features.autostart.service_files import SYSTEM_HOME
 from passby.node.home.tls_certificate import guests_origin
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _

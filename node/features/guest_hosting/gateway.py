@@ -25,9 +25,9 @@ from starlette.routing import Mount, Route
 from starlette.types import Message, Receive, Scope, Send
 
 from passby.node.api.client import Client
-from passby.node.api.routing import language_in
+from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
-from passby.node.features.community_node.offer_reports import is_taken_down
+from passby.node.features.community_node.offer_moderation import is_taken_down
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import (
     DISK_LOOK_S,

@@ -34,7 +34,7 @@ def _on_restore(backup: Backup) -> Backup:
 
 
 def _supervisor(home: Home) -> CompanionProcess:
-    from passby.node.features.guest_hosting.supervisor import GuestSupervisor
+    from passby.node.features.guest_hosting.fork_server_supervisor import GuestSupervisor
 
     return GuestSupervisor(home)
 

@@ -36,7 +36,7 @@ from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.api.admin import PlacesApi
 from passby.node.api.app import json_answer, refusal_answer
-from passby.node.api.routing import language_in, whole_body
+from passby.node.api.route_registration import language_in, whole_body
 from passby.node.clock import machine_clock
 from passby.node.features.guest_hosting.guest_store import Guests, InvitedGuest, guest_config
 from passby.node.features.guest_hosting.limits import (
@@ -58,7 +58,7 @@ from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config, first_config
 from passby.node.home.data_directory import Home
 from passby.node.home.named_places import OwnPlaces, home_cell
-from passby.node.home.pending_phrase import WORDS
+from passby.node.home.pending_recovery_phrase import WORDS
 from passby.node.i18n.catalogue import catalogue
 from passby.node.messages.backup_host import kept_devices, read_kept
 from passby.node.network.subnets import owner_of, read_ip

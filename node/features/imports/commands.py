@@ -108,7 +108,7 @@ def import_command(
     --undo ends what the last import has listed, and brings back what it has changed or ended. What
     is sold or promised by then stays so. The next --undo takes back the import before.
     """
-    from passby.node.features.imports.upload import TablePhotos, Upload, run_of
+    from passby.node.features.imports.import_client import TablePhotos, Upload, run_of
 
     if undo:
         if file is not None:

@@ -12,7 +12,7 @@ from passby.node.parsing.csv_escaping import cell, decimal, text_cell
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import COLUMNS as LOT_COLUMNS
 from passby.node.parsing.lot_fields import FIELDS
-from passby.node.parsing.lot_row import cells_of, format_field, moving_price, utc_time
+from passby.node.parsing.lot_row_export import cells_of, format_field, moving_price, utc_time
 from passby.protocol.price import price_from
 
 _EXTRA_COLUMNS: Final = ("lat", "lon", "who", "id", "cell")

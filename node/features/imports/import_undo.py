@@ -23,7 +23,13 @@ from passby.node.features.imports.listing_sync import StockFiles
 from passby.node.features.imports.row_tracking import TrackedRows
 from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
-from passby.node.market.offer_entries import Lister, Successors, as_told, listing_of, replacing
+from passby.node.market.listing_edit_entries import (
+    Lister,
+    Successors,
+    as_told,
+    listing_of,
+    replacing,
+)
 from passby.node.parsing.json_value import Json
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import PLACED_TYPES, EntryType

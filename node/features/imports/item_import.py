@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 import trio
 
-from passby.node.api.routing import whole_body
+from passby.node.api.route_registration import whole_body
 from passby.node.api.service import Service
 from passby.node.features.imports.readers.inventory.detect_format import (
     ThingsRead,
@@ -21,10 +21,10 @@ from passby.node.features.imports.readers.inventory.detect_format import (
 from passby.node.features.imports.readers.inventory.tables import EXPORT_NAME_MAX, EXPORT_SHOWN
 from passby.node.features.imports.readers.lot_draft import ReadOptions
 from passby.node.features.items.api import ItemsFeature
-from passby.node.features.items.documents import ThingImports
+from passby.node.features.items.document_import_export import ThingImports
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.parsing.ambiguity import habits_of
-from passby.node.parsing.import_files import IMPORT_FILE_MAX
+from passby.node.parsing.import_file_helpers import IMPORT_FILE_MAX
 from passby.node.parsing.json_value import Json, to_jsonable
 from passby.node.parsing.prices import decimals_of
 from passby.node.parsing.times import local_zone

@@ -60,7 +60,13 @@ from passby.node.home.backup import ListedFile
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
-from passby.node.market.offer_entries import Lister, Successors, paused_amount, replacing, taken_off
+from passby.node.market.listing_edit_entries import (
+    Lister,
+    Successors,
+    paused_amount,
+    replacing,
+    taken_off,
+)
 from passby.node.parsing.json_value import Json
 from passby.protocol.entry import HASH_BYTES, Record
 from passby.protocol.entry_types import EntryType

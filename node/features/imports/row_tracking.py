@@ -22,7 +22,7 @@ from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
 from passby.node.features.imports.readers.api_payloads import keys_of
 from passby.node.market.limits import FILES_FOLLOWED_MAX
-from passby.node.market.offer_entries import paused_amount
+from passby.node.market.listing_edit_entries import paused_amount
 from passby.node.parsing.json_value import Json
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE

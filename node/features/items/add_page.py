@@ -15,13 +15,13 @@ from starlette.responses import Response
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.standards.gs1_barcodes import is_makers_code, read_minted_code
 from passby.node.features.items.standards.item_draft import bought_thing
-from passby.node.features.items.standards.scanned_code import is_makers_code, read_minted_code
 from passby.node.features.items.timeline import ItemView, in_short, kept_thing
 from passby.node.parsing.item_description import ParsedItem, name_and_notes, read_said_thing
 from passby.node.parsing.times import parse_until
 from passby.node.web import formatting
-from passby.node.web.form_preview import FormPreview, preview_form
+from passby.node.web.listing_form_preview import FormPreview, preview_form
 from passby.node.web.request_context import Path, RequestContext, shown_error, with_photos
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _

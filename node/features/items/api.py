@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
-from passby.node.features.items.requests import AtMs, NewThing
+from passby.node.features.items.request_bodies import AtMs, NewThing
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterable, Sequence
@@ -236,7 +236,7 @@ class ItemsFeature(NodeFeature):
                 is given.
             figure: the name of a total whose individual entries are also returned, newest first.
         """
-        from passby.node.features.items.lifecycle_totals import thing_account
+        from passby.node.features.items.acquisition_disposal_totals import thing_account
 
         mints = () if thing else self.mints()
         return await thing_account(

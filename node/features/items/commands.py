@@ -17,7 +17,7 @@ from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.lot_input import read_words
 from passby.node.cli.lots import lot_options, offer_options, post_lot
 from passby.node.cli.option_parsers import amount_option, in_unit
-from passby.node.cli.resolve import NamedThing, is_named, thing_in
+from passby.node.cli.resolve_names import NamedThing, is_named, thing_in
 from passby.node.features.items.document_commands import thing_export, thing_label
 from passby.node.features.items.edit_commands import (
     thing_add,

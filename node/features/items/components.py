@@ -6,16 +6,16 @@ resolution.
 
 from __future__ import annotations
 
-from passby.node.api.resolve_matching import Candidate
+from passby.node.api.fuzzy_name_matching import Candidate
 from passby.node.api.service import Service
 from passby.node.events import thing_changed
-from passby.node.features.items.documents import ThingDocuments
+from passby.node.features.items.document_import_export import ThingDocuments
 from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.open_food_facts import FoodFacts, ProductFacts
 from passby.node.features.items.ownership_transfer import OwnershipTransfers
 from passby.node.features.items.product_barcodes import ProductCodes
 from passby.node.features.items.provenance_checks import ProvenanceChecker, Recalls
-from passby.node.features.items.purchased_goods import NewGoods
+from passby.node.features.items.purchased_item_suggestions import NewGoods
 from passby.node.features.items.qr_links import ScannedThings
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.data_directory import Home

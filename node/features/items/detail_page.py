@@ -28,8 +28,8 @@ from passby.node.features.items.timeline import (
 from passby.node.parsing.sentence_to_lot import LENT_FOR_S
 from passby.node.parsing.times import parse_until
 from passby.node.web import formatting
-from passby.node.web.form_preview import preview_form
 from passby.node.web.http_base import SHOWN_OWN
+from passby.node.web.listing_form_preview import preview_form
 from passby.node.web.lot_view import thing_view
 from passby.node.web.request_context import Path, RequestContext, with_photos
 from passby.protocol.errors import UsageError

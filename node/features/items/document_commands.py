@@ -16,7 +16,7 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, unreadable, writing
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.peers import check_picture, save_qr
-from passby.node.cli.resolve import which
+from passby.node.cli.resolve_names import which
 from passby.node.features.items.terminal_output import much_of, name_of
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -115,7 +115,7 @@ def document_in(path: Path, *more: Path) -> Any:
 
 def _read_json_or_jwt(path: Path) -> Any:
     """Return the JSON object or JWT string in a file, or None if it holds anything else."""
-    from passby.node.parsing.import_files import read_document
+    from passby.node.parsing.import_file_helpers import read_document
 
     try:
         with path.open("rb") as file:

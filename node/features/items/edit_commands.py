@@ -17,7 +17,7 @@ from passby.node.cli.file_arguments import unreadable
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.lot_input import read_words, until_clear
 from passby.node.cli.option_parsers import measure_option
-from passby.node.cli.resolve import thing_in, which
+from passby.node.cli.resolve_names import thing_in, which
 from passby.node.features.items.input_vocabulary import FILLING, OF, TOWARDS
 from passby.node.features.items.standards.item_draft import bought_thing
 from passby.node.features.items.terminal_output import fact_lines, much_of, name_of
@@ -75,8 +75,8 @@ def _item_from_code(session: Session, words: Sequence[str]) -> dict[str, Any] | 
 
     The other words become a note if the code is maker-signed, and the item's name otherwise.
     """
+    from passby.node.features.items.standards.gs1_barcodes import is_makers_code
     from passby.node.features.items.standards.gs1_keys import link_path
-    from passby.node.features.items.standards.scanned_code import is_makers_code
 
     code = next((word for word in words if is_makers_code(word) or link_path(word)), None)
     if code is None:

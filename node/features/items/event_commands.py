@@ -16,7 +16,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Command, F, Session, command
 from passby.node.cli.option_parsers import amount_option, in_unit, measure_of
-from passby.node.cli.resolve import NamedThing, thing_in, which
+from passby.node.cli.resolve_names import NamedThing, thing_in, which
 from passby.node.features.items.input_vocabulary import (
     ALL,
     BEFORE_HALF,
@@ -90,7 +90,7 @@ def _parse_past_date(text: str) -> int:
     Raises:
         UsageError: the text is not a date, or the date is in the future.
     """
-    from passby.node.parsing.periods import parse_period
+    from passby.node.parsing.reporting_periods import parse_period
 
     now_ms = formatting.now_ms()
     start_ms = parse_period(text, now_ms, local_zone()).from_ms

@@ -39,9 +39,9 @@ from passby.protocol.entry import Entry, parse_entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import DESCRIBING, LEAVING, ItemEventKind, ItemState, LifeStep
 from passby.protocol.picture import HASH_BYTES
-from passby.protocol.product_description import Detail, Product
 
 THINGS_ADDED_MAX: Final = 10_000
 """Maximum number of items added in one call: enough to import a whole household's inventory."""

@@ -20,6 +20,7 @@ from passby.node.home.corrupt_files import files_aside, read_or_begin, set_aside
 from passby.protocol.entry import SALT_BYTES
 from passby.protocol.errors import Code, DamagedError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import (
     ItemEventKind,
     ItemState,
@@ -27,7 +28,6 @@ from passby.protocol.item_events import (
     next_step,
     replay_item_events,
 )
-from passby.protocol.product_description import Detail, Product
 
 
 class OwnThing(NamedTuple):

@@ -25,9 +25,9 @@ from passby.node.storage.chains import CALL, Chains
 from passby.protocol.entry import SALT_BYTES, Entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
+from passby.protocol.item_event_payloads import Detail
 from passby.protocol.item_events import ItemEventKind, next_step
 from passby.protocol.payloads import Offer, decode_payload
-from passby.protocol.product_description import Detail
 from passby.protocol.trade import TAKER, Leg, Trade
 from passby.protocol.trade_model import uint_fact
 

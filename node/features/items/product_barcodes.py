@@ -8,12 +8,12 @@ from contextlib import suppress
 import msgspec
 import trio
 
-from passby.node.api.routing import whole_body
-from passby.node.features.items.documents import ThingDocuments
+from passby.node.api.route_registration import whole_body
+from passby.node.features.items.document_import_export import ThingDocuments
 from passby.node.features.items.open_food_facts import FoodFacts
 from passby.node.home.config import Config
 from passby.node.parsing.json_value import Json
-from passby.node.pictures.exchange import Pictures, run_image_subprocess
+from passby.node.pictures.peer_transfer import Pictures, run_image_subprocess
 from passby.node.pictures.sandbox import PHOTO_MAX, SHRUNK_AT_ONCE
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _

@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 import trio
 
 from passby.geo.book_lots import Side
-from passby.ledger.item_claim import (
+from passby.ledger.duplicate_item_claims import (
     Claim,
     are_rivals,
     claim_of,
@@ -36,17 +36,17 @@ from passby.node.features.items.history_exchange import HistoryExchange
 from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.provenance_text import cautions
 from passby.node.features.items.serialization import history_json
-from passby.node.market.offer_entries import thing_named
+from passby.node.market.listing_edit_entries import thing_named
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import DESCRIBING, ItemState, LifeStep
 from passby.protocol.maker_notice import NoticeFit, SignedNotice
 from passby.protocol.payloads import Offer
-from passby.protocol.product_description import Product
 
 Recalls = Callable[[Product, int | None], Sequence[tuple[SignedNotice, NoticeFit]]]
 """Callback that returns the recalls for a product, given when it was opened (None if unopened)."""
@@ -207,7 +207,8 @@ class ProvenanceChecker:
 
 # Detection of duplicate offers: the node fetches the histories of nearby offers in the background.
 #
-# `ledger.item_claim` decides whether two offers claim the same item, and which claim is stronger.
+# `ledger.duplicate_item_claims` decides whether two offers claim the same item, and which claim is
+# stronger.
 
 OFFERS_WATCHED_MAX: Final = 2048
 """Maximum number of offers whose claims are tracked, nearest first. Each takes about 1 kB."""

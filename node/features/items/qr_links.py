@@ -16,10 +16,10 @@ from passby.node.features.items.serialization import events_of
 from passby.node.features.items.standards.battery_passport import BatteryReader, view
 from passby.node.features.items.standards.digital_link import thing_link
 from passby.node.features.items.standards.epcis_vocabulary import is_gs1_text
+from passby.node.features.items.standards.gs1_barcodes import ScannedCode, read_code
 from passby.node.features.items.standards.item_draft import ScannedPart
-from passby.node.features.items.standards.scanned_code import ScannedCode, read_code
 from passby.node.home.browser_sessions import BrowserSessions
-from passby.node.market.offer_entries import thing_named
+from passby.node.market.listing_edit_entries import thing_named
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant

@@ -9,14 +9,14 @@ import msgspec
 
 from passby.ledger.item_provenance import CheckedHistory, ThingHistory, thing_head
 from passby.node.features.items.inventory import BY_PERSON, Inventory, OwnThing
-from passby.node.features.items.requests import NewThing
+from passby.node.features.items.request_bodies import NewThing
+from passby.node.features.items.standards.gs1_barcodes import read_minted_code
 from passby.node.features.items.standards.item_draft import ThingDraft, ThingNotes
-from passby.node.features.items.standards.scanned_code import read_minted_code
 from passby.node.parsing.json_value import Json, to_jsonable
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import ItemEventKind, ItemState, LifeStep, is_signed
-from passby.protocol.product_description import Detail, Product
 
 _HEX_FIELDS: Final = ("maker", "thing", "code")
 """Fields that are bytes in the binary encoding and hex strings in JSON."""

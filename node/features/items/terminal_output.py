@@ -9,7 +9,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import clean
 from passby.node.features.items.provenance_text import cautions, levels, measure_words
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 
 _TABLES: Final = tables(__file__)

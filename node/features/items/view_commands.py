@@ -13,7 +13,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.option_parsers import limit_option
-from passby.node.cli.resolve import which
+from passby.node.cli.resolve_names import which
 from passby.node.features.items.provenance_text import cautions
 from passby.node.features.items.terminal_output import (
     caution_lines,

@@ -98,8 +98,8 @@ class LearningFeature(NodeFeature):
         """
         from passby.geo.book_lots import Side
         from passby.geo.product_kinds import kind_of
-        from passby.node.features.learning.market_history import coin_of
         from passby.node.features.learning.price_planning import goes_within, plan
+        from passby.node.features.learning.training_data import coin_of
         from passby.protocol.units import Unit
 
         if not name.strip() or not 1 <= days <= 366:

@@ -23,23 +23,23 @@ from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.inventory import Inventory, OwnThing
-from passby.node.features.learning import train
+from passby.node.features.learning import training_process
 from passby.node.features.learning.depletion_forecast import DepletionForecaster
 from passby.node.features.learning.location_prediction import NextPlaces
-from passby.node.features.learning.market_history import DAY_MS
 from passby.node.features.learning.price_planning import Chances
 from passby.node.features.learning.recommendations import Hints, HomeHabits, Recommender, Suits
 from passby.node.features.learning.report_text import kind_words, reason_words
 from passby.node.features.learning.responses import Reasons
 from passby.node.features.learning.search_counts import OwnSearches, SearchPool
 from passby.node.features.learning.trained_models import KindDemand, KindPrice, Learned
+from passby.node.features.learning.training_data import DAY_MS
 from passby.node.features.sensors.api import SensorsFeature
 from passby.node.home.data_directory import Home
+from passby.node.market.listing_edit_entries import first_id
 from passby.node.market.name_classifier import NameClassifier
-from passby.node.market.offer_entries import first_id
 from passby.node.notifications.from_events import quoted_title
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
-from passby.node.parsing.import_files import DAMAGED_ZIP
+from passby.node.parsing.import_file_helpers import DAMAGED_ZIP
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.protocol.errors import LocalError
@@ -268,7 +268,7 @@ class Learner:
             if self._completed_runs > runs_before:
                 return
             # -P keeps the working directory off `sys.path`, so stray files there are not imported.
-            command = [sys.executable, "-P", "-m", train.__name__, str(self._home.path)]
+            command = [sys.executable, "-P", "-m", training_process.__name__, str(self._home.path)]
             arguments = [
                 str(self._clock()),
                 *sorted(device.hex() for device in self._own_devices()),
@@ -294,9 +294,11 @@ class Learner:
         """Load the saved models. Missing or damaged files are ignored until the next training."""
         folder = self._home.learned_path
         try:
-            learned = msgspec.json.decode((folder / train.LEARNED).read_bytes(), type=Learned)
+            learned = msgspec.json.decode(
+                (folder / training_process.LEARNED).read_bytes(), type=Learned
+            )
             with (
-                (folder / train.TOGETHER).open("rb") as file,
+                (folder / training_process.TOGETHER).open("rb") as file,
                 np.load(file, allow_pickle=False) as archive,
             ):
                 names = msgspec.json.decode(archive["names"].tobytes(), type=list[str])
@@ -336,7 +338,7 @@ class Learner:
 
         Args:
             kind: the product type. See `passby.geo.product_kinds`.
-            coin: the currency and unit, such as "EUR/H87". See `market_history.coin_of`.
+            coin: the currency and unit, such as "EUR/H87". See `training_data.coin_of`.
         """
         return self._prices.get((kind, coin))
 

@@ -13,7 +13,7 @@ import trio
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.features.items.inventory import Inventory, OwnThing
-from passby.node.features.learning.market_history import DAY_MS
+from passby.node.features.learning.training_data import DAY_MS
 from passby.node.features.sensors.registry import Sensors, SensorStatus
 from passby.node.features.sensors.rule_conditions import AMOUNTS, RunsOut
 from passby.protocol.errors import LocalError

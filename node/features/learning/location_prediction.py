@@ -15,7 +15,7 @@ import trio
 from passby.geo.cells import cell_at, parent_at
 from passby.geo.route_corridor import Fix
 from passby.node.clock import Clock
-from passby.node.features.learning.model_selection import chosen
+from passby.node.features.learning.demand_forecast_models import chosen
 from passby.node.features.learning.trained_models import ModelEvaluation
 from passby.node.features.sensors.registry import Sensors
 from passby.protocol.errors import LocalError

@@ -13,15 +13,7 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.node.features.learning.market_history import (
-    COINS_MAX,
-    COLUMNS,
-    DAY_MS,
-    LEARN_DAYS,
-    History,
-    MarketEventType,
-)
-from passby.node.features.learning.model_selection import (
+from passby.node.features.learning.demand_forecast_models import (
     GUESSES,
     Counts,
     band,
@@ -32,6 +24,14 @@ from passby.node.features.learning.model_selection import (
 )
 from passby.node.features.learning.price_planning import PastSales, places
 from passby.node.features.learning.recommendations import Recommender, learn_together, popular
+from passby.node.features.learning.training_data import (
+    COINS_MAX,
+    COLUMNS,
+    DAY_MS,
+    LEARN_DAYS,
+    History,
+    MarketEventType,
+)
 
 DEMAND_KINDS_MAX: Final = 500
 """Maximum number of product types to forecast, taking the most requested.

@@ -245,7 +245,7 @@ class MakersFeature(NodeFeature):
         The mint covers `serials` and the inclusive range from `first` to `last`.
         """
         from passby.node.features.items.serialization import product_of
-        from passby.node.features.makers.serial_numbers import in_a_row
+        from passby.node.features.makers.serial_number_registration import in_a_row
 
         serial_range = () if first is None or last is None else in_a_row(first, last)
         description = product_of({}, product)
@@ -268,7 +268,7 @@ class MakersFeature(NodeFeature):
         """
         import trio
 
-        from passby.node.features.items.standards.scanned_code import short_codes
+        from passby.node.features.items.standards.gs1_barcodes import short_codes
 
         mint, key = self._makers.minting.find(id), self._node.identity.key
         response = {**_mint_json(mint.record), "serials": list(mint.serials)}
@@ -284,7 +284,7 @@ class MakersFeature(NodeFeature):
 
         Each item has its serial number, link and signed code.
         """
-        from passby.node.features.items.standards.scanned_code import minted_codes
+        from passby.node.features.items.standards.gs1_barcodes import minted_codes
 
         mint, end = self._makers.minting.find(id), skip + limit
         codes = islice(minted_codes(mint.record, mint.serials), skip, end)
@@ -337,7 +337,7 @@ def _answer_json(answer: GivenAnswer | None) -> Json | None:
 def _mint_json(mint: Record) -> Json:
     import msgspec
 
-    from passby.node.features.items.standards.scanned_code import minted_product
+    from passby.node.features.items.standards.gs1_barcodes import minted_product
     from passby.node.parsing.json_value import to_jsonable
     from passby.protocol.entry import encode_record
 

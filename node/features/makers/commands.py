@@ -185,7 +185,7 @@ def _parse_expiry_ms(text: str) -> int:
     A period such as a day or month gives its last millisecond. Other text, such as a duration from
     now, is parsed as a point in time.
     """
-    from passby.node.parsing.periods import parse_period
+    from passby.node.parsing.reporting_periods import parse_period
 
     try:
         return parse_period(text, formatting.now_ms(), local_zone()).until_ms - 1
@@ -282,7 +282,7 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
     """
     import csv
 
-    from passby.node.features.items.standards.scanned_code import minted_codes
+    from passby.node.features.items.standards.gs1_barcodes import minted_codes
     from passby.node.parsing.csv_escaping import text_cell
     from passby.protocol.entry import read_record
 
@@ -364,7 +364,7 @@ def maker_notice(
     Every node gets it, and tells its owner if it is about something at home. You learn about how
     many homes that is, and what they answer, but never who they are.
     """
-    from passby.node.parsing.periods import parse_period
+    from passby.node.parsing.reporting_periods import parse_period
 
     if not everything and not any((gtin, batch, serials, made, older_than)):
         gtin, batch, text = _extract_batch(session, text)

@@ -21,7 +21,7 @@ def _services() -> Sequence[type[NodeFeature]]:
 
 
 def _thing_subcommands() -> Sequence[click.Command]:
-    from passby.node.features.makers.item_commands import COMMANDS
+    from passby.node.features.makers.owner_notice_commands import COMMANDS
 
     return COMMANDS
 

@@ -17,8 +17,8 @@ from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.makers.notice_replication import NoticeSet
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.maker_notice import NoticeFit, NoticeKind, SignedNotice, fits
-from passby.protocol.product_description import Product
 
 CONCERNED_LOOK_S: Final = 3600
 """Seconds between full comparisons of all maker notices with all items.

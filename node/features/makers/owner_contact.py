@@ -20,7 +20,7 @@ from passby.node.features.items.inventory import THINGS_MAX, Inventory
 from passby.node.features.makers.anonymous_replies import OWN, MakerNotices
 from passby.node.features.makers.notice_matching import NoticeMatch, NoticeMatcher
 from passby.node.features.makers.owner_answers import Answers
-from passby.node.features.makers.serial_numbers import Minting
+from passby.node.features.makers.serial_number_registration import Minting
 from passby.node.participant import Participant
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RemoteError, UsageError

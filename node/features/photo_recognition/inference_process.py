@@ -20,9 +20,9 @@ import msgspec
 import numpy as np
 from PIL import Image, ImageFile
 
+from passby.node.features.photo_recognition.embedding_matching import ThingVectors
 from passby.node.features.photo_recognition.image_encoder import SIDE, Siglip
 from passby.node.features.photo_recognition.limits import LOOK_WITHIN_S, Failed
-from passby.node.features.photo_recognition.name_matching import ThingVectors
 from passby.node.features.photo_recognition.responses import PhotoPart, Sighting
 
 

@@ -93,7 +93,7 @@ class PhotoModel:
             if (download_scope := self._download_scope) is None:
                 continue
             with download_scope, suppress(OSError, installation.CodeReplacedError):
-                exit_code = (await self._run_subprocess("download")).returncode
+                exit_code = (await self._run_subprocess("model_download")).returncode
             if download_scope is self._download_scope:
                 self._download_scope, self._last_exit_code = None, exit_code
 

@@ -11,7 +11,7 @@ from starlette.responses import HTMLResponse, Response
 from passby.node.features.photo_recognition.api import PhotoRecognitionFeature
 from passby.node.features.photo_recognition.responses import PhotoName
 from passby.node.web import formatting
-from passby.node.web.form_preview import preview_form
+from passby.node.web.listing_form_preview import preview_form
 from passby.node.web.lot_view import with_stars
 from passby.node.web.request_context import Path, RequestContext, Slots, shown_error, with_photos
 from passby.protocol.errors import LocalError, UsageError

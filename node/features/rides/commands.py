@@ -16,11 +16,11 @@ from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.option_parsers import amount_option, limit_option
 from passby.node.cli.render_lots import named, price_of, taking
-from passby.node.cli.resolve import which
+from passby.node.cli.resolve_names import which
 from passby.node.features.rides.api import RidesFeature
 from passby.node.features.rides.ride import RIDE_SPEED_MIN_KM_H, TRIPS_MAX
 from passby.node.features.rides.ride_input import moving_body, ride_body, spoken_ride, way_body
-from passby.node.features.rides.track_times import TrackPoint
+from passby.node.features.rides.track_point_validation import TrackPoint
 from passby.node.features.rides.tracks import moving, read_trips, ways
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _

@@ -23,13 +23,18 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from passby.node.features.rides.track_json import Trips, json_trips
-from passby.node.features.rides.track_times import TrackPoint, fix_of, has_month_first, ms_of
-from passby.node.parsing.table_loader import folded
-from passby.node.parsing.table_loader import folded_words as words
+from passby.node.features.rides.track_point_validation import (
+    TrackPoint,
+    fix_of,
+    has_month_first,
+    ms_of,
+)
+from passby.node.parsing.word_table_loader import folded
+from passby.node.parsing.word_table_loader import folded_words as words
 from passby.node.parsing.xml_records import BadXml, read_records
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.text_encoding import in_utf_8
+from passby.protocol.utf8_conversion import in_utf_8
 
 TRACK_FILE_MAX: Final = 128 * 2**20
 """Maximum size of a track file after decompression, in bytes.

@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import msgspec
 
-from passby.node.features.rides.track_times import TrackPoint, fix_of, ms_of
+from passby.node.features.rides.track_point_validation import TrackPoint, fix_of, ms_of
 
 Trips = dict[str, list[TrackPoint]]
 

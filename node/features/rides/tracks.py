@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from passby.node.features.rides.track_times import TrackPoint
+from passby.node.features.rides.track_point_validation import TrackPoint
 
 TRIP_GAP_MS: Final = 30 * 60 * 1000
 """Minimum duration of a stop that separates two trips, in milliseconds.

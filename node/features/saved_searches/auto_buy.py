@@ -38,7 +38,7 @@ from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import terms_in
 from passby.node.trade.automation_rules import TakeRule
 from passby.node.trade.limits import NODE_ANSWERS_WITHIN_S, TAKES_A_DAY_MAX
-from passby.node.trade.terms_check import DisplayedTerms, as_seen
+from passby.node.trade.shown_terms_check import DisplayedTerms, as_seen
 from passby.protocol.direct_messages import Message, MessageKind, QueueTotals, Quote, Seek
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.limits import AMOUNT_MAX

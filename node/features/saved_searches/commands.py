@@ -16,7 +16,7 @@ from passby.node.cli.framework import TYPED, CommandGroup, Session, clean
 from passby.node.cli.lot_input import ANY, lot_of
 from passby.node.cli.lots import wanted_options
 from passby.node.cli.render_lots import price_of
-from passby.node.cli.resolve import which
+from passby.node.cli.resolve_names import which
 from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.features.saved_searches.command_hooks import wish_lines
 from passby.node.parsing.times import local_zone

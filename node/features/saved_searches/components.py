@@ -11,10 +11,10 @@ from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.service import Service
 from passby.node.events import wish_matched, wish_proposed
 from passby.node.features.saved_searches.auto_buy import AutoBuy
-from passby.node.features.saved_searches.garage import Garage
+from passby.node.features.saved_searches.owned_vehicles_and_devices import Garage
 from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.home.data_directory import Home
-from passby.node.market.offer_entries import first_id
+from passby.node.market.listing_edit_entries import first_id
 from passby.node.notifications.from_events import quoted_title
 from passby.node.notifications.notice_store import Notice, notice_id, shortened
 from passby.node.parsing.json_value import Json

@@ -9,8 +9,8 @@ from markupsafe import Markup
 from starlette.responses import Response
 
 from passby.node.features.saved_searches.api import SavedSearchesFeature
-from passby.node.web.form_preview import seen_by_others
 from passby.node.web.home_page_rows import HomeRow, HomeStep
+from passby.node.web.listing_form_preview import seen_by_others
 from passby.node.web.lot_view import thing_view
 from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.protocol.i18n import gettext as _

@@ -18,8 +18,8 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
+    from passby.node.features.sensors.inventory_rule_runner import RuleDraft
     from passby.node.features.sensors.registry import SensorStatus
-    from passby.node.features.sensors.rule_drafts import RuleDraft
     from passby.node.features.sensors.sources import SourceNow
     from passby.node.market.inventory_rules import InventoryRule
     from passby.node.parsing.json_value import Json

@@ -12,7 +12,7 @@ from typing import Final
 import trio
 
 from passby.node.features.rides.ride_planner import Rides
-from passby.node.features.rides.track_times import TrackPoint
+from passby.node.features.rides.track_point_validation import TrackPoint
 from passby.node.features.rides.tracks import moving, ways
 from passby.node.features.sensors.registry import Sensors
 

@@ -12,9 +12,9 @@ from passby.node.features.items.api import ItemsFeature
 from passby.node.features.rides.api import RidesFeature
 from passby.node.features.sensors.commute_learning import CommuteLearner
 from passby.node.features.sensors.home_assistant import HomeAssistantPublisher
+from passby.node.features.sensors.inventory_rule_runner import RuleDraft, RuleDrafts
 from passby.node.features.sensors.mqtt_message_parser import MessageParser
 from passby.node.features.sensors.registry import Sensors
-from passby.node.features.sensors.rule_drafts import RuleDraft, RuleDrafts
 from passby.node.features.sensors.sources import SensorSources
 from passby.node.home.data_directory import Home
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened

@@ -8,7 +8,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean
-from passby.node.cli.resolve import can_be_done
+from passby.node.cli.resolve_names import can_be_done
 from passby.node.features.sensors.api import rule_json
 from passby.protocol.errors import NotRunningError, UsageError
 from passby.protocol.i18n import gettext as _

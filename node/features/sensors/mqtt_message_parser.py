@@ -16,7 +16,8 @@ from typing import Any, Final
 import msgspec
 
 from passby.node.features.sensors.data_limits import FOUND_SENSORS_MAX
-from passby.node.features.sensors.device_formats import (
+from passby.node.features.sensors.home_assistant import PREFIX, Announced, announced
+from passby.node.features.sensors.mqtt_device_formats import (
     HomieProperty,
     attribute,
     described,
@@ -24,7 +25,6 @@ from passby.node.features.sensors.device_formats import (
     tasmota,
     zigbee2mqtt,
 )
-from passby.node.features.sensors.home_assistant import PREFIX, Announced, announced
 from passby.node.features.sensors.reading_types import (
     SENSOR_NAME_MAX,
     DiscoveredSensor,

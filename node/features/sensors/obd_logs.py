@@ -18,7 +18,7 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta, timezone, tzinfo
 from typing import Final, NamedTuple
 
-from passby.node.features.rides.track_times import ms_of
+from passby.node.features.rides.track_point_validation import ms_of
 from passby.node.features.sensors.data_limits import POSITIONS_EVERY_S
 from passby.node.features.sensors.quantities import converted
 from passby.node.features.sensors.reading_types import (
@@ -28,7 +28,7 @@ from passby.node.features.sensors.reading_types import (
     SensorReading,
 )
 from passby.node.features.sensors.value_parsing import number_in
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 

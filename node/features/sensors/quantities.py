@@ -12,7 +12,7 @@ from fractions import Fraction
 from typing import Final, NamedTuple
 
 from passby.node.features.sensors.data_limits import AHEAD_MAX_S
-from passby.node.parsing.table_loader import meanings_of, tables
+from passby.node.parsing.word_table_loader import meanings_of, tables
 from passby.protocol.i18n import gettext as _
 
 

@@ -18,7 +18,7 @@ from passby.node.features.items.inventory import OwnThing
 from passby.node.features.sensors.quantities import QUANTITIES, written_unit
 from passby.node.features.sensors.registry import SensorStatus
 from passby.node.market.inventory_rules import InventoryRule, below_in, kilometres_in
-from passby.node.market.offer_entries import Lister
+from passby.node.market.listing_edit_entries import Lister
 from passby.node.parsing.amounts import TypedAmount, parse_amount, show_amount
 from passby.node.parsing.prices import parse_price
 from passby.protocol.i18n import gettext as _

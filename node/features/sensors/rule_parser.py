@@ -22,14 +22,14 @@ from passby.node.market.inventory_rules import READY, InventoryRule, check_when,
 from passby.node.parsing.amounts import AmbiguousMeasure, parse_amount, show_amount
 from passby.node.parsing.prices import parse_price
 from passby.node.parsing.quantity_phrase import take_amount
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 from passby.node.trade.automation_rules import parse_rules, read_rules
 from passby.node.trade.limits import RULES_MAX
 from passby.protocol.errors import ConfigError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
-from passby.protocol.text_encoding import in_utf_8
 from passby.protocol.text_folding import folded
+from passby.protocol.utf8_conversion import in_utf_8
 
 TYPED_RULE_MAX: Final = 300
 """Maximum length of a rule sentence in characters, twice the longest seen so far."""

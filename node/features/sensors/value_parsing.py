@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from passby.node.features.sensors.reading_types import NoReading, SensorReading
-from passby.node.parsing.table_loader import meanings_of, tables
+from passby.node.parsing.word_table_loader import meanings_of, tables
 
 _TABLES: Final = tables(__file__)
 

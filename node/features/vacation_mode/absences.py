@@ -21,9 +21,9 @@ import trio
 from passby.node.api.lots import LotsApi
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
+from passby.node.market.edit_own_listings import PAUSE_CHECK_S, PAUSED_MAX
 from passby.node.market.limits import BOOKS_REST_S
-from passby.node.market.offer_entries import listing_of
-from passby.node.market.own_offers import PAUSE_CHECK_S, PAUSED_MAX
+from passby.node.market.listing_edit_entries import listing_of
 from passby.node.parsing.json_value import HexText, Json
 from passby.node.participant import Participant
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError

@@ -38,8 +38,8 @@ from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import machine_clock
 from passby.node.lab.bench.event_loop_monitor import holds
 from passby.node.lab.bench.harness import as_ms, follow, memory_mib, p99
+from passby.node.lab.bench.large_ledger_startup import CENTRE, bulk_ingest, listed_records
 from passby.node.lab.bench.ledger import workload
-from passby.node.lab.bench.restart import CENTRE, bulk_ingest, listed_records
 from passby.node.lab.bench.web_latency import UP_WITHIN_S, Browser, everyday_names
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 from passby.protocol.limits import RUN_MAX

@@ -29,9 +29,9 @@ from passby.node.lab.bench.harness import as_ms
 from passby.protocol.entry import Body, Entry, sign
 from passby.protocol.entry_types import EntryType
 from passby.protocol.handover_secret import secret_hash
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import ItemEventKind, next_step
 from passby.protocol.keys import SigningKey, verify
-from passby.protocol.product_description import Detail, Product
 
 OWNERS: Final = 50
 EVENTS: Final = 1_000

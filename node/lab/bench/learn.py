@@ -28,8 +28,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.node.features.learning.location_prediction import Stay, judged_places, stays_of
-from passby.node.features.learning.model_selection import (
+from passby.node.features.learning.demand_forecast_models import (
     GUESSES,
     Counts,
     Forecaster,
@@ -40,10 +39,11 @@ from passby.node.features.learning.model_selection import (
     spread_scored,
     teunter,
 )
+from passby.node.features.learning.location_prediction import Stay, judged_places, stays_of
 from passby.node.features.learning.price_planning import SHARES, PastSales, plan
 from passby.node.features.learning.recommendations import learn_together, popular
 from passby.node.features.learning.search_counts import COUNT_CAP, SEASON_DAYS, noised, pooled
-from passby.node.features.rides.track_times import TrackPoint
+from passby.node.features.rides.track_point_validation import TrackPoint
 from passby.node.lab.bench import waste_simulation
 from passby.protocol.errors import LocalError
 

@@ -3,8 +3,8 @@
 These parts are the production code:
 
 - signed entries and their stock accounting (`ledger.entry_drafts`)
-- the trade state machine (`protocol.trade`, `protocol.trade_turns`), which determines each step and
-  outcome
+- the trade state machine (`protocol.trade`, `protocol.trade_next_steps`), which determines each
+  step and outcome
 - matching (`geo.match.fit`, `geo.route_corridor.meeting`)
 - the auction logic for sellers and bidders (`geo.auction`)
 
@@ -34,7 +34,7 @@ from passby.geo.match import Match, fit
 from passby.ledger.entry_drafts import Draft, OpenStock, compose
 from passby.ledger.ingest import ingest
 from passby.ledger.store_sqlite import MemoryStore
-from passby.ledger.verdicts import Append
+from passby.ledger.validation_verdicts import Append
 from passby.ledger.write_batch import Overlay
 from passby.node.lab.bench.market_efficiency_town import (
     OVERSTATED,
@@ -59,7 +59,7 @@ from passby.protocol.keys import SigningKey
 from passby.protocol.payloads import Propose, Terms, encode_payload, terms_hash, terms_of
 from passby.protocol.trade import TAKER, Trade, TradeState, fold
 from passby.protocol.trade_model import uint_fact
-from passby.protocol.trade_turns import Step, turns
+from passby.protocol.trade_next_steps import Step, turns
 
 COLLECTS_MS: Final = 40 * 60_000
 """Milliseconds for which a seller collects bids on a new offer before inviting the winners."""

@@ -45,7 +45,7 @@ from passby.protocol.limits import CELL_RESOLUTION_MAX
 from passby.protocol.payloads import Offer, Request, Terms, Window
 from passby.protocol.price import Price
 from passby.protocol.trade import Leg, Trade
-from passby.protocol.trade_turns import Step, cancel_names, release_causes
+from passby.protocol.trade_next_steps import Step, cancel_names, release_causes
 from passby.protocol.units import Unit
 
 PEOPLE: Final = 200

@@ -31,7 +31,7 @@ from passby.node.participant import Participant
 from passby.node.storage.limits import TICK_MIN_S
 from passby.node.storage.writer_tasks import Intake, PeerFrames
 from passby.node.storage.writer_thread import SWITCH_INTERVAL_S, open_storage
-from passby.node.trust.device_identity import Identity
+from passby.node.trust.own_device_identity import Identity
 from passby.protocol.entry import Record, encode_record
 from passby.protocol.keys import Certificate, SigningKey
 

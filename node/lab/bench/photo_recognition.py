@@ -26,11 +26,11 @@ from typing import Any
 import numpy as np
 import trio
 
-from passby.node.features.photo_recognition.download import FetchError, fetch
+from passby.node.features.photo_recognition.embedding_matching import ThingVectors
 from passby.node.features.photo_recognition.image_encoder import Siglip
 from passby.node.features.photo_recognition.inference_process import seen
+from passby.node.features.photo_recognition.model_download import FetchError, fetch
 from passby.node.features.photo_recognition.model_manager import FILE, PhotoModel, why
-from passby.node.features.photo_recognition.name_matching import ThingVectors
 from passby.node.features.photo_recognition.responses import PhotoPart
 from passby.protocol.errors import LocalError, UsageError
 

@@ -28,7 +28,7 @@ from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.sync import SyncSession
 from passby.ledger.sync_events import INSTANCE_BYTES, CanFetch, HeadChanges, Received, ResumeState
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.node.lab.bench.harness import (
     CELL,
     LOT,

@@ -33,7 +33,7 @@ from numpy.typing import NDArray
 from passby.geo.cells import cell_at, cell_text, topic_cell
 from passby.geo.lexicon.classify import listed_categories, names_in
 from passby.node.clock import machine_clock
-from passby.node.features.learning import train
+from passby.node.features.learning import training_process
 from passby.node.features.learning.recommendations import (
     WEEK_DAYS,
     Hints,
@@ -43,7 +43,7 @@ from passby.node.features.learning.recommendations import (
 )
 from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
-from passby.node.lab.bench.restart import CENTRE, DAY_MS, bulk_ingest
+from passby.node.lab.bench.large_ledger_startup import CENTRE, DAY_MS, bulk_ingest
 from passby.protocol.entry import SALT_BYTES, Body, Record, payload_hash, sign
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError
@@ -281,7 +281,7 @@ def busy_figures(entries: int = ENTRIES) -> dict[str, Any]:
 def _training_cost(home: Path, now_ms: int) -> dict[str, float]:
     started = time.perf_counter()
     process = subprocess.Popen(  # noqa: S603  # our own interpreter and module
-        [sys.executable, "-P", "-m", train.__name__, str(home), str(now_ms)]
+        [sys.executable, "-P", "-m", training_process.__name__, str(home), str(now_ms)]
     )
     # `wait4` reports the resource usage of this child alone.
     _, status, usage = os.wait4(process.pid, 0)

@@ -27,7 +27,7 @@ from passby.geo.cells import cell_at, cell_text
 from passby.geo.lexicon.name_index import read_lines
 from passby.node.clock import machine_clock
 from passby.node.lab.bench.harness import as_ms
-from passby.node.lab.bench.restart import CENTRE, bulk_ingest, listed_records
+from passby.node.lab.bench.large_ledger_startup import CENTRE, bulk_ingest, listed_records
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 LOTS: Final = 10_000

@@ -19,10 +19,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.cli.start import has_browser, show_page
+from passby.node.cli.web_ui_launch import has_browser, show_page
 from passby.node.clock import machine_clock
+from passby.node.lab.demo.demo_script import AMSTERDAM, DemoGuard, Story
 from passby.node.lab.demo.local_cluster import LocalNode, Tell, free_ports
-from passby.node.lab.demo.story import AMSTERDAM, DemoGuard, Story
 from passby.node.lab.demo.trade_scenes import offer_with_photos
 from passby.node.lab.signal_cleanup import cleanup_on_signal, spare_new_children
 from passby.protocol.errors import Exit, LocalError

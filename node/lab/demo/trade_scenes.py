@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from passby.geo.cells import centre_of, parse_cell
 from passby.node.clock import machine_clock
-from passby.node.features.rides.track_times import TrackPoint
+from passby.node.features.rides.track_point_validation import TrackPoint
 from passby.node.features.rides.tracks import read_trips, shift_track
 from passby.node.lab.demo.local_cluster import ListStep, LocalNode, Tell, wait_for
 

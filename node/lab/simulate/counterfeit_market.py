@@ -27,10 +27,10 @@ from passby.node.features.items.ownership_transfer import OwnershipTransfers
 from passby.node.features.items.provenance_checks import ProvenanceChecker
 from passby.node.features.items.provenance_text import cautions
 from passby.node.features.items.standards.epcis_import import draft_of as retold
+from passby.node.features.items.standards.gs1_barcodes import read_minted_code, short_codes
 from passby.node.features.items.standards.item_draft import ThingDraft
-from passby.node.features.items.standards.scanned_code import read_minted_code, short_codes
 from passby.node.features.makers.owner_contact import MakerContact
-from passby.node.features.makers.serial_numbers import Mint
+from passby.node.features.makers.serial_number_registration import Mint
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.lab.simulate.node_cluster import (
@@ -43,8 +43,8 @@ from passby.node.lab.simulate.node_cluster import (
 )
 from passby.node.market.listing import draft_of, read_listed
 from passby.protocol.errors import RefusedError
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.maker_notice import MakerNotice, NoticeKind
-from passby.protocol.product_description import Product
 from passby.protocol.trade import TradeState
 
 HOMES: Final = 40

@@ -29,7 +29,7 @@ from passby.node.lab.simulate.memory_network import MemoryNetwork, MemoryWorld
 from passby.node.network.reconnect import redial_after_s
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
-from passby.node.trust.device_identity import Identity
+from passby.node.trust.own_device_identity import Identity
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError
 from passby.protocol.handover_secret import SECRET_BYTES

@@ -23,7 +23,7 @@ from passby.geo.cells import cell_at, cell_text
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
 from passby.ledger.witness_policy import NO_POLICY
 from passby.node.api.app import make_app
-from passby.node.api.local_client import LocalApi
+from passby.node.api.in_process_client import LocalApi
 from passby.node.api.service import Service
 from passby.node.clock import virtual_clock
 from passby.node.daemon.wiring import (

@@ -11,7 +11,7 @@ import msgspec
 from msgspec import Meta
 
 from passby.node.home.atomic_files import FOLLOWED_MAX
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.errors import UsageError
 
 if TYPE_CHECKING:

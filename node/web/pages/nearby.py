@@ -12,8 +12,8 @@ from starlette.responses import Response
 from passby.geo.lexicon.name_index import KIND
 from passby.node.home.named_places import LANDMARK_NAME_MAX
 from passby.node.market.name_classifier import listed_names
-from passby.node.web.form_preview import FormPreview, preview_form
 from passby.node.web.http_base import SHOWN_NEAR
+from passby.node.web.listing_form_preview import FormPreview, preview_form
 from passby.node.web.lot_view import ListingCard, with_stars
 from passby.node.web.map import every_patch, map_view
 from passby.node.web.request_context import Path, RequestContext

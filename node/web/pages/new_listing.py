@@ -11,8 +11,8 @@ from passby.geo.lexicon.classify import called, listed_categories
 from passby.node.market.name_classifier import OTHER
 from passby.node.parsing.gtin import product_gtin
 from passby.node.web import formatting
-from passby.node.web.form_preview import FormPreview, preview_form
 from passby.node.web.http_base import SHOWN_NEAR
+from passby.node.web.listing_form_preview import FormPreview, preview_form
 from passby.node.web.pages import own_lot
 from passby.node.web.request_context import Path, RequestContext, shown_error, with_photos
 from passby.protocol.errors import LocalError, UsageError

@@ -10,8 +10,8 @@ from typing import Any, Final, NamedTuple
 import trio
 from starlette.responses import JSONResponse, Response
 
-from passby.node.home.pending_phrase import WORDS
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.home.pending_recovery_phrase import WORDS
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.trust.invite_link import seal_link, shown_seal
 from passby.node.web import formatting, qr_code
 from passby.node.web.pages import restore

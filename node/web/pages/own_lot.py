@@ -9,8 +9,8 @@ from typing import Any, Final
 from starlette.responses import Response
 
 from passby.node.web import formatting
-from passby.node.web.form_preview import seen_by_others
 from passby.node.web.http_base import SHOWN_ENDED, SHOWN_OWN
+from passby.node.web.listing_form_preview import seen_by_others
 from passby.node.web.lot_timeline import asking, shares_of, stages_of, tally_of
 from passby.node.web.lot_view import can_stay, facts_of, left_of, thing_view
 from passby.node.web.request_context import Path, RequestContext

@@ -12,8 +12,8 @@ from tests.node.street import Street, street
 
 from passby.geo.book_lots import Side
 from passby.node.api.admin import LostDeviceApi
+from passby.node.market.listing_edit_entries import first_id
 from passby.node.market.lost_device_listings import left_behind
-from passby.node.market.offer_entries import first_id
 
 
 @pytest.fixture

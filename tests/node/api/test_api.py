@@ -17,7 +17,7 @@ from tests.node.api.page import ROUTES
 
 from passby.geo.cells import cell_at, cell_text
 from passby.ledger.store_sqlite import SqliteReader
-from passby.node.api.routing import API_BODY_MAX
+from passby.node.api.route_registration import API_BODY_MAX
 from passby.node.events import EVENT_READERS_MAX
 from passby.node.home.backup import MAGIC
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for

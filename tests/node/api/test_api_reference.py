@@ -19,7 +19,7 @@ from tests.node.api.page import (
     resolved,
 )
 
-from passby.node.api.routing import BodyHandler, routes
+from passby.node.api.route_registration import BodyHandler, routes
 from passby.node.api.trades import TradesApi
 from passby.node.market.listing import Listing
 from passby.protocol.errors import UsageError

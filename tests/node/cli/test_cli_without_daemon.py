@@ -21,7 +21,7 @@ from passby.node.cli import run
 from passby.node.cli.framework import Session
 from passby.node.cli.offer_fast_path import program
 from passby.node.home.data_directory import Home
-from passby.node.storage.upgrade import Upgrade
+from passby.node.storage.database_migration import Upgrade
 from passby.protocol.keys import Certificate, root_from_words
 
 Capture = pytest.CaptureFixture[str]

@@ -25,7 +25,7 @@ from tests.node.cli.neighbours import (
 )
 
 from passby.node.cli import run
-from passby.node.cli.trade_state import day
+from passby.node.cli.trade_state_text import day
 
 pytestmark = pytest.mark.e2e
 

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, until
 
-from passby.node.cli.trade_state import day
+from passby.node.cli.trade_state_text import day
 
 pytestmark = pytest.mark.e2e
 

@@ -19,7 +19,7 @@ from tests.node.daemon.test_daemon import Daemon
 
 from passby.node.cli import run
 from passby.node.daemon.supervision import run_with_restarts
-from passby.node.features.autostart.units import system_unit_text, unit_name, unit_text
+from passby.node.features.autostart.service_files import system_unit_text, unit_name, unit_text
 from passby.node.home.crash_log import DAY_MS, RUNS_KEPT, WITHOUT_A_WORD, DaemonRuns
 from passby.protocol.errors import Exit
 

@@ -26,9 +26,9 @@ from passby.node.home.database_export import copied_things
 from passby.node.home.initialize import create_home
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, RemoteError
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import ItemEventKind, next_step, replay_item_events
 from passby.protocol.keys import root_from_words
-from passby.protocol.product_description import Detail, Product
 
 NO_NOTES = b"\x80"
 SCHEMAS = Path(__file__).parents[2] / "ledger" / "schemas"

@@ -18,7 +18,7 @@ from passby.node.cli.framework import Session
 from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
 from passby.node.home.initialize import create_home_for
-from passby.node.home.trip_renewal import bindings, finish, renew
+from passby.node.home.travel_key_rotation import bindings, finish, renew
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 
@@ -102,7 +102,7 @@ def test_a_crash_at_either_rename_leaves_a_home(
         return rename(path, target)
 
     # Those that write files whole are not meant.
-    monkeypatch.setattr("passby.node.home.trip_renewal.Path.rename", breaks)
+    monkeypatch.setattr("passby.node.home.travel_key_rotation.Path.rename", breaks)
     with pytest.raises(KeyboardInterrupt):
         renew(home, NOW_MS)
     monkeypatch.undo()

@@ -33,7 +33,7 @@ from passby.node.cli.root_group import run
 from passby.node.home.config import KEYS
 from passby.node.i18n.catalogue import MARKED, catalogue
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import use_catalogue
 
 TABLES: Final = tables(__file__)

@@ -20,7 +20,7 @@ from passby.node.features.imports.export_lots import schemaorg, table
 from passby.node.features.imports.readers import LotDraft, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.market.listing import UNSAID, Listing, draft_of, read_listed
-from passby.node.market.offer_entries import as_told, listing_of
+from passby.node.market.listing_edit_entries import as_told, listing_of
 from passby.node.parsing.lot_fields import FIELDS
 from passby.protocol.entry_types import EntryType
 from passby.protocol.payloads import (

@@ -6,12 +6,12 @@ from datetime import datetime
 from itertools import pairwise
 
 import pytest
-from tests.node.market.test_own_offers import DAY_MS, Household
+from tests.node.market.test_edit_own_listings import DAY_MS, Household
 
 from passby.ledger.open_lots import said_in
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.market.listing import close
-from passby.node.parsing.months import MONTH_S
+from passby.node.parsing.month_arithmetic import MONTH_S
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.payloads import Offer

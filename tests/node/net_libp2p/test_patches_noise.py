@@ -11,7 +11,7 @@ import trio
 from libp2p.io.exceptions import ConnectionClosedError
 from libp2p.security.noise.io import MAX_PLAINTEXT_LENGTH
 
-from passby.node.net_libp2p.noise_session import SecureLine
+from passby.node.net_libp2p.noise_fast_path import SecureLine
 
 
 class Raw:

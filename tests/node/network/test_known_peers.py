@@ -9,13 +9,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.network.find_peers import (
-    ANCHOR_AFTER_S,
-    ConnectedPeer,
-    anchors_among,
-    choose_eviction,
-    next_to_dial,
-)
 from passby.node.network.known_peers import (
     KNOWN_ADDRESSES_MAX,
     KNOWN_MAX,
@@ -25,6 +18,13 @@ from passby.node.network.known_peers import (
     KnownPeer,
     KnownPeers,
     place_of,
+)
+from passby.node.network.peer_selection import (
+    ANCHOR_AFTER_S,
+    ConnectedPeer,
+    anchors_among,
+    choose_eviction,
+    next_to_dial,
 )
 
 

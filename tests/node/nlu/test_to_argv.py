@@ -8,7 +8,7 @@ from tests.node.nlu.test_parser import NOW
 from passby.node.nlu.parse_result import Question, ReadSentence
 from passby.node.nlu.parser import KnownHere, read
 from passby.node.nlu.to_argv import line_of
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 
 BINDING = words("""
     buy bid quote accept later cancel nobody_came handover receive return paid got_paid refund

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.parsing.import_files import read_document
+from passby.node.parsing.import_file_helpers import read_document
 from passby.protocol.errors import UsageError
 
 TEXT = '{"name": "Fahrrad für Öl"}'

@@ -16,7 +16,7 @@ from tests.node.street import Household, TurnedClock, street
 from passby.node.network.interface import Stream
 from passby.node.network.rpc import read_framed
 from passby.node.pictures import store as store_module
-from passby.node.pictures.exchange import (
+from passby.node.pictures.peer_transfer import (
     PICTURE_KEPT_S,
     PICTURE_PROTOCOL,
     SHRUNK,

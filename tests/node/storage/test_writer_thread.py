@@ -16,7 +16,7 @@ from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS, Author, named
 from passby.ledger.entry_drafts import Draft, OpenStock, ReserveStock, compose
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.ledger.verdicts import Append, Duplicate, Head
+from passby.ledger.validation_verdicts import Append, Duplicate, Head
 from passby.ledger.write_batch import View
 from passby.node.home.rollback_guard import RollbackGuard, begin, machine_id
 from passby.node.storage.writer import AppendGuard, NoAppendGuard, Writer

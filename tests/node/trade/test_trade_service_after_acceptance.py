@@ -17,7 +17,7 @@ from passby.node.api.trade_json import awaits_person, shown_trade
 from passby.node.api.trade_text import late_loans
 from passby.node.cli.framework import Session
 from passby.node.cli.render_trades import trade_row
-from passby.node.cli.trade_state import counted_marks, late_facts
+from passby.node.cli.trade_state_text import counted_marks, late_facts
 from passby.node.cli.trades import tell
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState

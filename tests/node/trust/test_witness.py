@@ -15,7 +15,7 @@ from passby.ledger.merkle import root_at
 from passby.ledger.witness_policy import Policy, k_of
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
-from passby.node.trust.quorum import NoQuorumError, QuorumStatus
+from passby.node.trust.witness_quorum import NoQuorumError, QuorumStatus
 from passby.protocol.errors import ConfigError, RefusedError
 from passby.protocol.trade import TradeState
 

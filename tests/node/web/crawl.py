@@ -23,7 +23,7 @@ from tests.node.web.asking import Answer, ask, entered
 from tests.node.web.every_state import fill, neighbours
 from tests.node.web.read_page import Field, Form, Page, examples, route, same_on
 
-from passby.node.home.pending_phrase import StoredRecoveryPhrase
+from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.node.trust.invite_link import seal_link
 from passby.protocol.errors import LocalError

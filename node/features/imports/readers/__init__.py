@@ -15,7 +15,7 @@ from pathlib import Path
 
 from passby.node.features.imports.readers.lot_draft import BadRow, GoneRow, LotDraft, ReadOptions
 from passby.node.features.imports.readers.merchant_feed import read_merchant_feed
-from passby.node.features.imports.readers.rows import UnreadRow
+from passby.node.features.imports.readers.row_to_listing import UnreadRow
 from passby.node.features.imports.readers.schemaorg import read_schemaorg
 from passby.node.features.imports.readers.tabular import Columns, TableLots, read_csv
 from passby.protocol.errors import UsageError

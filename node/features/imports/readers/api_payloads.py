@@ -19,7 +19,7 @@ from passby.node.features.imports.readers.lot_draft import (
     GoneRow,
     LotDraft,
 )
-from passby.node.features.imports.readers.rows import UnreadRow
+from passby.node.features.imports.readers.row_to_listing import UnreadRow
 from passby.node.market.listing import lot_json
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Offer

@@ -18,7 +18,7 @@ from passby.node.features.imports.readers.lot_draft import FIELDS
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.money_words import CENTS, CURRENCIES, GIFTS, UNSURE, WHOLE
 from passby.node.parsing.prices import DECIMALS, decimals_of
-from passby.node.parsing.table_loader import folded, folded_words, tables
+from passby.node.parsing.word_table_loader import folded, folded_words, tables
 from passby.protocol.errors import UsageError
 
 # Column names used by shops, tills and households in English, German, Dutch, French and Spanish.

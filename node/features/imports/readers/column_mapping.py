@@ -37,7 +37,7 @@ from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.numbers import shown
 from passby.node.parsing.prices import DECIMALS
-from passby.node.parsing.table_loader import folded
+from passby.node.parsing.word_table_loader import folded
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import TO_BASE

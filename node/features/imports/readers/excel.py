@@ -17,7 +17,7 @@ from typing import Final, NamedTuple, Protocol
 from xml.parsers import expat
 
 from passby.node.features.imports.readers.cell_grid import GridRow
-from passby.node.parsing.import_files import DAMAGED_ZIP
+from passby.node.parsing.import_file_helpers import DAMAGED_ZIP
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 

@@ -21,7 +21,7 @@ from passby.geo.categories import is_joined, parse_category
 from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
 from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean
-from passby.node.parsing.import_files import IMPORT_FILE_MAX
+from passby.node.parsing.import_file_helpers import IMPORT_FILE_MAX
 from passby.node.parsing.lot_fields import COLUMNS
 from passby.node.parsing.numbers import shown
 from passby.node.parsing.times import parse_until

@@ -37,7 +37,7 @@ from passby.node.features.imports.readers.lot_draft import (
     open_text,
     until_of,
 )
-from passby.node.features.imports.readers.offer_terms import why_gone
+from passby.node.features.imports.readers.schemaorg_offer_terms import why_gone
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.charset import UTF_8, encoding_of
 from passby.node.parsing.gtin import product_gtin

@@ -23,8 +23,8 @@ from passby.node.parsing.calendar_words import MONTHS
 from passby.node.parsing.day_phrases import month_first_of
 from passby.node.parsing.money_words import CURRENCIES, EACH, GIFTS, WHOLE
 from passby.node.parsing.numbers import mark_of
-from passby.node.parsing.table_loader import folded, meanings_of
-from passby.node.parsing.table_loader import folded_words as words
+from passby.node.parsing.word_table_loader import folded, meanings_of
+from passby.node.parsing.word_table_loader import folded_words as words
 from passby.protocol.units import TO_BASE, Unit
 
 # Normalisation of free-form price cells to a single price that the parser accepts.

@@ -23,7 +23,7 @@ from passby.node.features.imports.readers.number_conventions import (
     bare_prices_in,
     has_dollars,
 )
-from passby.node.features.imports.readers.rows import RowReader
+from passby.node.features.imports.readers.row_to_listing import RowReader
 from passby.node.features.imports.readers.status_remarks import unmarked
 from passby.node.parsing.ambiguity import AmbiguousInput, LocaleConventions
 from passby.node.parsing.amounts import TypedAmount, show_amount
@@ -31,8 +31,8 @@ from passby.node.parsing.money_words import GIFTS
 from passby.node.parsing.numbers import shown
 from passby.node.parsing.offer_sentence import ONE, Sentence, read_sentence
 from passby.node.parsing.prices import show_price
-from passby.node.parsing.table_loader import folded
 from passby.node.parsing.times import from_ms
+from passby.node.parsing.word_table_loader import folded
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 

@@ -1,7 +1,7 @@
 """Reader for schema.org JSON-LD. Each Offer becomes an offer and each Demand a request.
 
-`jsonld_graph` finds these objects, including within products, lists and catalogues. `offer_terms`
-parses their prices. The following properties are read:
+`jsonld_graph` finds these objects, including within products, lists and catalogues.
+`schemaorg_offer_terms` parses their prices. The following properties are read:
 
     itemOffered                     name, description, category, brand, gtin, gtin8 to gtin14,
                                     itemCondition, expires, and compatible products from
@@ -79,7 +79,7 @@ from passby.node.features.imports.readers.lot_draft import (
     way_of,
 )
 from passby.node.features.imports.readers.number_conventions import TableConventions
-from passby.node.features.imports.readers.offer_terms import (
+from passby.node.features.imports.readers.schemaorg_offer_terms import (
     begins_ms,
     code_in,
     current_price,

@@ -7,8 +7,8 @@ from functools import lru_cache
 from typing import Final
 
 from passby.node.features.imports.readers.column_headers import SOLD, TAKEN
-from passby.node.parsing.table_loader import folded
-from passby.node.parsing.table_loader import folded_words as words
+from passby.node.parsing.word_table_loader import folded
+from passby.node.parsing.word_table_loader import folded_words as words
 
 _FILLERS: Final = words("""
     already schon bereits leider al reeds helaas deja malheureusement ya lamentablemente sorry

@@ -70,7 +70,7 @@ from passby.node.features.imports.readers.number_conventions import (
     is_bare,
 )
 from passby.node.features.imports.readers.passby_export import as_lots
-from passby.node.features.imports.readers.rows import RowReader
+from passby.node.features.imports.readers.row_to_listing import RowReader
 from passby.node.features.imports.readers.table_cells import is_mistyped
 from passby.node.features.imports.readers.unrelated_tables import not_goods_warning
 from passby.node.parsing.numbers import shown
@@ -257,7 +257,7 @@ def find_table(
     if signature != _ZIP_SIGNATURE:
         return text_grid(path, known)
     # Imported lazily: every command loads this module, and few files are spreadsheets.
-    from passby.node.features.imports.readers.sheets import sheet_grid
+    from passby.node.features.imports.readers.sheet_selection import sheet_grid
 
     return sheet_grid(path, known, IMPORT_ROWS_MAX if rows_max is None else rows_max)
 

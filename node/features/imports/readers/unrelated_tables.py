@@ -14,7 +14,7 @@ from typing import Final
 from passby.node.features.imports.readers.cell_grid import GridRow
 from passby.node.features.imports.readers.column_headers import ColumnHeader, HeaderRow
 from passby.node.features.imports.readers.column_mapping import columns_of
-from passby.node.parsing.table_loader import folded, phrases, tables
+from passby.node.parsing.word_table_loader import folded, phrases, tables
 from passby.protocol.i18n import gettext as _
 
 _KEYWORDS: Final = {

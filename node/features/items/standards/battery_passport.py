@@ -34,8 +34,8 @@ from passby.node.features.items.standards.epcis_vocabulary import (
 from passby.node.features.items.standards.item_draft import ThingDraft, ThingNotes
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Battery, Product
 from passby.protocol.limits import AMOUNT_MAX
-from passby.protocol.product_description import Battery, Product
 
 
 class BatteryReader(StrEnum):

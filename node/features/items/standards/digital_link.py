@@ -25,7 +25,7 @@ from passby.node.features.items.standards.gs1_keys import (
 from passby.node.parsing.epoch_ms import from_ms
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import UsageError
-from passby.protocol.product_description import Product
+from passby.protocol.item_event_payloads import Product
 
 LINKS_MAX: Final = 256
 """Maximum number of links read from one linkset. GS1 defines about sixty link types."""

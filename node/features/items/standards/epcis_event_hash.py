@@ -24,7 +24,7 @@ from hashlib import sha256
 from typing import Any, Final
 
 from passby.node.features.items.standards.gs1_keys import canonical_link
-from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.word_table_loader import lines_of, tables
 
 _TABLES: Final = tables(__file__)
 

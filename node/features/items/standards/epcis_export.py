@@ -25,6 +25,7 @@ from passby.node.features.items.standards.epcis_vocabulary import (
 )
 from passby.node.parsing.epoch_ms import from_ms
 from passby.node.parsing.json_value import Json
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import (
     LEAVING,
     ItemEventKind,
@@ -33,7 +34,6 @@ from passby.protocol.item_events import (
     encode_steps,
     replay_item_events,
 )
-from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
 PROOF: Final = "passby:proof"

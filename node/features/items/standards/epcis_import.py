@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from passby.ledger.item_provenance import ThingHistory, read_history
-from passby.node.features.items.standards.data_integrity import did_of, key_of, verify_proof
+from passby.node.features.items.standards.credential_signatures import did_of, key_of, verify_proof
 from passby.node.features.items.standards.epcis_event_hash import event_id
 from passby.node.features.items.standards.epcis_export import PROOF, epcis_document
 from passby.node.features.items.standards.epcis_items import things_in
@@ -37,9 +37,9 @@ from passby.node.parsing.json_value import Json
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
+from passby.protocol.item_event_payloads import Detail
 from passby.protocol.item_events import ItemEventKind, LifeStep, read_steps, replay_item_events
 from passby.protocol.keys import verify
-from passby.protocol.product_description import Detail
 
 EPCIS_EVENTS_MAX: Final = 20_000
 """Maximum number of events in one document: five full histories, or a small workshop's year."""

@@ -44,9 +44,9 @@ from passby.node.parsing.gtin import gtin_or_none
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import LEAVING, ItemEventKind
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
-from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import TO_BASE, Unit, to_base
 
 EARLIER_LINES_MAX: Final = 40

@@ -12,9 +12,9 @@ from typing import Any, Final, NamedTuple
 
 from passby.node.features.items.standards.gs1_keys import BATCH, GTIN, HOST, SERIAL, path_of
 from passby.node.parsing.epoch_ms import to_ms
-from passby.node.parsing.table_loader import meanings_of, tables
+from passby.node.parsing.word_table_loader import meanings_of, tables
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Product
 
 _TABLES: Final = tables(__file__)
 

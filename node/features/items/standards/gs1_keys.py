@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 from urllib.parse import quote, unquote, urlsplit
 
 from passby.node.parsing.gtin import check_digit
-from passby.node.parsing.table_loader import meanings_of, tables
+from passby.node.parsing.word_table_loader import meanings_of, tables
 
 HOST: Final = "https://id.gs1.org"
 GTIN, BATCH, SERIAL, VARIANT, THIRD_PARTY_SERIAL = "01", "10", "21", "22", "235"

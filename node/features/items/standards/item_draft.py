@@ -9,8 +9,8 @@ from msgspec import Meta
 
 from passby.node.parsing.json_value import Json
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Detail, Product
 
 ScannedPart = Literal["name", "best_before", "repairs", "recalls", "battery", "give_back", "offer"]
 """A detail of an item that its owner can reveal to people who scan its label."""

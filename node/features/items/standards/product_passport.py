@@ -1,9 +1,9 @@
 """Export and import of UNTP 0.7 Digital Product Passports.
 
 UNTP is the UN Transparency Protocol. A passport is a verifiable credential in JSON, which
-`data_integrity.prove` signs. It describes the product and names its issuer, but contains none of
-the item's events, previous owners or storage locations. Fields that the schema requires but passby
-does not know, such as the country in which an old ladder was made, are written as "unknown".
+`credential_signatures.prove` signs. It describes the product and names its issuer, but contains
+none of the item's events, previous owners or storage locations. Fields that the schema requires but
+passby does not know, such as the country in which an old ladder was made, are written as "unknown".
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from passby.node.features.items.standards.battery_passport import BatteryReader, view
-from passby.node.features.items.standards.data_integrity import did_of
+from passby.node.features.items.standards.credential_signatures import did_of
 from passby.node.features.items.standards.epcis_vocabulary import (
     OWN_FIELDS,
     day_end_ms,
@@ -41,8 +41,8 @@ from passby.node.parsing.gtin import gtin_or_none
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Battery, Material, Product
 from passby.protocol.limits import AMOUNT_MAX, MATERIALS_MAX
-from passby.protocol.product_description import Battery, Material, Product
 from passby.protocol.units import TO_BASE, Unit, to_base
 
 CONTEXTS: Final = (
@@ -200,7 +200,7 @@ def read_passport(document: Any) -> Product:
     """Parse a UNTP product passport into a `Product`, ignoring fields that it cannot hold.
 
     Passports of earlier versions, such as 0.6, are also accepted. The signature is not checked: use
-    `data_integrity.verify_proof` for that.
+    `credential_signatures.verify_proof` for that.
 
     Raises:
         UsageError: the passport has no product name, or its battery data is invalid.

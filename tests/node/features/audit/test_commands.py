@@ -18,7 +18,7 @@ from tests.protocol.chains import Deal, Party
 
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
-from passby.ledger.verdicts import Head
+from passby.ledger.validation_verdicts import Head
 from passby.node.cli import run
 from passby.node.features.audit import parallel_replay as audit_processes_module
 from passby.node.features.audit.parallel_replay import AuditProcesses, audit_processes

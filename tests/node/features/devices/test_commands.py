@@ -17,7 +17,7 @@ import pytest
 from tests.shell import run_passby
 
 from passby.geo.cells import cell_at, topic_cell
-from passby.ledger.device_status import certificate_in
+from passby.ledger.device_chain_status import certificate_in
 from passby.ledger.entry_drafts import Draft, compose
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
@@ -26,7 +26,7 @@ from passby.node.cli import run
 from passby.node.clock import machine_clock
 from passby.node.home.config import Config
 from passby.node.home.data_directory import Home
-from passby.node.trust.device_identity import Identity
+from passby.node.trust.own_device_identity import Identity
 from passby.protocol.entry_types import AT_MS_MAX, EntryType
 from passby.protocol.keys import Certificate, root_from_words
 from passby.protocol.root_statements import ForkResolution

@@ -10,13 +10,13 @@ from trio.testing import MockClock
 
 from passby.node.features.discovery import port_mapping
 from passby.node.features.discovery.port_mapping import PortState, RouterPorts
+from passby.node.network.default_gateway import Router
 from passby.node.network.port_mapping_state import (
     MappingProtocol,
     NotOpened,
     OpenedPort,
     WantedPort,
 )
-from passby.node.network.routing_table import Router
 
 OUTER = IPv4Address("80.1.0.2")
 EVERYWHERE = ["/ip4/0.0.0.0/tcp/4411"]

@@ -18,6 +18,7 @@ from passby.node.features.discovery.pcp_messages import (
     parse_port_answer,
 )
 from passby.node.features.discovery.upnp import read_location
+from passby.node.network.default_gateway import Router, passing_in, routes_v4_in, routes_v6_in
 from passby.node.network.port_mapping_state import (
     MappingProtocol,
     NotOpened,
@@ -25,7 +26,6 @@ from passby.node.network.port_mapping_state import (
     WantedPort,
     read_opened,
 )
-from passby.node.network.routing_table import Router, passing_in, routes_v4_in, routes_v6_in
 from passby.protocol.errors import RemoteError
 
 OWN = IPv4Address("192.168.1.2")

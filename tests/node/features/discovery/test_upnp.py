@@ -11,8 +11,8 @@ from ipaddress import ip_address
 import pytest
 
 from passby.node.features.discovery.upnp import UPNP_TEXT_MAX, _open
+from passby.node.network.default_gateway import Router
 from passby.node.network.port_mapping_state import NotOpened, WantedPort
-from passby.node.network.routing_table import Router
 
 HERE = ip_address("127.0.0.1")
 DEVICE = "<device><deviceType>urn:schemas-upnp-org:device:{}:1</deviceType>{}</device>"

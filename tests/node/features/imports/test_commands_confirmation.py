@@ -19,9 +19,9 @@ from passby.node.cli import run
 from passby.node.cli.file_arguments import taken_photos
 from passby.node.cli.framework import Session
 from passby.node.features.imports.api import STOCK_ROWS_MAX
+from passby.node.features.imports.import_client import BATCH
 from passby.node.features.imports.readers.cell_grid import GridRow
-from passby.node.features.imports.readers.rows import RowReader
-from passby.node.features.imports.upload import BATCH
+from passby.node.features.imports.readers.row_to_listing import RowReader
 from passby.node.features.sensors.registry import SensorSettings
 from passby.protocol.keys import SigningKey
 

@@ -24,9 +24,9 @@ from passby.node.features.imports.watched_folder import WatchedFolders
 from passby.node.home.config import Config
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.participant import Participant
-from passby.node.pictures.exchange import PhotoResizer
+from passby.node.pictures.peer_transfer import PhotoResizer
 from passby.node.storage.writer_thread import InlineStorage
-from passby.node.trust.device_identity import Identity
+from passby.node.trust.own_device_identity import Identity
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.payloads import Offer, decode_payload

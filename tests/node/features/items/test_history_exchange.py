@@ -18,8 +18,8 @@ from passby.node.features.items.inventory import OwnThing
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.network.rpc import ask
 from passby.protocol.errors import RefusedError, RemoteError, UsageError
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Product
 from passby.protocol.trade import TradeState
 from passby.protocol.units import Unit
 

@@ -12,8 +12,8 @@ from passby.ledger.item_provenance import check, read_history
 from passby.node.features.items.item_index import EVENTS_MAX
 from passby.node.features.items.standards.item_draft import DraftEvent, ThingDraft, ThingNotes
 from passby.protocol.errors import RefusedError
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Detail, Product
 
 
 @pytest.fixture

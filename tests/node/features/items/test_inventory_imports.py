@@ -8,11 +8,11 @@ import pytest
 from tests.node.networks import MemoryMaker
 from tests.node.street import Household, street
 
-from passby.node.features.items.documents import ThingImports
+from passby.node.features.items.document_import_export import ThingImports
 from passby.node.features.items.standards.item_draft import ThingDraft, ThingNotes
 from passby.protocol.errors import RefusedError
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Product
 
 
 @pytest.fixture

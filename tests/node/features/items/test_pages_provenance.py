@@ -8,7 +8,7 @@ import pytest
 from tests.node.web.browsers import Browser, seen
 
 from passby.node.lab.demo.local_cluster import wait_for
-from passby.node.parsing.periods import parse_period
+from passby.node.parsing.reporting_periods import parse_period
 from passby.node.parsing.times import local_zone
 
 pytestmark = pytest.mark.e2e

@@ -12,7 +12,7 @@ from tests.node.street import Household, Street, street
 from passby.node.features.items import provenance_checks as holders
 from passby.node.features.items.provenance_checks import ProvenanceChecker
 from passby.node.features.items.standards.item_draft import ThingDraft
-from passby.protocol.product_description import Product
+from passby.protocol.item_event_payloads import Product
 
 BIKE: dict[str, Any] = {
     "name": "Bike",

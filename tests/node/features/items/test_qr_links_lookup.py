@@ -9,12 +9,12 @@ from tests.node.features.items.facts_server import NUTELLA, facts_server
 from tests.node.networks import MemoryMaker
 from tests.node.street import street
 
-from passby.node.features.items.documents import ThingDocuments
+from passby.node.features.items.document_import_export import ThingDocuments
 from passby.node.features.items.open_food_facts import FoodFacts, ProductFacts
 from passby.node.features.items.product_barcodes import ProductCodes
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.config import Config
-from passby.node.pictures.exchange import Pictures
+from passby.node.pictures.peer_transfer import Pictures
 from passby.node.pictures.store import PictureStore
 
 

@@ -12,8 +12,8 @@ from passby.geo.product_kinds import kind_of
 from passby.ledger.entry_drafts import Draft, OpenStock, compose
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore
-from passby.node.features.learning.market_history import DAY_MS, History
 from passby.node.features.learning.trained_models import Learned, learn
+from passby.node.features.learning.training_data import DAY_MS, History
 from passby.protocol.entry import payload_hash
 from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import SigningKey

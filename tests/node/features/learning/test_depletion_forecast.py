@@ -6,13 +6,13 @@ from collections.abc import AsyncIterator
 
 import pytest
 from tests.node.features.items.test_history_exchange import FLUID
-from tests.node.features.sensors.test_rule_drafts import watching
+from tests.node.features.sensors.test_inventory_rule_runner import watching
 from tests.node.networks import MemoryMaker
 from tests.node.street import Street, street
 
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.features.learning.depletion_forecast import DepletionForecaster
-from passby.node.features.learning.market_history import DAY_MS
+from passby.node.features.learning.training_data import DAY_MS
 from passby.node.features.sensors.rule_parser import read_when
 from passby.node.market.inventory_rules import InventoryRule
 from passby.protocol.item_events import ItemEventKind

@@ -7,8 +7,8 @@ import math
 import numpy as np
 import pytest
 
+from passby.node.features.learning.demand_forecast_models import chance_up_to, quantile
 from passby.node.features.learning.depletion_forecast import _gamma_above
-from passby.node.features.learning.model_selection import chance_up_to, quantile
 from passby.node.features.learning.price_planning import _falling
 from passby.node.features.learning.recommendations import _solve
 

@@ -11,8 +11,8 @@ from tests.node.api.page import ROUTES, Seen
 from passby.geo.cells import cell_at, cell_text
 from passby.node.cli import run
 from passby.node.clock import machine_clock
-from passby.node.features.learning.market_history import DAY_MS
 from passby.node.features.learning.trained_models import Learned, OwnDeed
+from passby.node.features.learning.training_data import DAY_MS
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 HONEY = (300, 400, 450, 500, 900)

@@ -15,8 +15,8 @@ from passby.geo.cells import cell_text
 from passby.geo.lexicon.classify import listed_categories
 from passby.node.features.items.standards.item_draft import ThingDraft
 from passby.node.features.learning.components import KindsAtHome, Learner, OfferHints
-from passby.node.features.learning.market_history import DAY_MS
 from passby.node.features.learning.search_counts import SEASON_DAYS, OwnSearches, SearchPool
+from passby.node.features.learning.training_data import DAY_MS
 from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
 from passby.node.notifications.notice_store import NoticeStore

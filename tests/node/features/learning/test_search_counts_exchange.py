@@ -10,7 +10,6 @@ from tests.node.street import street
 
 from passby.geo.lexicon.classify import listed_categories
 from passby.node.features.learning import search_counts as search_pool
-from passby.node.features.learning.market_history import DAY_MS
 from passby.node.features.learning.search_counts import (
     POOL_HOMES_MIN,
     SEASON_DAYS,
@@ -20,6 +19,7 @@ from passby.node.features.learning.search_counts import (
     parse_searches,
     season_at,
 )
+from passby.node.features.learning.training_data import DAY_MS
 from passby.node.lab.simulate.memory_stream import MemoryStream
 from passby.node.market.name_classifier import NameClassifier
 from passby.protocol.errors import RemoteError

@@ -21,9 +21,9 @@ from passby.node.network.rpc import ask
 from passby.node.network.token_bucket import Buckets
 from passby.node.participant import PrivateData
 from passby.protocol.errors import LocalError, RefusedError, RemoteError
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.limits import NOTICES_ASKED_MAX
 from passby.protocol.maker_notice import MakerNotice, NoticeKind
-from passby.protocol.product_description import Product
 
 GTIN = "4012345678901"
 DAY_MS = 24 * 3600 * 1000

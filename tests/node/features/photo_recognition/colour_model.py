@@ -10,8 +10,8 @@ from typing import Final
 import numpy as np
 from PIL import Image
 
-from passby.node.features.photo_recognition.download import HubFile
-from passby.node.features.photo_recognition.name_matching import ThingVectors
+from passby.node.features.photo_recognition.embedding_matching import ThingVectors
+from passby.node.features.photo_recognition.model_download import HubFile
 
 COLOURS: Final = ("kitchen/frying-pan", "food/lemons", "")
 """What it sees in red, in green and in blue."""

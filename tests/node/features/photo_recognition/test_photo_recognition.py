@@ -17,8 +17,8 @@ from tests.node.web.browsers import Browser, listed, seen, words
 from tests.node.web.conftest import both
 
 from passby.geo.lexicon.classify import called
+from passby.node.features.photo_recognition.embedding_matching import ThingVectors
 from passby.node.features.photo_recognition.model_manager import FILE, PhotoModel
-from passby.node.features.photo_recognition.name_matching import ThingVectors
 from passby.node.lab.bench import photo_recognition as bench
 from passby.node.lab.demo.local_cluster import wait_for
 from passby.protocol.errors import LocalError, RefusedError

@@ -18,7 +18,7 @@ from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trade.price_negotiation import MeetingPlace
-from passby.node.trust.device_identity import Identity
+from passby.node.trust.own_device_identity import Identity
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.keys import Certificate, SigningKey

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.rides.track_times import has_month_first, ms_of
+from passby.node.features.rides.track_point_validation import has_month_first, ms_of
 from passby.node.features.rides.tracks import next_way, read_trips, split_trips, thinned, ways
 from passby.protocol.errors import UsageError
 

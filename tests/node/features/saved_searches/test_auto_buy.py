@@ -23,8 +23,8 @@ from passby.node.storage.trade_queries import terms_in
 from passby.node.trade.automation_rules import parse_rules
 from passby.protocol.direct_messages import MessageKind, QueueTotals, Quote, Seek, Status, compose
 from passby.protocol.errors import ConfigError
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.maker_notice import MakerNotice, NoticeKind
-from passby.protocol.product_description import Product
 from passby.protocol.trade import Trade, TradeState
 
 TEA: dict[str, Any] = {

@@ -11,7 +11,7 @@ from tests.node.street import Household, street
 
 from passby.geo.match import Match
 from passby.node.clock import machine_clock
-from passby.node.features.saved_searches.garage import Garage, fits
+from passby.node.features.saved_searches.owned_vehicles_and_devices import Garage, fits
 from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.market.listing import read_listed
 from passby.protocol.errors import RefusedError, UsageError
@@ -131,7 +131,9 @@ def test_the_garage_keeps_what_is_added_and_names_what_fits(
     for wrong in ("", "2009", "x" * 65):
         with pytest.raises(UsageError):
             garage.add(wrong)
-    monkeypatch.setattr("passby.node.features.saved_searches.garage.GARAGE_MAX", 1)
+    monkeypatch.setattr(
+        "passby.node.features.saved_searches.owned_vehicles_and_devices.GARAGE_MAX", 1
+    )
     full = Garage(path)
     with pytest.raises(RefusedError, match="1 things are kept already"):
         full.add("Saab 9-3")

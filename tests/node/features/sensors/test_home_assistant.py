@@ -30,8 +30,8 @@ from passby.node.features.sensors.reading_types import SensorReading
 from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.features.sensors.sources import SensorSources
 from passby.protocol.errors import UsageError
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Product
 
 _CONFIG = "homeassistant/device/passby_ann/config"
 _MEASUREMENT = {"measurement"}

@@ -13,7 +13,7 @@ import msgspec
 import pytest
 from tests.node.every_byte import every_byte_sent
 from tests.node.features.items.test_history_exchange import FLUID, handed, offered
-from tests.node.features.sensors.test_rule_drafts import watching
+from tests.node.features.sensors.test_inventory_rule_runner import watching
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import HOME, Street, street
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-from tests.node.market.test_own_offers import DAY_MS, NOW_MS, Household
+from tests.node.market.test_edit_own_listings import DAY_MS, NOW_MS, Household
 
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.api.lots import LotsApi, LotsJson

@@ -6,7 +6,7 @@ import pytest
 
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore
-from passby.ledger.verdicts import Append
+from passby.ledger.validation_verdicts import Append
 from passby.node.lab.bench import parallel_ingest
 from passby.node.lab.bench.ledger import AUTHORS, workload
 

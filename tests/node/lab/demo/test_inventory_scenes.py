@@ -22,7 +22,7 @@ pytestmark = pytest.mark.e2e
 LISTENS = """
 import sys, time
 from pathlib import Path
-from passby.node.lab.demo.story import DemoGuard
+from passby.node.lab.demo.demo_script import DemoGuard
 from passby.node.lab.demo.inventory_scenes import shelf_sensor
 
 folder = Path(sys.argv[1])

@@ -35,7 +35,7 @@ from passby.node.features.items.standards.item_draft import (
     RejectedRow,
     ThingDraft,
 )
-from passby.node.parsing.import_files import DAMAGED_ZIP, IMPORT_FILE_MAX
+from passby.node.parsing.import_file_helpers import DAMAGED_ZIP, IMPORT_FILE_MAX
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 

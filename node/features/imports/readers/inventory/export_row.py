@@ -36,7 +36,7 @@ from passby.node.parsing.html_text import NAME_MAX, clean
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.numbers import parse_number, shown
 from passby.node.parsing.prices import decimals_of, parse_price
-from passby.node.parsing.table_loader import words
+from passby.node.parsing.word_table_loader import words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX

@@ -24,11 +24,11 @@ from passby.node.features.items.standards.item_draft import (
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.html_text import WORD_MAX
 from passby.node.parsing.numbers import shown
-from passby.node.parsing.table_loader import folded, tables
+from passby.node.parsing.word_table_loader import folded, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Product
 
 _INVENTORY_HEADERS: Final = tables(__file__)
 """Header phrases for the fields that occur in household inventories but not in shop lists."""

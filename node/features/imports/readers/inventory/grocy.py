@@ -38,11 +38,11 @@ from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.gtin import product_gtin
 from passby.node.parsing.html_text import without_markup
 from passby.node.parsing.numbers import parse_number
-from passby.node.parsing.table_loader import tables, words
+from passby.node.parsing.word_table_loader import tables, words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Product
 
 _TABLES: Final = tables(__file__)
 

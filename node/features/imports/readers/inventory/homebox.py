@@ -24,9 +24,9 @@ from passby.node.features.items.standards.item_draft import (
 )
 from passby.node.parsing.html_text import WORD_MAX
 from passby.protocol.i18n import gettext as _
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import ItemEventKind
 from passby.protocol.limits import TEXT_MAX
-from passby.protocol.product_description import Detail, Product
 
 NAME: Final = "Homebox"
 _ID: Final = re.compile(r"/(?:item|entity)/([0-9a-f-]{36})/?$")

@@ -32,9 +32,9 @@ from passby.node.features.items.standards.item_draft import (
     ThingNotes,
 )
 from passby.node.parsing.html_text import WORD_MAX
-from passby.node.parsing.table_loader import tables, words
+from passby.node.parsing.word_table_loader import tables, words
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Product
 
 _TABLES: Final = tables(__file__)
 

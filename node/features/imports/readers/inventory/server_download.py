@@ -19,7 +19,7 @@ from passby.node.features.imports.readers.inventory.tables import (
     ASKED_WITHIN_S,
 )
 from passby.node.network.http_client import HttpEndpoint, http_get
-from passby.node.parsing.import_files import IMPORT_FILE_MAX
+from passby.node.parsing.import_file_helpers import IMPORT_FILE_MAX
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 

@@ -31,8 +31,8 @@ from passby.node.features.items.standards.item_draft import (
     ThingNotes,
 )
 from passby.node.parsing.html_text import WORD_MAX, without_markup
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import ItemEventKind
-from passby.protocol.product_description import Product
 
 NAME: Final = "Snipe-IT"
 

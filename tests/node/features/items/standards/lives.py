@@ -6,6 +6,7 @@ from typing import Final
 
 from hypothesis import strategies as st
 
+from passby.protocol.item_event_payloads import Detail, Material, Product
 from passby.protocol.item_events import (
     BEGINNINGS,
     DESCRIBING,
@@ -16,7 +17,6 @@ from passby.protocol.item_events import (
     replay_item_events,
 )
 from passby.protocol.limits import AT_MS_MAX
-from passby.protocol.product_description import Detail, Material, Product
 from passby.protocol.units import Unit
 
 _HASHES: Final = st.binary(min_size=32, max_size=32)

@@ -20,8 +20,7 @@ from passby.node.features.items.standards.product_passport import (
 )
 from passby.node.parsing.item_description import read_said_battery
 from passby.protocol.errors import RemoteError, UsageError
-from passby.protocol.item_events import ItemEventKind, next_step, replay_item_events
-from passby.protocol.product_description import (
+from passby.protocol.item_event_payloads import (
     Battery,
     BatteryStatus,
     Product,
@@ -29,6 +28,7 @@ from passby.protocol.product_description import (
     decode_detail,
     encode_detail,
 )
+from passby.protocol.item_events import ItemEventKind, next_step, replay_item_events
 
 EBIKE = Product(
     name="Battery of an e-bike",

@@ -18,8 +18,8 @@ from passby.node.features.items.standards.epcis_export import epcis_document
 from passby.node.features.items.standards.epcis_import import read_epcis
 from passby.node.features.items.standards.epcis_items import EPCIS_THINGS_MAX
 from passby.protocol.errors import UsageError
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import ItemEventKind, LifeStep, next_step, replay_item_events
-from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
 NOW_MS = 1_800_000_000_000

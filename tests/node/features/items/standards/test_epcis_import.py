@@ -6,9 +6,9 @@ import pytest
 
 from passby.node.features.items.standards.epcis_import import draft_of
 from passby.protocol.errors import UsageError
+from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import ItemEventKind, LifeStep, next_step, signed_work
 from passby.protocol.keys import SigningKey
-from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
 FLUID = Product(name="Brake fluid", unit=Unit.MILLILITRE)

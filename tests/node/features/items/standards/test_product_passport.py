@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 from tests.node.features.items.standards.lives import products
 
-from passby.node.features.items.standards.data_integrity import (
+from passby.node.features.items.standards.credential_signatures import (
     canonical_json,
     did_of,
     prove,
@@ -25,8 +25,8 @@ from passby.node.features.items.standards.product_passport import (
     read_passport,
 )
 from passby.protocol.errors import UsageError
+from passby.protocol.item_event_payloads import Material, Product
 from passby.protocol.keys import SigningKey
-from passby.protocol.product_description import Material, Product
 
 KEY = SigningKey(bytes(32))
 ISSUER = Issuer(KEY.public, "Ada")

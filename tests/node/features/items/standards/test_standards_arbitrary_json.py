@@ -11,7 +11,11 @@ from hypothesis import strategies as st
 from tests.node.features.items.standards.test_epcis_event_hash import WORKSHOP
 from tests.node.features.items.standards.test_product_passport import BIKE, ISSUER, KEY, NOW_MS
 
-from passby.node.features.items.standards.data_integrity import canonical_json, prove, verify_proof
+from passby.node.features.items.standards.credential_signatures import (
+    canonical_json,
+    prove,
+    verify_proof,
+)
 from passby.node.features.items.standards.digital_link import WebLink, linkset, read_linkset
 from passby.node.features.items.standards.epcis_export import epcis_document
 from passby.node.features.items.standards.epcis_import import read_epcis
@@ -21,8 +25,8 @@ from passby.node.features.items.standards.product_passport import (
     read_passport,
 )
 from passby.protocol.errors import UsageError
+from passby.protocol.item_event_payloads import Product, decode_detail, encode_detail
 from passby.protocol.item_events import ItemEventKind, next_step
-from passby.protocol.product_description import Product, decode_detail, encode_detail
 
 _WORDS: Final = st.sampled_from(
     [

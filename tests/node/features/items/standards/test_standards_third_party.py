@@ -10,20 +10,20 @@ import pytest
 
 from passby.node.features.items.provenance_text import in_order, measure_words
 from passby.node.features.items.standards.battery_passport import battery_draft
-from passby.node.features.items.standards.data_integrity import did_of, prove
+from passby.node.features.items.standards.credential_signatures import did_of, prove
 from passby.node.features.items.standards.epcis_import import read_epcis, unwrapped
 from passby.node.features.items.standards.epcis_vocabulary import to_base64
+from passby.node.features.items.standards.gs1_barcodes import read_code
 from passby.node.features.items.standards.product_passport import (
     Issuer,
     passport_notes,
     product_passport,
     read_passport,
 )
-from passby.node.features.items.standards.scanned_code import read_code
 from passby.protocol.errors import UsageError
+from passby.protocol.item_event_payloads import Product
 from passby.protocol.item_events import ItemEventKind
 from passby.protocol.keys import SigningKey
-from passby.protocol.product_description import Product
 
 KEY = SigningKey(bytes(range(32)))
 NOW_MS = 1_800_000_000_000

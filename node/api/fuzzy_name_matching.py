@@ -1,0 +1,337 @@
+"""Fuzzy matching of typed words, such as "the ladder", "bo" or "it", against candidate names.
+
+The module also words the "Which one?" question for an ambiguous match. `resolve` collects the
+candidates.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from difflib import get_close_matches
+from typing import Final, NamedTuple
+
+from passby.node.api.limits import WHICH_SHOWN
+from passby.node.parsing.amount_words import CONTAINERS
+from passby.node.parsing.word_table_loader import lines_of, tables
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_folding import folded
+
+
+class Purpose(NamedTuple):
+    """The error message and hint to show when a name lookup finds nothing to act on.
+
+    Each intended action (the `for` parameter of `GET /v1/which`) has its own.
+    """
+
+    nothing: str
+    hint: str
+
+
+PURPOSES: Final = {
+    purpose: Purpose(*said.split(" | "))
+    for purpose, said in lines_of(tables(__file__)["purposes"]).items()
+}
+
+
+_STOP_WORDS: Final = frozenset(
+    {"a", "an", "and", "by", "for", "from", "i", "it", "my", "of", "one", "ones", "s", "that"}
+    | {"the", "their", "them", "this", "to", "with", "your", "about", "her", "hers", "his", "our"}
+    | {"theirs", "yours", "regarding", "der", "das", "den", "dem", "die", "ein", "eine", "einen"}
+    | {"mein", "meine", "meinen", "dein", "deine", "deinen", "deins", "seine", "ihre", "uber"}
+    | {"wegen", "vom", "von", "fur", "de", "het", "een", "mijn", "jouw", "over", "van", "voor"}
+)
+"""Stop words in English, German and Dutch, which do not help to identify a candidate."""
+POINTING: Final = frozenset({"it", "this", "that", "them", "to", "for"})
+"""Words such as "it" that stand in for a name when there is only one candidate."""
+_ORDINALS: Final = {
+    **dict.fromkeys(("first", "earliest", "oldest", "erste", "ersten", "erster", "eerste"), 0),
+    **dict.fromkeys(("second", "zweite", "zweiten", "zweiter", "tweede"), 1),
+    **dict.fromkeys(("third", "dritte", "dritten", "dritter", "derde"), 2),
+    **dict.fromkeys(("last", "latest", "newest", "letzte", "letzten", "letzter", "laatste"), -1),
+}
+"""Ordinal words, each mapped to an index into the candidates sorted by proposal time."""
+_TYPO_SIMILARITY_MIN: Final = 0.75
+"""Minimum `difflib` similarity for a word to count as a typo of another word.
+
+This allows two swapped letters in a four-letter word.
+"""
+_TYPO_LENGTH_MIN: Final = 4
+"""Minimum length of a word that is checked for typos. Shorter words match too many others."""
+_KEYWORD, _PREFIX, _INFLECTION, _EXACT = 2, 3, 4, 5
+"""Scores for how well a word matches a candidate, from weakest to strongest.
+
+The word is the brand or category, a prefix of a word in the name, an inflection of such a word, or
+an exact match. A typo scores 1.
+"""
+_ID_PREFIX_MIN: Final = 4
+"""Minimum length of a word that is treated as an ID prefix. A shorter one may be a number."""
+
+
+def plain_words(text: str) -> list[str]:
+    """Split `text` into words, ignoring case, accents and punctuation."""
+    return "".join(letter if letter.isalnum() else " " for letter in folded(text)).split()
+
+
+_CONTAINERS: Final = frozenset().union(*map(plain_words, CONTAINERS))
+"""Words for containers, such as "jar", which the names of listings usually omit."""
+
+
+class Candidate(NamedTuple):
+    """An object that a typed name may refer to, such as a listing, a trade or a person.
+
+    Attributes:
+        id: the ID that other routes accept for this object.
+        kind: the type of object, such as `offer`, `request`, `trade`, `quote`, `wish` (saved
+            search), `ride`, `person` or `device`. `thing` is a product in the user's list of cars
+            and devices (the garage), and `owned` is an inventory item.
+        name: the display name.
+        who: the name of the other person involved, or "" if there is none.
+        detail: text that distinguishes it from candidates with the same name and person.
+        gives: True if the user gives the goods to `who`, or False if they come from `who`.
+        more: additional search words, such as the brand and category.
+        further: more distinguishing details, in order of preference, used if `detail` is not
+            unique.
+        asked_ms: the time of a trade's proposal in Unix milliseconds, or 0 for other objects.
+    """
+
+    id: str
+    kind: str
+    name: str
+    who: str = ""
+    detail: str = ""
+    gives: bool = False
+    more: str = ""
+    further: tuple[str, ...] = ()
+    asked_ms: int = 0
+
+
+def telling_words(text: str) -> list[str]:
+    """Return the normalised words of `text` without stop words such as "the" and "my"."""
+    return [word for word in plain_words(text) if word not in _STOP_WORDS]
+
+
+class BestNamed(NamedTuple):
+    """The candidates that best match the user's words.
+
+    Attributes:
+        found: the best matches. If there were no words, all candidates match.
+        is_guess: a word matched only loosely, so the user must confirm the result.
+    """
+
+    found: list[Candidate]
+    is_guess: bool
+
+
+def named_by(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
+    """Return the candidates that match all of `words` and have the highest score."""
+    scored = [(_match_score(words, candidate), candidate) for candidate in among]
+    best = max((score for score, _ in scored), default=0)
+    return BestNamed(
+        [candidate for score, candidate in scored if score == best > 0], best < 2 * _PREFIX
+    )
+
+
+def placed(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
+    """Select a trade by an ordinal, as in "the first" or "bo's second", in order of proposal.
+
+    The result is empty if `words` do not have exactly one ordinal, or no trade is at that position.
+    """
+    indexes = [_ORDINALS[word] for word in words if word in _ORDINALS]
+    match = named_by([word for word in words if word not in _ORDINALS], among)
+    by_time = sorted(match.found, key=lambda candidate: candidate.asked_ms)
+    if len(indexes) != 1 or not by_time or not by_time[0].asked_ms or indexes[0] >= len(by_time):
+        return BestNamed([], is_guess=False)
+    return match._replace(found=[by_time[indexes[0]]])
+
+
+def mentioned(text: str, among: Iterable[Candidate]) -> list[Candidate]:
+    """Return the candidates with the most words of their name occurring anywhere in `text`.
+
+    Ties are broken by the name of the other person. Candidates that are not mentioned at all are
+    never returned.
+    """
+    text_words = telling_words(text)
+
+    def count(name: str) -> int:
+        return sum(
+            any(_is_same_word(word, name_word) for word in text_words)
+            for name_word in telling_words(name)
+        )
+
+    scored = [((count(candidate.name), count(candidate.who)), candidate) for candidate in among]
+    best = max((score for score, _ in scored), default=(0, 0))
+    return [candidate for score, candidate in scored if score == best > (0, 0)]
+
+
+def _is_same_word(word: str, other: str) -> bool:
+    return word == other or _are_inflections(word, other)
+
+
+def is_surely_named(words: Sequence[str], among: Iterable[Candidate]) -> bool:
+    """Return whether `words` clearly name at least one candidate.
+
+    A single word may be a prefix of a word in the name. Several words must each match a whole word
+    or an inflection.
+    """
+    min_score = _INFLECTION if len(words) > 1 else _PREFIX
+    return any(_match_score(words, candidate) >= 2 * min_score for candidate in among)
+
+
+def _match_score(words: Sequence[str], candidate: Candidate) -> int:
+    """Score a candidate by the worst match among `words`, or return 0 if any word has no match."""
+    name_words, extra_words = plain_words(candidate.name), plain_words(candidate.more)
+    all_words, worst = [*name_words, *plain_words(candidate.who)], _EXACT
+    for word in words:
+        score = _word_score(word, all_words, extra_words, candidate.id)
+        if not score and word in _CONTAINERS and not _CONTAINERS.issuperset(words):
+            score = _PREFIX  # "the jam jars" matches a listing called "jam"
+        worst = min(worst, score)
+        if not worst:
+            return 0
+    # Bonus for a complete name, so that "sofa" prefers "sofa" and the swap "sofa + honey" to "sofa
+    # cover".
+    lot_names = (plain_words(lot_name) for lot_name in candidate.name.split(" + "))
+    return 2 * worst + bool(words and any(set(lot_words) <= set(words) for lot_words in lot_names))
+
+
+def _word_score(
+    word: str, name_words: Sequence[str], extra_words: Sequence[str], candidate_id: str
+) -> int:
+    if word in name_words or (len(word) >= _ID_PREFIX_MIN and candidate_id.startswith(word)):
+        return _EXACT
+    if any(_are_inflections(word, name_word) for name_word in name_words):
+        return _INFLECTION
+    if len(word) > 1 and any(name_word.startswith(word) for name_word in name_words):
+        return _PREFIX
+    if word in extra_words:
+        return _KEYWORD
+    return int(
+        len(word) >= _TYPO_LENGTH_MIN
+        and bool(get_close_matches(word, name_words, 1, _TYPO_SIMILARITY_MIN))
+    )
+
+
+def _are_inflections(word: str, other: str) -> bool:
+    """Return whether two words differ only by a final "s" or "e", as plurals and genitives do."""
+    return any(
+        short + end == long for short, long in ((word, other), (other, word)) for end in "se"
+    )
+
+
+def told_apart(found: Sequence[Candidate]) -> list[Candidate]:
+    """Return the candidates, extending each `detail` until those with the same name differ."""
+    return [
+        candidate._replace(
+            detail=_unique_detail(
+                candidate, [other for other in found if _is_namesake(other, candidate)]
+            )
+        )
+        for candidate in found
+    ]
+
+
+def _unique_detail(candidate: Candidate, twins: Sequence[Candidate]) -> str:
+    details, ambiguous = (
+        [candidate.detail],
+        [twin for twin in twins if twin.detail == candidate.detail],
+    )
+    for index, further in enumerate(candidate.further):
+        remaining = [twin for twin in ambiguous if twin.further[index : index + 1] == (further,)]
+        if len(remaining) < len(ambiguous):
+            details.append(further)
+        ambiguous = remaining
+    if ambiguous:
+        details.append(candidate.id[:8])
+    return ", ".join(filter(None, details))
+
+
+def _is_namesake(candidate: Candidate, other: Candidate) -> bool:
+    """Return whether two different candidates have the same name and the same other person."""
+    return candidate.id != other.id and (folded(candidate.name), candidate.who) == (
+        folded(other.name),
+        other.who,
+    )
+
+
+def question(found: Sequence[Candidate], typed: str) -> str:
+    """Return a question that asks the user to choose a candidate, or to confirm the only one."""
+    if len(found) == 1:
+        return _("Did you mean {one}?", one=_describe(found[0]))
+    names, people = (
+        {folded(candidate.name) for candidate in found},
+        {candidate.who for candidate in found},
+    )
+    if len(names) > 1:
+        phrases = [_describe_among(candidate, found) for candidate in found]
+        return _("Which one? {choice}?", choice=_join_phrases(phrases, _("or")))
+    query = " ".join(word for word in typed.split() if telling_words(word))
+    subject = _one_line(query or found[0].name)
+    if len(people) == 1:
+        phrases = [_describe_by_detail(candidate) for candidate in found]
+    else:
+        phrases = [
+            _describe_by_person(candidate)
+            if len(people) == len(found)
+            else _describe_among(candidate, found)
+            for candidate in found
+        ]
+    choice = _join_phrases(phrases, _("or"))
+    return _("Which {what}? {choice}?", what=subject, choice=choice[0].upper() + choice[1:])
+
+
+def known(found: Sequence[Candidate]) -> str:
+    """Return a sentence that lists the candidates, as a hint after a name matched nothing."""
+    return _(
+        "There is {list}.",
+        list=_join_phrases([_describe(candidate) for candidate in found], _("and")),
+    )
+
+
+def _describe(candidate: Candidate) -> str:
+    fields = {"name": _one_line(candidate.name), "who": _one_line(candidate.who)}
+    if not candidate.who:
+        return _("“{name}”", **fields)
+    return (
+        _("“{name}” for {who}", **fields) if candidate.gives else _("“{name}” from {who}", **fields)
+    )
+
+
+def _describe_among(candidate: Candidate, candidates: Sequence[Candidate]) -> str:
+    """Describe a candidate, adding its detail if another has the same name and person."""
+    has_namesake = any(_is_namesake(candidate, other) for other in candidates)
+    return (
+        f"{_describe(candidate)} ({_one_line(candidate.detail)})"
+        if has_namesake
+        else _describe(candidate)
+    )
+
+
+def _describe_by_person(candidate: Candidate) -> str:
+    person = _one_line(candidate.who)
+    return (
+        _("the one for {who}", who=person)
+        if candidate.gives
+        else _("the one from {who}", who=person)
+    )
+
+
+def _describe_by_detail(candidate: Candidate) -> str:
+    """Format a candidate's name, followed by its detail or else its ID prefix in brackets."""
+    return f"“{_one_line(candidate.name)}” ({_one_line(candidate.detail) or candidate.id[:8]})"
+
+
+def _join_phrases(phrases: Sequence[str], conjunction: str) -> str:
+    """Join up to `WHICH_SHOWN` phrases into a list, ending in "N more" if any are left over."""
+    visible = list(phrases[:WHICH_SHOWN])
+    if len(phrases) > len(visible):
+        visible.append(_("{number} more", number=len(phrases) - len(visible)))
+    return (
+        visible[0]
+        if len(visible) == 1
+        else f"{', '.join(visible[:-1])}, {conjunction} {visible[-1]}"
+    )
+
+
+def _one_line(text: str) -> str:
+    """Collapse whitespace, so that a name chosen by someone else fits into a sentence."""
+    return " ".join(text.split())

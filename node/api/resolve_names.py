@@ -1,0 +1,580 @@
+"""Resolves a name that the user typed, such as "the ladder", to listings, trades or people.
+
+Every command and web page that acts on an offer, a trade or a person uses this module. The caller
+states a purpose, such as `accept` or `pause`, and candidates are searched in tiers. The first tier
+holds the objects for which the action is possible. Later tiers are searched only if nothing there
+matches, so that the action itself can explain why it is not possible.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import Any, Final, Literal
+
+from passby.geo.book_lots import BookLot, Side
+from passby.geo.lexicon.classify import SURE
+from passby.geo.limits import ANY_PRICE_MINOR
+from passby.ledger.open_lots import said_in
+from passby.node.api.fuzzy_name_matching import (
+    POINTING,
+    PURPOSES,
+    BestNamed,
+    Candidate,
+    is_surely_named,
+    known,
+    named_by,
+    placed,
+    question,
+    telling_words,
+    told_apart,
+)
+from passby.node.api.limits import API_LIST_MAX, WHICH_SHOWN
+from passby.node.api.lots import resting_lot
+from passby.node.api.messages import MessagesApi
+from passby.node.api.route_registration import ApiComponent
+from passby.node.api.trades import TradesApi
+from passby.node.feature import route
+from passby.node.market.listing_edit_entries import paused_amount
+from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject, between_people
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.display_formatting import show_amount, show_money
+from passby.node.parsing.json_value import Json
+from passby.node.parsing.times import local_zone, show_moment, show_until
+from passby.node.participant import Participant
+from passby.node.trust.reputation import ratings_of
+from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.payloads import Offer
+from passby.protocol.units import Unit
+
+WHICH_TRADES_MAX: Final = 100
+"""Number of recent trades searched when resolving a name, in addition to all open trades."""
+WHICH_WORDS_MAX: Final = 200
+"""Maximum length in characters of the text to resolve. Longer than any name that users type."""
+WHICH_BEGUN_MAX: Final = 12
+"""Maximum number of words at the start of a sentence that can form a name."""
+
+_Tiers = Sequence[Callable[[], Iterable[Candidate]]]
+"""Sources of candidates, in the order in which they are searched."""
+_TURN_STEPS: Final = frozenset({"accept", "handover", "return", "putback"})
+"""Purposes that apply to a trade if its `your_turn` list has the command of the same name."""
+_MONEY_STEPS: Final = frozenset({"pay", "paid", "refund"})
+_STEPS: Final = _TURN_STEPS | _MONEY_STEPS | {"decline", "receive", "later", "cancel", "remind"}
+"""Trade steps for which the user is asked to choose only among trades that allow the step now."""
+_MEETING_STATES: Final = frozenset({"CONFIRMED", "NO_SHOW"})
+_PROMISED_STATES: Final = frozenset({"RESERVED", "CONFIRMED"})
+_FINISHED_STATES: Final = frozenset(
+    {"DECLINED", "LAPSED", "WITHDRAWN", "CANCELLED", "SETTLED", "RETURNED"}
+)
+
+
+class ResolveApi(ApiComponent):
+    """The route that resolves a typed name to a listing, trade, person or other object."""
+
+    def __init__(
+        self,
+        participant: Participant,
+        trading: TradesApi,
+        talking: MessagesApi,
+    ) -> None:
+        super().__init__(participant)
+        self._trades_api = trading
+        self._messages_api = talking
+        self._empty_errors: dict[str, Callable[[], RefusedError]] = {
+            name: partial(RefusedError, *why) for name, why in PURPOSES.items()
+        }
+        # Candidate tiers by purpose. Features add to this table.
+        self.places: dict[str, _Tiers] = {
+            "take": [self._others_offers, lambda: self._own_lots(Side.OFFER)],
+            "ask": [
+                self._others_offers,
+                self._others_requests,
+                lambda: self._own_lots(*Side),
+            ],
+            "wanted": [self._quotable_lots, lambda: self._own_lots(Side.REQUEST)],
+            "look": [
+                lambda: [*self._own_lots(*Side), *self._others_offers(), *self._others_requests()]
+            ],
+            "own": [lambda: self._own_lots(*Side)],
+            "offer": [lambda: self._own_lots(Side.OFFER)],
+            "request": [lambda: self._own_lots(Side.REQUEST)],
+            "pause": [
+                lambda: self._own_lots(Side.OFFER, paused=False),
+                lambda: self._own_lots(*Side),
+            ],
+            "resume": [
+                lambda: self._own_lots(Side.OFFER, paused=True),
+                lambda: self._own_lots(*Side),
+            ],
+            "quote": [self._quotes],
+            "bid": [self._bids],
+            "owned": [list],
+            "missing": [list],
+            "person": [self._people],
+            "device": [self._devices],
+        }
+
+    def knows(
+        self,
+        purpose: str,
+        named: Callable[[], Iterable[tuple[str, str]]],
+        nothing: Callable[[], RefusedError],
+    ) -> None:
+        """Let `GET /v1/which` look up a feature's objects by name, under a new `for` value.
+
+        Args:
+            purpose: the value of the `for` parameter that selects these objects.
+            named: returns the `(id, name)` pair of each object.
+            nothing: returns the error to raise if there are no such objects.
+        """
+        self._empty_errors[purpose] = nothing
+        self.places[purpose] = [
+            lambda: (Candidate(object_id, purpose, name) for object_id, name in named())
+        ]
+
+    @route("GET /v1/which")
+    async def which(self, for_: str = "look", words: str = "", name_max: int | None = None) -> Json:
+        """Return the listings, trades or other objects that the typed `words` may name.
+
+        If the match is uncertain, the response includes a clarifying question for the user.
+
+        Args:
+            for_: the intended action: a key of `PURPOSES`, or a value registered with `knows`.
+            words: words from the name of the object or the other person. "it" or "" matches every
+                candidate for which the action is possible.
+            name_max: the maximum number of leading words that form the name, as in "the ladder for
+                3 euro". The words after the name are returned as `rest`. If None, all words belong
+                to the name.
+        """
+        if for_ not in self._empty_errors:
+            raise UsageError(_("“{purpose}” is nothing that can be done.", purpose=for_[:20]))
+        if name_max is not None:
+            typed = words.split()
+            end = self._name_end(for_, typed[: min(name_max, WHICH_BEGUN_MAX)])
+            response = await self.which(for_, " ".join(typed[:end]))
+            return {**response, "rest": " ".join(typed[end:])}
+        if len(words) > WHICH_WORDS_MAX:
+            raise UsageError("That is too long for a name.", "One or two words are enough.")
+        query_words = telling_words(words)
+        first_tier, *later_tiers = self.places.get(for_) or self._trade_tiers(for_)
+        actionable_tiers = 1 if for_ in self.places else _ACTIONABLE_TRADE_TIERS
+        actionable = list(first_tier())
+        if for_ == "ask" and not words:  # a question can be about any offer or request
+            actionable += self._others_requests()
+        # Without search words, consider only the candidates for which the action is possible.
+        for tier_index, tier in enumerate(
+            (lambda: actionable, *(later_tiers if query_words else ()))
+        ):
+            candidates = list(tier())
+            match = named_by(query_words, candidates)
+            if match.is_guess:
+                match = self._fallback_match(query_words, candidates) or match
+            is_actionable = tier_index < actionable_tiers
+            if match.found and not is_actionable and for_ in _STEPS:
+                # The step is impossible for all matches, so do not ask the user to choose. The
+                # first match serves to explain why.
+                return {
+                    **_response_json(BestNamed(match.found[:1], is_guess=False), words),
+                    "now": False,
+                }
+            if match.found:
+                return {**_response_json(match, words), "now": is_actionable}
+        if (
+            query_words
+            and for_ in {"take", "ask"}
+            and (search_results := await self._search_offers(words))
+        ):
+            return {**_response_json(BestNamed(search_results, is_guess=True), words), "now": True}
+        if not query_words or not actionable:
+            raise self._empty_errors[for_]()
+        raise RefusedError(
+            _("Nothing here is called “{text}”.", text=words[:40]), known(actionable)
+        )
+
+    def names(self) -> tuple[list[str], list[str]]:
+        """Return the names of known people and the names of the user's own listings."""
+        lot_names = [lot.name for lot in self._own_lots(*Side) if lot.name]
+        return [person.name for person in self._people() if person.name], lot_names
+
+    def subjects(self, threads: Iterable[Json]) -> list[Subject]:
+        """Return the trades, bids, quotes, threads and listings that a sentence can refer to."""
+        trades = (
+            trade | {"is_rated": trade["fulfilled"] and self._is_rated(trade)}
+            for trade in self._trades()
+        )
+        subjects = between_people(trades, self._messages_api.quotes(), threads)
+        lots: dict[Literal["own", "offer", "request"], list[Candidate]] = {
+            "own": self._own_lots(*Side),
+            "offer": self._others_offers(),
+            "request": self._others_requests(),
+        }
+        return subjects + [
+            Subject(kind, candidate.id, candidate.name, candidate.who, STEPS_OF_LOTS[kind])
+            for kind, candidates in lots.items()
+            for candidate in candidates
+        ]
+
+    def _fallback_match(
+        self, words: Sequence[str], candidates: list[Candidate]
+    ) -> BestNamed | None:
+        """Match typed words to candidates by ordinal ("the first") or by meaning, or return None.
+
+        Matching by meaning works across languages: the German "Leiter" finds a listing named
+        "ladder".
+        """
+        if (by_ordinal := placed(words, candidates)).found:
+            return by_ordinal
+        similarity = self._node.market.meanings.same
+        # In "Tom's sled", drop the owner's name and compare only "sled".
+        queries = [
+            (
+                " ".join(
+                    word
+                    for word in words
+                    if not named_by([word], [_owner_candidate(candidate)]).found
+                ),
+                candidate,
+            )
+            for candidate in candidates
+        ]
+        scored = [
+            (similarity(query, candidate.name), candidate)
+            for query, candidate in queries
+            if query and candidate.name
+        ]
+        best = max((score for score, _ in scored), default=0)
+        matches = [candidate for score, candidate in scored if score == best >= _SIMILARITY_MIN]
+        return BestNamed(matches, is_guess=best < SURE) if matches else None
+
+    def _name_end(self, purpose: str, typed: Sequence[str]) -> int:
+        """Return the number of leading words in `typed` that form a name.
+
+        Prefers the longest prefix that clearly names a candidate. Failing that, the name is a
+        leading pronoun such as "it", or ends at the first significant word.
+        """
+        ends = [position for position, word in enumerate(typed, 1) if telling_words(word)]
+        for tier in self.places.get(purpose) or self._trade_tiers(purpose):
+            candidates = list(tier())
+            for end in reversed(ends):
+                if is_surely_named(telling_words(" ".join(typed[:end])), candidates):
+                    return end
+        is_pronoun = typed[:1] and typed[0].casefold() in POINTING
+        return 1 if is_pronoun or not ends else ends[0]
+
+    # --- offers and requests -----------------------------------------------------------------
+
+    def _own_lots(self, *sides: Side, paused: bool | None = None) -> list[Candidate]:
+        """Return the listings of all the user's devices as name lookup candidates, oldest first.
+
+        `paused` selects only paused or only active listings. None selects both.
+        """
+        node = self._node
+        books = {Side.OFFER: node.market.offers, Side.REQUEST: node.market.requests}
+        lots = [
+            lot for side in sides for device in node.circle.own for lot in books[side].by(device)
+        ]
+        paused_ids = node.own_offers.paused()
+        if Side.OFFER in sides:
+            listed_ids = {lot.id for lot in lots}
+            newest = {node.own_offers.newest(first) for first in paused_ids} - listed_ids
+            lots += filter(None, (resting_lot(node, lot) for lot in newest))
+        candidates: dict[str, Candidate] = {}
+        for lot in sorted(lots, key=lambda lot: (lot.at_ms, lot.id)):
+            if paused is None or (node.own_offers.first(lot.id) in paused_ids) is paused:
+                candidate = self._lot_candidate(lot)
+                # An edited offer has two versions while a proposal for the old one is open. List it
+                # only once.
+                candidates[candidate.id] = (
+                    candidate if lot.remaining else candidates.get(candidate.id, candidate)
+                )
+        return list(candidates.values())
+
+    def _other_lots(self, side: Side) -> list[Candidate]:
+        nearby = self._node.market.near(side, own=False, radius_m=_ANYWHERE_M, limit=API_LIST_MAX)
+        return [self._lot_candidate(lot) for lot, _ in nearby]
+
+    def _others_offers(self) -> list[Candidate]:
+        return self._other_lots(Side.OFFER)
+
+    def _others_requests(self) -> list[Candidate]:
+        return self._other_lots(Side.REQUEST)
+
+    def _quotable_lots(self) -> list[Candidate]:
+        """Return the listings that the user can quote a price for.
+
+        These are the user's own offers that have bids, and requests.
+        """
+        ids_with_bids = {bid.about for bid in self._node.quotes.unanswered()}
+        own = [
+            offer
+            for offer in self._own_lots(Side.OFFER)
+            if bytes.fromhex(offer.id) in ids_with_bids
+        ]
+        return [*own, *self._others_requests()]
+
+    async def _search_offers(self, text: str) -> list[Candidate]:
+        """Return other people's offers found by a search of brands, descriptions and synonyms."""
+        results = await self._node.market.search(
+            Side.OFFER, text, own=False, radius_m=_ANYWHERE_M, limit=WHICH_SHOWN + 1
+        )
+        return [self._lot_candidate(lot) for lot, _ in results]
+
+    def _lot_candidate(self, lot: BookLot) -> Candidate:
+        node = self._node
+        payload = said_in(node.chains.reader.record(lot.id))
+        is_own = lot.author in node.circle.own
+        quantity = lot.remaining or self._withheld_amount(lot)
+        ride_words = _RIDE_WORDS if lot.unit == Unit.SEAT else ""
+        minor = lot.price.total_minor(quantity, node.clock())
+        return Candidate(
+            (payload.first if payload and payload.first else lot.id).hex(),
+            "offer" if isinstance(payload, Offer) else "request",
+            payload.name if payload else lot.category,
+            "" if is_own else node.names.shown(lot.author),
+            _format_deal(
+                quantity,
+                str(lot.unit),
+                _("any price")
+                if lot.price.minor >= ANY_PRICE_MINOR
+                else show_money(minor, lot.price.currency),
+            ),
+            more=f"{lot.category} {payload.brand or '' if payload else ''} {ride_words}",
+            further=_times_of(lot),
+        )
+
+    def _withheld_amount(self, lot: BookLot) -> int:
+        """Return the quantity that a pause withholds from an offer, else the reserved quantity."""
+        stock = self._node.chains.reader.lot(lot.id)
+        return (
+            (paused_amount(self._node.chains, lot.author, stock) or stock.reserved) if stock else 0
+        )
+
+    def _quotes(self) -> list[Candidate]:
+        return [
+            _message_candidate(quote, "quote") for quote in self._messages_api.quotes()["quotes"]
+        ]
+
+    def _bids(self) -> list[Candidate]:
+        return [
+            _message_candidate(bid, "bid")
+            for bid in self._messages_api.quotes()["bids"]
+            if not bid["answered"]
+        ]
+
+    # --- trades ------------------------------------------------------------------------------
+
+    def _trades(self) -> list[Json]:
+        newest = self._trades_api.newest(WHICH_TRADES_MAX)
+        open_trades = self._trades_api.newest(only_open=True)
+        return list({trade["id"]: trade for trade in (*open_trades, *newest)}.values())
+
+    def _trade_tiers(self, purpose: str) -> _Tiers:
+        trades = self._trades()
+        actionable = [trade for trade in trades if self._is_possible(purpose, trade)]
+        ongoing = [trade for trade in trades if trade["state"] not in _FINISHED_STATES]
+        if purpose in {"say", "trade"}:
+            actionable = ongoing or trades[:1]
+        if purpose == "paid":
+            ongoing = [
+                trade
+                for trade in ongoing
+                if any(leg["own"] and leg["total_minor"] for leg in trade["legs"])
+            ]
+        with_command = [trade for trade in trades if purpose in _offered_purposes(trade)]
+        to_candidate = _proposal_candidate if purpose in {"accept", "decline"} else _trade
+        return [
+            partial(map, to_candidate, tier) for tier in (actionable, with_command, ongoing, trades)
+        ]
+
+    def _is_possible(self, purpose: str, trade: Json) -> bool:
+        """Return whether the action `purpose` is currently possible for a trade in JSON form."""
+        commands = [turn["command"].split() for turn in trade["your_turn"]]
+        is_party, state = trade["role"] != "observer", trade["state"]
+        match purpose:
+            case "decline":
+                return trade["role"] != "taker" and state == "PROPOSED" and bool(commands)
+            case "return":
+                return bool(trade["return_code"]) or any("return" in line for line in commands)
+            case "kept":
+                return trade["keep"] is not None and trade["keep"]["thing"] is None
+            case "accept" if self._has_reschedule_request(trade):
+                return True
+            case "receive":
+                # Skip commands with options: goods that are not handed over yet need `--amount`.
+                return any(line[1:2] == ["receive"] and len(line) == 3 for line in commands)
+            case "remind":
+                return is_party and (
+                    bool(trade["waiting_for"])
+                    or state == "CONFIRMED"
+                    or any(
+                        leg["own"] and leg["handed_over"] and leg["total_minor"] and not leg["paid"]
+                        for leg in trade["legs"]
+                    )
+                )
+            case "later":
+                return bool(trade["can_ask_later"]) and state not in {"PROPOSED", "RESERVED"}
+            case "cancel":
+                return is_party and (
+                    state in _PROMISED_STATES or any("cancel" in line for line in commands)
+                )
+            case "dispute":
+                return trade["role"] == "taker" and any(
+                    leg["handed_over"] and not leg["returned"] for leg in trade["legs"]
+                )
+            case "rate":
+                is_handed = state in {"IN_CUSTODY", "DELIVERED"} or any(
+                    leg["returned"] and leg["lent_s"] for leg in trade["legs"]
+                )
+                return (trade["fulfilled"] or is_handed) and not self._is_rated(trade)
+            case _ if purpose in _MONEY_STEPS:
+                return _is_money_step_possible(purpose, trade, commands)
+            case _:
+                return purpose in _TURN_STEPS and any(line[1:2] == [purpose] for line in commands)
+
+    def _has_reschedule_request(self, trade: Json) -> bool:
+        """Return whether another party is waiting for us to agree to a new handover date."""
+        request = trade["day_asked"]
+        return trade["state"] in _MEETING_STATES and request is not None and not request["said"]
+
+    def _is_rated(self, trade: Json) -> bool:
+        parsed_trade = self._node.desk.trade(bytes.fromhex(trade["id"]))
+        return any(
+            rating.author in self._node.circle.own
+            for rating in ratings_of(self._node.chains, parsed_trade)
+        )
+
+    # --- people and devices ------------------------------------------------------------------
+
+    def _people(self) -> list[Candidate]:
+        """Return a name lookup candidate for each other person whose name this node knows."""
+        node = self._node
+        known_keys = dict.fromkeys((*node.chains.heads, *node.circle.vouched_for()))
+        return [
+            Candidate(key.hex(), "person", name, detail=_("key {key}", key=key.hex()[:8]))
+            for key in node.names.one_of_each(known_keys)
+            if key not in node.circle.own and (name := node.names.of(key))
+        ]
+
+    def _devices(self) -> list[Candidate]:
+        node = self._node
+        return [
+            Candidate(
+                key.hex(),
+                "device",
+                node.names.shown(key),
+                detail=_("key {key}", key=key.hex()[:8]),
+            )
+            for key in sorted(node.circle.own - {node.chains.author})
+        ]
+
+
+_RIDE_WORDS: Final = "ride lift fahrt mitfahrt lift rit trajet viaje"
+"""Extra search words, in several languages, that match a listing for seats in a car."""
+_ANYWHERE_M: Final = 20_000_000
+_ACTIONABLE_TRADE_TIERS: Final = 2
+"""Number of leading tiers of trades for which the requested step is possible now.
+
+These are the trades that `_is_possible` selects, and those that list the command in `your_turn`.
+"""
+_SIMILARITY_MIN: Final = 0.6
+"""Minimum similarity of two product names for one to be suggested for the other.
+
+An example is "bike" and "child's bicycle".
+"""
+
+
+def _offered_purposes(trade: Json) -> set[str]:
+    """Return the names of the actions, such as "accept", in a trade's `your_turn` list."""
+    lines = [turn["command"].split() for turn in trade["your_turn"]]
+    return {"paid" if "--money" in line else line[1] for line in lines}
+
+
+def _is_money_step_possible(purpose: str, trade: Json, commands: Sequence[Sequence[str]]) -> bool:
+    """Return whether the action `purpose` (`pay`, `paid` or `refund`) applies to a trade."""
+    legs: list[dict[str, Any]] = trade["legs"]
+    if purpose == "paid":
+        return any("--money" in line for line in commands)
+    if purpose == "refund":
+        return any(leg["own"] and leg["paid_minor"] for leg in legs)
+    is_over = trade["state"] in _FINISHED_STATES - {"SETTLED"} or trade["state"] == "NO_SHOW"
+    return (
+        trade["role"] == "taker"
+        and not is_over
+        and any(leg["committed"] and leg["total_minor"] and not leg["paid"] for leg in legs)
+    )
+
+
+def _message_candidate(message: Json, kind: str) -> Candidate:
+    sender = message["other_name"] or message["other"][:8]
+    money = show_money(message["total_minor"], message["currency"])
+    return Candidate(
+        message["id"], kind, message["name"] or "?", sender, money, gives=kind == "bid"
+    )
+
+
+def _owner_candidate(candidate: Candidate) -> Candidate:
+    return Candidate("", "person", candidate.who)
+
+
+def _trade(trade: Json) -> Candidate:
+    """Return a trade as a name lookup candidate, named after the goods received or given."""
+    is_receiver = trade["role"] in {"taker", "observer"}
+    legs: list[dict[str, Any]] = [leg for leg in trade["legs"] if leg["own"] is not is_receiver]
+    leg = (legs or trade["legs"])[0]
+    other_name, key = (
+        (leg["lister_name"], leg["lister"])
+        if is_receiver
+        else (trade["taker_name"], trade["taker"])
+    )
+    minor, unit = leg["total_minor"], leg["unit"]
+    price = "" if minor is None else show_money(minor, leg["currency"])
+    detail = _format_deal(leg["amount"], unit, price)
+    name = other_name or (key or "")[:8]
+    is_swap = any(any_leg["lister"] == trade["taker"] for any_leg in trade["legs"])
+    lot_names = [named_leg["name"] or "?" for named_leg in (trade["legs"] if is_swap else [leg])]
+    proposed_text = _("asked {time}", time=show_moment(trade["at_ms"], local_zone()))
+    return Candidate(
+        trade["id"],
+        "trade",
+        " + ".join(lot_names),
+        name,
+        detail,
+        gives=not is_receiver,
+        further=(proposed_text,),
+        asked_ms=trade["at_ms"],
+    )
+
+
+def _proposal_candidate(trade: Json) -> Candidate:
+    """Return a proposed trade as a name lookup candidate, described by when it was proposed."""
+    candidate = _trade(trade)
+    return candidate._replace(detail=", ".join((candidate.detail, *candidate.further)), further=())
+
+
+def _times_of(lot: BookLot) -> tuple[str, ...]:
+    """Return phrases for a listing's times, to distinguish it from another at the same price."""
+    zone = local_zone()
+    phrases = [_("listed {time}", time=show_moment(lot.at_ms, zone))]
+    if lot.until_ms is not None:
+        phrases.insert(0, _("until {time}", time=show_until(lot.until_ms, zone)))
+    if lot.window is not None:
+        phrases.insert(0, _("from {time}", time=show_until(lot.window.from_ms, zone)))
+    return tuple(phrases)
+
+
+def _format_deal(amount: int, unit: str | None, price: str) -> str:
+    """Format a quantity and a price, such as "3 for €2". A single piece shows only the price."""
+    if unit is None or (amount == 1 and unit == Unit.PIECE and price):
+        return price
+    quantity = show_amount(TypedAmount(amount, Unit(unit)))
+    return _("{amount} for {price}", amount=quantity, price=price) if price else quantity
+
+
+def _response_json(match: BestNamed, text: str) -> Json:
+    """Build the response of `GET /v1/which`, with a question unless there is one sure match."""
+    candidates, is_sure = told_apart(match.found), len(match.found) == 1 and not match.is_guess
+    candidates_json = [fields._asdict() for fields in candidates[:API_LIST_MAX]]
+    for candidate in candidates_json:
+        del candidate["more"], candidate["further"], candidate["asked_ms"]
+    return {"found": candidates_json, "question": None if is_sure else question(candidates, text)}

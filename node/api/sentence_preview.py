@@ -1,0 +1,368 @@
+"""API routes that parse a typed sentence into a listing or a command, without publishing anything.
+
+The web UI displays the result next to the input, so the user sees what other people will read.
+Values in separate form fields override the sentence, and an invalid field does not prevent the
+others from being parsed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Annotated, Any, Final, Literal, TypeVar
+
+import msgspec
+import trio
+from msgspec import Meta
+
+from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.api.context import RunningApiComponent, RunningNode
+from passby.node.api.lots import LotsApi
+from passby.node.feature import route
+from passby.node.home.config import Config
+from passby.node.home.named_places import OwnPlaces
+from passby.node.nlu.action_ranking import Situation
+from passby.node.nlu.canonical_sentence import CARRIED, offer_text
+from passby.node.nlu.clause_splitting import steps_in
+from passby.node.nlu.dialogue_context import Subject
+from passby.node.nlu.dispatch import as_json, meant
+from passby.node.nlu.interpretation_choice import beside
+from passby.node.nlu.parse_result import Question
+from passby.node.nlu.parser import KnownHere, read
+from passby.node.parsing.am_pm import with_clear_hour
+from passby.node.parsing.ambiguity import AmbiguousInput, LocaleConventions, habits_of
+from passby.node.parsing.amounts import AmbiguousMeasure, Measure, TypedAmount, parse_amount
+from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.json_value import Json
+from passby.node.parsing.limits import SENTENCE_MAX
+from passby.node.parsing.lot_fields import terms_json
+from passby.node.parsing.offer_edits import NothingLeft, read_change
+from passby.node.parsing.offer_sentence import Sentence, read_sentence
+from passby.node.parsing.prices import parse_terms
+from passby.node.parsing.sentence_to_lot import (
+    LENT_FOR_S,
+    changed_fields,
+    loan_notes,
+    lot_facts,
+    name_for_all,
+    said_besides,
+    with_hour,
+)
+from passby.node.parsing.times import local_zone, parse_until, parse_window
+from passby.protocol.errors import UsageError
+
+T = TypeVar("T")
+Typed = Annotated[str, Meta(max_length=400)]
+"""The text of a form field. Most field parsers enforce a shorter limit with their own error."""
+
+
+class UnderstandBody(msgspec.Struct, forbid_unknown_fields=True):
+    """Request body of `POST /v1/understand`: a description of a listing as the user typed it.
+
+    Attributes:
+        words: the sentence.
+        side: whether the listing is an offer or a request.
+        lend: whether the listing is a loan, or None to infer that from the sentence.
+        measure: US or imperial, for units such as quarts. Defaults to the node's setting.
+        amount, price, until, window, place: the text of separate form fields. Each overrides the
+        sentence.
+    """
+
+    words: str
+    side: Literal["offer", "request"] = "offer"
+    lend: bool | None = None
+    measure: Measure | None = None
+    amount: Typed = ""
+    price: Typed = ""
+    until: Typed = ""
+    window: Typed = ""
+    place: Typed = ""
+
+
+class ParsePreviewApi(RunningApiComponent):
+    """Routes that parse free text into a new listing or into changes to an offer."""
+
+    def __init__(self, running: RunningNode, places: OwnPlaces, lots: LotsApi) -> None:
+        super().__init__(running)
+        self._places = places
+        self._lots = lots
+
+    @route("POST /v1/understand")
+    async def lot(self, body: UnderstandBody) -> Json:
+        """Parse a description into a listing, or return both interpretations if it is ambiguous."""
+        # Looking up a place abroad can take a second, which must not block the event loop.
+        response = await trio.to_thread.run_sync(self._parse_listing, body)
+        if (lot := response["lot"]) is None:
+            return {**response, "known": None, "category": None}
+        name = lot["name"]
+        category = lot.get("category") or self._lots.category(name)
+        return {**response, "known": self._lots.knows(name), "category": category}
+
+    @route("POST /v1/lots/{id}/understand")
+    async def news(self, id: str, words: str) -> Json:
+        """Parse an edit such as "now 40 euro, a week longer" into changes to an offer's fields.
+
+        Returns both interpretations if the text is ambiguous. The offer itself is not changed.
+        """
+        return await trio.to_thread.run_sync(self._parse_edit, self._lots.lot(id), words)
+
+    def _parse_listing(self, body: UnderstandBody) -> Json:
+        parser = _InputParser(self._running.config(), self._node.clock(), body.measure)
+        words = with_hour(" ".join(body.words.split()))
+        try:
+            sentence = parser.sentence(
+                parser.clear(with_clear_hour(words), body.side), lend=body.lend
+            )
+        except (AmbiguousInput, AmbiguousMeasure) as error:
+            empty_result: Json = {"lot": None, "every_s": None, "notes": [], "understood": []}
+            return empty_result | _ambiguity_json(error, words)
+        field_errors: dict[str, Json] = {}
+
+        def parse_field(field: str, parse: Callable[[str], T], default: T) -> T:
+            """Parse a form field.
+
+            Returns `default` if the field is empty or invalid, and records any error.
+            """
+            try:
+                return parse(text) if (text := getattr(body, field).strip()) else default
+            except UsageError as error:
+                field_errors[field] = {"message": error.message, "hint": error.hint}
+                return default
+
+        amount = parse_field("amount", parser.amount, sentence.amount)
+        lot: dict[str, Any] = {
+            "side": body.side,
+            "name": name_for_all(sentence, amount),
+            "unit": amount.unit.value,
+            "amount": amount.value,
+            "price": parse_field(
+                "price",
+                lambda text: parser.terms(text, amount),
+                self._price_json(sentence, amount, parser.currency, body),
+            ),
+            **self._extra_fields(sentence, body, field_errors),
+        }
+        if body.side == "offer" and (body.lend or sentence.is_lent):
+            lot["lent_s"] = lot["lent_s"] or LENT_FOR_S
+        lot["until_ms"] = parse_field("until", parser.until, lot["until_ms"])
+        lot["window"] = parse_field("window", parser.window, lot.get("window"))
+        lot["cell"] = parse_field("place", self._find_cell, lot.get("cell"))
+        return {
+            "lot": {key: value for key, value in lot.items() if value is not None},
+            "every_s": sentence.every_s if body.side == "offer" else None,
+            "notes": [*sentence.notes, *loan_notes(body.side, sentence)],
+            "understood": list(sentence.understood),
+            **({"faults": field_errors} if field_errors else {}),
+        }
+
+    def _extra_fields(
+        self, sentence: Sentence, body: UnderstandBody, field_errors: dict[str, Json]
+    ) -> Json:
+        """Return the listing fields for the times, places and limits in a sentence.
+
+        An unknown place is recorded in `field_errors` instead of raising an error.
+        """
+        has_place = bool(body.place.strip())
+        try:
+            return said_besides(body.side, sentence, self._find_cell, has_place=has_place)
+        except UsageError as error:
+            if sentence.place is None or has_place:
+                raise
+            field_errors["place"] = {"message": error.message, "hint": error.hint}
+            return said_besides(body.side, sentence, self._find_cell, has_place=True)
+
+    def _price_json(
+        self, sentence: Sentence, amount: TypedAmount, currency: str, body: UnderstandBody
+    ) -> Json | None:
+        """Return the price in a sentence as JSON, or the default price if the sentence has none.
+
+        The default is no limit for a request, free for a loan, and None for any other offer.
+        """
+        if sentence.price is not None:
+            per = sentence.price.per
+            if isinstance(per, TypedAmount) and per.unit is not amount.unit:
+                return terms_json(sentence.price._replace(per="all").price(amount))
+            return terms_json(sentence.price.price(amount))
+        if body.side == "request":
+            return {"minor": ANY_PRICE_MINOR, "per_amount": amount.value, "currency": currency}
+        if sentence.is_lent or body.lend:
+            return {"minor": 0, "per_amount": amount.value, "currency": currency}
+        return None
+
+    def _parse_edit(self, lot: Json, words: str) -> Json:
+        parser = _InputParser(self._running.config(), self._node.clock(), None)
+        try:
+            change = read_change(
+                words,
+                lot_facts(lot),
+                parser.now_ms,
+                parser.zone,
+                parser.currency,
+                parser.measure,
+                parser.habits,
+            )
+        except NothingLeft:
+            return {"changes": {}, "every_s": None, "gone": True, "understood": []}
+        except (AmbiguousInput, AmbiguousMeasure) as error:
+            empty_result: Json = {"changes": {}, "every_s": None, "gone": False, "understood": []}
+            return empty_result | _ambiguity_json(error, words)
+        return {
+            "changes": changed_fields(change, self._find_cell),
+            "every_s": change.every_s,
+            "gone": False,
+            "understood": list(change.understood),
+        }
+
+    def _find_cell(self, text: str) -> str:
+        return self._places.find(text).cell
+
+
+class _InputParser:
+    """Parses user input with the node's currency, language conventions, time zone and clock."""
+
+    def __init__(self, config: Config, now_ms: int, measure: Measure | None) -> None:
+        self.currency = config.currency
+        self.now_ms = now_ms
+        self.zone = local_zone()
+        self.habits: LocaleConventions = habits_of(config.language, config.currency)
+        self.measure: Measure | None = measure or _configured_measure(config)
+
+    def clear(self, words: str, side: str) -> str:
+        """Rewrite a free-form sentence as an unambiguous listing description.
+
+        Returns `words` unchanged if the sentence is unclear, does not fit `side`, or would lose
+        information.
+        """
+        if '"' in words:
+            return words  # keep quoted names as typed
+        context = KnownHere(self.currency, self.habits)
+        parsed = read(words, Now(self.now_ms, self.zone, self.habits.month_first), context)
+        if (
+            isinstance(parsed, Question)
+            or parsed.because
+            or parsed.is_ad
+            or parsed.values.keys() - CARRIED
+        ):
+            return words
+        return offer_text(parsed) if parsed.do in _INTENTS_BY_SIDE[side] else words
+
+    def sentence(self, words: str, *, lend: bool | None) -> Sentence:
+        return read_sentence(
+            words, self.now_ms, self.zone, self.currency, self.measure, self.habits, lend=lend
+        )
+
+    def amount(self, text: str) -> TypedAmount:
+        return parse_amount(text, self.measure)
+
+    def terms(self, text: str, amount: TypedAmount) -> Json:
+        price = parse_terms(text, amount, self.now_ms, self.zone, self.currency, self.measure)
+        return terms_json(price)
+
+    def until(self, text: str) -> int:
+        return parse_until(text, self.now_ms, self.zone, month_first=self.habits.month_first)
+
+    def window(self, text: str) -> Json:
+        window = parse_window(text, self.now_ms, self.zone, month_first=self.habits.month_first)
+        return {"from_ms": window.from_ms, "until_ms": window.until_ms}
+
+
+_INTENTS_BY_SIDE: Final = {
+    "offer": frozenset({"sell", "give", "lend"}),
+    "request": frozenset({"request", "borrow", "ride"}),
+}
+"""The parser's intents that describe an offer, and those that describe a request."""
+
+
+def _configured_measure(config: Config) -> Measure | None:
+    return "us" if config.measure == "us" else "imperial" if config.measure else None
+
+
+def _ambiguity_json(error: AmbiguousInput | AmbiguousMeasure, words: str) -> Json:
+    """Return a clarifying question for ambiguous input, with values that select each meaning."""
+    readings: list[Json]
+    if isinstance(error, AmbiguousMeasure):
+        readings = [
+            {"says": f"{size} ml", "words": words, "measure": measure}
+            for measure, size in error.sizes.items()
+        ]
+    else:
+        readings = [
+            {"says": reading, "words": error.answered(words, reading), "measure": None}
+            for reading in error.readings
+        ]
+    return {"question": error.message, "readings": readings}
+
+
+_PUBLISHING_COMMANDS: Final = frozenset({"offer", "give", "lend", "request"})
+"""CLI commands that publish a listing described by a sentence."""
+
+
+class SentenceApi(RunningApiComponent):
+    """The route that parses a sentence into a command, for the CLI, the web UI and other programs.
+
+    The route changes nothing. The caller runs the returned command `line` or publishes the returned
+    `lot`.
+
+    Args:
+        names: returns the names of known people and the names of the user's listings.
+        understood: parses the description of an offer or request into a listing.
+        has_borrowed: returns whether the user has a borrowed item, which must not be sold by
+            mistake.
+        subjects: returns the listings, trades and conversations that a sentence can refer to.
+    """
+
+    def __init__(
+        self,
+        running: RunningNode,
+        names: Callable[[], tuple[Iterable[str], Iterable[str]]],
+        understood: ParsePreviewApi,
+        has_borrowed: Callable[[], bool],
+        subjects: Callable[[], list[Subject]] = list,
+    ) -> None:
+        super().__init__(running)
+        self._names = names
+        self._preview_api = understood
+        self._has_borrowed = has_borrowed
+        self._subjects = subjects
+
+    @route("POST /v1/read")
+    async def read(
+        self,
+        words: Annotated[str, Meta(min_length=1, max_length=4 * SENTENCE_MAX)],
+        commands: Annotated[tuple[str, ...], Meta(max_length=400)] = (),
+        *,
+        steps: bool = False,
+    ) -> Json:
+        """Parse a sentence into an intent and a command line, or return a clarifying question.
+
+        Args:
+            words: the sentence as the user typed it.
+            commands: the caller's command names. At the start of `words`, these count as commands
+                and not as part of the sentence.
+            steps: also work out which of the user's open listings and trades the sentence refers
+                to, and return the resulting actions.
+        """
+        config, (people, lot_names) = self._running.config(), self._names()
+        habits = habits_of(config.language, config.currency)
+        context = KnownHere(config.currency, habits, frozenset(people), frozenset(lot_names))
+        now = Now(self._node.clock(), local_zone(), habits.month_first)
+        parsed = await trio.to_thread.run_sync(
+            meant, words.split(), frozenset(commands), now, context
+        )
+        response = as_json(parsed)
+        if steps:
+            situation = Situation(self._subjects(), self._node.market.meanings.same, now, context)
+            parts = await trio.to_thread.run_sync(steps_in, " ".join(words.split()), situation)
+            response["steps"] = [part.as_json() for part in beside(parsed, parts, commands)]
+            response["besides"] = [phrase for part in parts for phrase in part.said.besides]
+        if parsed.reading is None or not parsed.line or parsed.line[0] not in _PUBLISHING_COMMANDS:
+            return response
+        command = parsed.line[0]
+        if "--text" in parsed.line:
+            return response  # a preview from the sentence alone would omit this text
+        text = offer_text(parsed.reading)
+        side: Literal["offer", "request"] = "request" if command == "request" else "offer"
+        result = await self._preview_api.lot(
+            UnderstandBody(text, side, lend=True if command == "lend" else None)
+        )
+        preview = {key: result[key] for key in ("lot", "every_s", "notes", "understood")}
+        return response | preview | {"has_borrowed": self._has_borrowed()}

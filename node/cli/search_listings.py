@@ -1,0 +1,495 @@
+"""The `book`, `matches` and `carriers` commands, which browse and search listings."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean, command, command_hooks
+from passby.node.cli.option_parsers import limit_option, radius_option, typed_gtin
+from passby.node.cli.render_lots import (
+    listed_by,
+    match_lines,
+    named,
+    price_of,
+    taking,
+    together_lines,
+)
+from passby.node.cli.resolve_names import can_be_done, which
+from passby.node.nlu.phrase_matcher import plain
+from passby.node.parsing.ids import is_id
+from passby.node.parsing.lot_fields import FIELDS, Kind
+from passby.node.parsing.times import local_zone
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.units import Unit
+
+
+@command(
+    "book",
+    "passby book",
+    "passby book ladder",
+    "passby book ab12cd34",
+    "passby book --wanted --category fluids",
+    "passby book --own",
+)
+@click.argument("words", nargs=-1)
+@click.option("--wanted", is_flag=True, help="Show requests, not offers.")
+@click.option("--category", metavar="PATH", help="Only this category and those below it.")
+@click.option(
+    "--text",
+    metavar="WORDS",
+    help="Words of the name, brand or description. You may stop in the middle of the last.",
+)
+@click.option(
+    "--gtin", metavar="DIGITS", help="Only the product with this number under its bar code."
+)
+@click.option("--own", is_flag=True, help="Only your own.")
+@click.option("--fits", is_flag=True, help="Only what fits something in your garage.")
+@click.option("--radius", metavar="DISTANCE", help='Only what is so near: "800 m", "5km".')
+@click.option("--of", metavar="NAME", hidden=True, help="Only what this neighbour has.")
+@limit_option(50)
+def book_command(
+    session: Session,
+    *,
+    words: tuple[str, ...],
+    wanted: bool,
+    category: str | None,
+    text: str | None,
+    gtin: str | None,
+    own: bool,
+    radius: str | None,
+    fits: bool,
+    limit: int,
+    of: str | None = None,
+) -> None:
+    """See what is on offer near you, or find something.
+
+    WORDS are those of a name, a brand or a description. With an id, you see all that is known of
+    this offer or request.
+    """
+    is_search = any((words, category, text, gtin, own, radius, fits, of))
+    if words and is_id(words[0]):
+        if words[1:] or wanted or any((category, text, gtin, own, radius, fits)):
+            raise click.UsageError("Give an id, or words and options to search with, not both.")
+        listing = session.get(f"/v1/lots/{session.identity(words[0])}")
+        session.out(listing, lambda: _lot_lines(session, listing))
+        return
+    if category:
+        from passby.geo.categories import parse_category
+
+        category = parse_category(category)
+    if gtin:
+        gtin = typed_gtin(gtin)
+    phrase = " ".join((*words, text or "")).strip()
+    query = {
+        "side": "request" if wanted else "offer",
+        "category": category,
+        "gtin": gtin,
+        "own": 1 if own else None,
+        "radius_m": radius_option(radius) if radius else None,
+        "limit": 1000 if fits or of else limit,
+    }
+    response = session.get("/v1/book", text=phrase or None, looks=1, **query)
+    if (
+        not response["lots"]
+        and words
+        and not text
+        and (name := _name_in(session, phrase)) != phrase
+    ):
+        response = session.get("/v1/book", text=name, **query)
+    if not response["lots"] and words and not text:
+        response["lots"] = found_otherwise(session, phrase, query)
+    if fits:
+        response["lots"] = [lot for lot in response["lots"] if lot["fits_yours"]][:limit]
+    if of:
+        names = ((lot, plain(lot["author_name"] or "").split()) for lot in response["lots"])
+        response = {"lots": [lot for lot, name in names if plain(of) in name][:limit]}
+    paused = response.get("paused") or []
+    scheduled_pauses = response.get("paused_ahead") or []
+
+    def lines() -> list[str]:
+        if paused and not response["lots"]:
+            return _paused_lines(session, paused)
+        if (resting := response.get("resting")) and not response["lots"]:
+            return _others_paused_lines(session, resting, words)
+        output = _book_lines(session, response["lots"], wanted=wanted, is_search=is_search)
+        if words and not wanted and not own:
+            output += _search_hints(session, words, is_there=bool(response["lots"]))
+        if not (words or wanted or own or of):
+            output += _wanted_lines(session)
+        return [
+            *output,
+            *_paused_lines(session, paused),
+            *_scheduled_pause_lines(session, scheduled_pauses),
+        ]
+
+    session.out(response, lines)
+
+
+def is_offered(session: Session, words: tuple[str, ...]) -> bool:
+    """Return whether a search for the item named by `words` finds another person's offer."""
+    query = {"side": "offer", "own": 0, "limit": 1}
+    return bool(session.get("/v1/book", text=_name_in(session, " ".join(words)), **query)["lots"])
+
+
+def _name_in(session: Session, phrase: str) -> str:
+    """Return the item name in a search phrase, without details such as dates and prices.
+
+    For example, the time is removed from "a ride to the station friday at seven". Text that cannot
+    be parsed is returned unchanged.
+    """
+    from passby.node.parsing.offer_sentence import read_sentence
+
+    try:
+        return read_sentence(
+            phrase, formatting.now_ms(), local_zone(), session.home.config().currency
+        ).name
+    except UsageError:
+        return phrase
+
+
+def _book_lines(
+    session: Session,
+    lots: list[dict[str, Any]],
+    *,
+    wanted: bool,
+    is_search: bool,
+) -> list[str]:
+    if not lots and is_search:
+        everything = session.line("book --wanted" if wanted else "book")
+        return [_("Nothing like that is here. See everything: {command}", command=everything)]
+    if not lots:
+        example = 'request "..."' if wanted else 'offer "..."'
+        return [_("Nothing here yet. Be the first: {command}", command=session.line(example))]
+    # Most listings have no pickup window, so show that column only if one does.
+    has_times = any(lot["window"] for lot in lots)
+    rows = [
+        [
+            formatting.short(lot["id"]),
+            _name_and_fit(lot),
+            left(lot),
+            price_of(lot),
+            *([formatting.window(lot["window"]) if lot["window"] else "-"] if has_times else ()),
+            formatting.until(lot.get("best_before_ms")) or "-",
+            listed_by(lot),
+            formatting.distance(lot.get("distance_m")),
+        ]
+        for lot in lots
+    ]
+    headers = [
+        "id",
+        "what",
+        ">wanted" if wanted else ">left",
+        "price",
+        *(["when"] if has_times else ()),
+        _("best before"),
+        "by",
+        ">away",
+    ]
+    return formatting.table(headers, rows, squeeze=1)
+
+
+def _search_hints(session: Session, words: tuple[str, ...], *, is_there: bool) -> list[str]:
+    """Return hints to publish a request and, if the search found nothing, to save the search."""
+    phrase = " ".join(words)
+    request = session.line(f"request {phrase}")
+    if is_there:
+        return [_("Not what you look for? Ask your neighbours: {command}", command=request)]
+    wish = session.line(f"wish save {phrase}")
+    return [
+        _("Ask your neighbours for it: {command}", command=request),
+        _("Be told when somebody offers it: {command}", command=wish),
+    ]
+
+
+def _others_paused_lines(
+    session: Session, resting: list[dict[str, Any]], words: tuple[str, ...]
+) -> list[str]:
+    """Return lines that list neighbours' paused offers, for a search with no other results."""
+    by_name: dict[str, list[str]] = {}
+    for offer in resting:
+        seller = formatting.who(offer["author_name"], offer["author"])
+        by_name.setdefault(seller, []).append(clean(offer["name"]))
+    lines = [
+        _("{who} has paused this, and offers it again later: {things}.", who=seller, things=things)
+        for seller, names in by_name.items()
+        for things in [", ".join(names)]
+    ]
+    return [*lines, *(_search_hints(session, words, is_there=False) if words else ())]
+
+
+def _paused_lines(session: Session, paused: list[dict[str, Any]]) -> list[str]:
+    """Return one line per paused offer of the user, with the command to resume it."""
+    return [
+        _(
+            "Paused{hour}: {thing}. Offer it again: ",
+            hour=_(" until {hour}", hour=formatting.hour(until))
+            if (until := lot["paused_until_ms"])
+            else "",
+            thing=clean(lot["name"] or "?"),
+        )
+        + session.line(f"resume {formatting.short(lot['id'])}")
+        for lot in paused
+    ]
+
+
+def _wanted_lines(session: Session) -> list[str]:
+    """Return a hint to run `book --wanted` if other people have open requests, or else no lines."""
+    if not session.get("/v1/book", side="request", own=0, limit=1)["lots"]:
+        return []
+    return [_("What neighbours look for: {command}", command=session.line("book --wanted"))]
+
+
+def _scheduled_pause_lines(session: Session, ahead: list[dict[str, Any]]) -> list[str]:
+    """Return one line per offer with a scheduled pause, with the command to cancel the pause."""
+    return [
+        _(
+            "Will be paused from {hour}: {thing}. Leave it on offer: {command}",
+            hour=formatting.hour(lot["paused_from_ms"]),
+            thing=clean(lot["name"] or "?"),
+            command=session.line(f"resume {formatting.short(lot['id'])}"),
+        )
+        for lot in ahead
+    ]
+
+
+def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
+    """Return the detail view of a listing, with a command to buy it or to see its matches."""
+    is_request = lot["side"] == "request"
+    author = listed_by(lot)
+    title = click.style(clean(lot["name"] or "?"), bold=True)
+
+    short_id = formatting.short(lot["id"])
+    has_matches = is_request or lot["own"]
+    line = session.line(f"matches {short_id}") if has_matches else taking(session, lot)
+    pairs = [
+        ("id", short_id),
+        (_("wanted" if is_request else "left"), left(lot)),
+        ("!", lot.get("warning") or ""),
+        ("price", price_of(lot)),
+        ("fits your", clean(", ".join(lot["fits_yours"]))),
+        *_said(lot),
+        ("its history", session.line(f"thing history {short_id}") if lot.get("thing") else ""),
+        (_("what fits") if has_matches else _("take it"), line),
+    ]
+    side = _("wanted by") if is_request else _("from")
+    return [
+        _(
+            "{title}, {side} {who}, {distance} away",
+            title=title,
+            side=side,
+            who=author,
+            distance=formatting.distance(lot["distance_m"]),
+        ),
+        *formatting.facts(pairs),
+    ]
+
+
+def _said(lot: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield a display label and a formatted value for each labelled listing field that is set."""
+    for field in FIELDS:
+        value = lot.get(field.name)
+        if not (field.label and value):
+            continue
+        match field.kind:
+            case "part" | "share":
+                is_shown = field.kind == "share" or value > 1
+                yield field.label, formatting.amount(value, lot["unit"]) if is_shown else ""
+            case "names" | "words":
+                yield field.label, clean(("; " if field.kind == "names" else ", ").join(value))
+            case kind:
+                yield field.label, _FIELD_FORMATTERS.get(kind, clean)(value)
+
+
+_FIELD_FORMATTERS: Final[dict[Kind, Callable[[Any], str]]] = {
+    "length": formatting.span,
+    "moment": formatting.until,
+    "place": formatting.place,
+    "window": formatting.window,
+}
+
+
+def _name_and_fit(lot: dict[str, Any]) -> str:
+    yours = lot.get("fits_yours")
+    return named(lot) + (
+        _(" (fits your {things})", things=clean(", ".join(yours))) if yours else ""
+    )
+
+
+def left(lot: dict[str, Any]) -> str:
+    """Format a listing's available quantity, followed by its reserved quantity if there is any."""
+    value = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
+    reserved = lot.get("reserved") or 0
+    reserved_note = (
+        _(" (+{amount} set aside)", amount=formatting.amount(reserved, lot["unit"]))
+        if reserved
+        else ""
+    )
+    return formatting.amount(value, lot["unit"]) + reserved_note
+
+
+@command("matches", "passby matches", "passby matches ladder")
+@click.argument("lot", nargs=-1)
+@limit_option(20)
+def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> None:
+    """Show what fits your offers and requests, and why.
+
+    The best comes first. With an offer or a request, you see only what fits it.
+    """
+    is_request = bool(lot) and can_be_done(
+        session, "request", lot
+    )  # prefer the user's own requests
+    lot_id = which(session, "request" if is_request else "look", lot) if lot else None
+    response = session.get("/v1/matches", lot=lot_id, limit=limit)
+    response["swaps"] = swaps = session.get("/v1/swaps", limit=limit)["swaps"] if not lot else []
+    response.setdefault("wishes", [])
+
+    def lines() -> list[str]:
+        output = [line for match in response["matches"] for line in match_lines(session, match)]
+        output += together_lines(session, response["matches"])
+        output += [line for swap in swaps for line in _swap_lines(session, swap)]
+        output += [line for hook in command_hooks("matches") for line in hook(session, response)]
+        return output or [
+            _("Nothing fits yet. See all there is: {command}", command=session.line("book")),
+            *_too_expensive_lines(session, lot_id),
+        ]
+
+    session.out(response, lines)
+
+
+def _too_expensive_lines(session: Session, lot_id: str | None) -> list[str]:
+    """Return lines about offers that match one of the user's requests by name but cost too much.
+
+    Checks the request `lot_id`, or up to `_NEAR_MISSES_MAX` of the user's requests if it is None.
+    Each offer comes with a command to bid on it.
+    """
+    requests = [session.get(f"/v1/lots/{lot_id}")] if lot_id else []
+    requests = (
+        requests or session.get("/v1/book", side="request", own=1, limit=_NEAR_MISSES_MAX)["lots"]
+    )
+    lines = []
+    for request in (lot for lot in requests if lot["side"] == "request" and lot["name"]):
+        query = {"side": "offer", "own": 0, "text": request["name"], "limit": _NEAR_MISSES_MAX}
+        for offer in session.get("/v1/book", **query)["lots"]:
+            offer_price, limit = offer["price"], request["price"]
+            is_comparable = (
+                offer["unit"] == request["unit"] and offer["currency"] == request["currency"]
+            )
+            if is_comparable and (
+                offer_price["minor"] * limit["per_amount"]
+                > limit["minor"] * offer_price["per_amount"]
+            ):
+                placeholders = {
+                    "what": named(offer),
+                    "price": price_of(offer),
+                    "who": formatting.who(offer.get("author_name"), offer["author"]),
+                    "limit": price_of(request),
+                }
+                line = _("{what} from {who} costs {price}; you would pay {limit}.", **placeholders)
+                bid = session.line(f"bid {formatting.short(offer['id'])} PRICE")
+                lines += [line, f"  {bid}"]
+    return lines
+
+
+_NEAR_MISSES_MAX: Final = 3
+
+
+def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
+    own, other = swap["own"], swap["other"]
+    gives, gets = (
+        formatting.amount(swap["gives"], own["unit"]),
+        formatting.amount(swap["gets"], other["unit"]),
+    )
+    other_name = formatting.who(other.get("author_name"), other["author"])
+    line = (
+        f'propose {formatting.short(other["id"])} --amount "{gets}"'
+        f' --give "{formatting.short(own["id"])}={gives}"'
+    )
+    mine, theirs = clean(own["name"] or "?"), clean(other["name"] or "?")
+    distance = formatting.distance(swap["distance_m"])
+    return [
+        _(
+            "Swap: your {mine}, {gives}, for {theirs}, {gets}, of {who}, {away} away",
+            mine=mine,
+            gives=gives,
+            theirs=theirs,
+            gets=gets,
+            who=other_name,
+            away=distance,
+        ),
+        _("    ask for it: {command}", command=session.line(line)),
+    ]
+
+
+# Searching by price or destination instead of by name: "free", "a ride to Utrecht".
+
+
+_FALLBACK_SEARCH_LIMIT = 1000
+
+
+def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list[dict[str, Any]]:
+    """Search by price or destination, as a fallback when a text search finds nothing.
+
+    A phrase such as "free" finds listings without a price, and a phrase such as "a ride to Utrecht"
+    finds rides to that place. Any other phrase returns an empty list.
+
+    Args:
+        session: the current CLI invocation.
+        typed: the search phrase.
+        asked: further query parameters for `GET /v1/book`, which must include `limit`.
+    """
+    from passby.node.parsing.money_words import GIFTS
+    from passby.node.parsing.sentence_words import RIDES
+
+    words = [plain(word) for word in typed.split()]
+    is_free = " ".join(words) in GIFTS
+    if not is_free and not set(words) & RIDES:
+        return []
+    listings: list[dict[str, Any]] = session.get(
+        "/v1/book", **{**asked, "limit": _FALLBACK_SEARCH_LIMIT}
+    )["lots"]
+    if is_free:
+        return [lot for lot in listings if not lot["total_minor"]][: asked["limit"]]
+    rides = [lot for lot in listings if lot.get("way")]
+    destinations = [(plain(lot["way"]["to"] or "?"), lot) for lot in rides]
+    return [lot for destination, lot in destinations if destination in " ".join(words)][
+        : asked["limit"]
+    ]
+
+
+# `carriers`: ways to have someone else's offer delivered.
+
+
+@command("carriers", "passby carriers plum jam")
+@click.argument("lot", nargs=-1, required=True, metavar="WHAT")
+def carriers_command(session: Session, *, lot: tuple[str, ...]) -> None:
+    """See who could bring you what somebody offers."""
+    goods = session.get(f"/v1/lots/{which(session, 'take', lot)}")
+    query = {"side": "offer", "own": 0, "category": "carriage", "limit": 5}
+    carriers = session.get("/v1/book", **query)["lots"]
+    carriers = [offer for offer in carriers if offer["unit"] != Unit.SEAT]
+    session.out({"lot": goods, "carriers": carriers}, lambda: _lines(session, goods, carriers))
+
+
+def _lines(session: Session, goods: dict[str, Any], carriers: list[dict[str, Any]]) -> list[str]:
+    short_id, owner = formatting.short(goods["id"]), listed_by(goods)
+    ask_line = session.line(f"ask {short_id} {_('can you bring it to me?')}")
+    return [
+        _("To ask {owner} to bring it: {command}", owner=owner, command=ask_line),
+        *(
+            _(
+                "{who} has room, {what} for {price}. To have it brought: {command}",
+                who=listed_by(carrier),
+                what=named(carrier),
+                price=price_of(carrier),
+                command=session.line(
+                    f"propose {short_id} --carrier {formatting.short(carrier['id'])}"
+                ),
+            )
+            for carrier in carriers
+        ),
+    ]

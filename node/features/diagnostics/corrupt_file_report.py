@@ -1,0 +1,90 @@
+"""Lists the unreadable files in the data directory, with their impact and a suggested fix."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from passby.node.features.diagnostics.responses import HomeFault
+from passby.node.home.corrupt_files import all_aside
+from passby.node.home.data_directory import Home
+from passby.node.parsing.word_table_loader import lines_of, tables
+from passby.node.trade.automation_rules import read_rules
+from passby.node.trust.witness_policy_file import PolicyFile
+from passby.protocol.errors import ConfigError
+from passby.protocol.i18n import gettext as _
+
+_TABLES: Final = tables(__file__)
+_CONTENTS: Final = lines_of(_TABLES["held"])
+_IMPACTS: Final = lines_of(_TABLES["means"])
+_NEVER_RESTORE: Final = frozenset({"passby.db", "head.guard", "witness.guard", "keys/witness.key"})
+"""Files that must not be restored, because stale state could make the node sign twice."""
+
+
+def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFault]:
+    """Yield a description of each file in the data directory that is known to be unreadable.
+
+    Files that are still in place come first: the ledger, the settings, the witness policy and the
+    rules. Those moved aside as corrupt follow, oldest first. `wrong_in_ledger` lists the errors
+    from the last integrity check of the ledger.
+    """
+    if wrong_in_ledger:
+        yield _in_place_fault(
+            home.database_path,
+            _(_CONTENTS["passby.db"]),
+            _("Some of it cannot be read: {what}", what=wrong_in_ledger[0]),
+            _("Stop the node with `passby down`, then repair it with `passby doctor --mend`."),
+        )
+    for path, load, contents, impact in (
+        (
+            home.config_path,
+            home.chosen,
+            _("your settings"),
+            _("Those that worked last count:"),
+        ),
+        (
+            home.policy_path,
+            PolicyFile(home.policy_path),
+            _("which witnesses you ask for"),
+            _("No trade is confirmed until it can:"),
+        ),
+        (
+            home.rules_path,
+            partial(read_rules, home.rules_path),
+            _("your rules"),
+            _("None of them counts:"),
+        ),
+    ):
+        try:
+            load()
+        except ConfigError as error:
+            yield _in_place_fault(path, contents, f"{impact} {error.message}", error.hint)
+    for quarantined in all_aside(home.path):
+        file = str(quarantined.path.relative_to(home.path))
+        yield {
+            "file": file,
+            "name": quarantined.name,
+            "held": _(_CONTENTS.get(quarantined.name) or "something of yours"),
+            "means": _(_IMPACTS.get(quarantined.name) or "It begins empty."),
+            "mend": _("Leave it so: `passby repair leave {file}`.", file=file)
+            if quarantined.name in _NEVER_RESTORE
+            else _(
+                "Mend it and bring it back: `passby repair back {file}`; or leave it so:"
+                " `passby repair leave {file}`.",
+                file=file,
+            ),
+            "since_ms": quarantined.at_ms,
+        }
+
+
+def _in_place_fault(path: Path, contents: str, impact: str, fix: str) -> HomeFault:
+    return {
+        "file": path.name,
+        "name": path.name,
+        "held": contents,
+        "means": impact,
+        "mend": fix,
+        "since_ms": None,
+    }

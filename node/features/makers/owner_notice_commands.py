@@ -1,0 +1,169 @@
+"""The `passby thing notices`, `answer` and `mute` commands for owners of makers' items."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean, command
+from passby.node.cli.resolve_names import thing_in, which
+from passby.node.features.makers.api import MakersFeature
+from passby.node.parsing.ids import is_id
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_folding import folded
+
+_KINDS: Final = {
+    "recall": "recall",
+    "take_back": "take-back",
+    "part": "part",
+    "software": "software",
+    "manual": "manual",
+}
+
+
+@command("notices", "passby thing notices", "passby thing notices brake fluid")
+@click.argument("thing", nargs=-1)
+def thing_notices(session: Session, *, thing: tuple[str, ...]) -> None:
+    """Show what makers say about your things, recalls first.
+
+    Your node finds out by itself. Nobody learns that you have them.
+    """
+    response = session.call(MakersFeature.notices, which(session, "owned", thing) if thing else "")
+    session.out(response, lambda: _notice_lines(session, response["notices"]))
+
+
+def _notice_lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
+    unmuted = [notice for notice in notices if not notice["muted"]]
+    if not unmuted:
+        return [_("No maker has anything to say about your things.")]
+    lines = []
+    for notice in unmuted:
+        kind, maker_name = (
+            click.style(_(_KINDS[notice["kind"]]), bold=True),
+            clean(notice["maker_name"]),
+        )
+        lines.append(
+            f"{kind}  {maker_name}, {formatting.moment(notice['at_ms'])}: {clean(notice['text'])}"
+        )
+        if notice["link"]:
+            lines.append(f"  {clean(notice['link'])}")
+        lines += [
+            line for thing in notice["things"] for line in _item_lines(session, notice, thing)
+        ]
+    return lines + [
+        _(
+            "You still offer {name} ({warning}). To take it down: {command}",
+            name=clean(lot["name"] or "?"),
+            warning=lot["warning"],
+            command=session.line(f"close {formatting.short(lot['id'])}"),
+        )
+        for lot in session.get("/v1/book", own=1, side="offer")["lots"]
+        if lot.get("warning")
+    ]
+
+
+def _item_lines(session: Session, notice: dict[str, Any], thing: dict[str, Any]) -> list[str]:
+    name, short_id = clean(thing["name"] or "?"), formatting.short(thing["id"])
+    line = f"  {short_id}  {name}"
+    if not thing["sure"]:
+        line += _(", if it is one of these: {which}", which=_format_filters(notice))
+    if not thing["is_makers_word"]:
+        caveat = _(
+            "Your thing names no maker: this is only the word of {who}.",
+            who=clean(notice["maker_name"]),
+        )
+        line += f"\n      {caveat}"
+    answer = thing["answer"]
+    if answer is None:
+        answer_command = session.line(f"thing answer {short_id} {_('Where can I bring it?')}")
+        return (
+            [line, f"      {_('to answer:')} {answer_command}"]
+            if notice["takes_answers"]
+            else [line]
+        )
+    replies = [f"      {clean(reply['text'])}" for reply in answer["replies"]]
+    return [line, f"      {_('you:')} {clean(answer['text'])}", *replies]
+
+
+def _format_filters(notice: dict[str, Any]) -> str:
+    """Format the batch, serial range, manufacture dates and age that a notice selects."""
+    parts = [notice["batch"], "..".join(notice["serials"] or ())]
+    if notice["made_ms"]:
+        parts.append(" - ".join(map(formatting.moment, notice["made_ms"])))
+    if notice["older_than_s"]:
+        parts.append(_("older than {days} days", days=notice["older_than_s"] // 86_400))
+    return clean(", ".join(part for part in parts if part))
+
+
+@command("answer", "passby thing answer brake fluid Where can I bring it?")
+@click.argument("thing", nargs=-1, required=True, metavar="THING TEXT")
+def thing_answer(session: Session, *, thing: tuple[str, ...]) -> None:
+    """Answer the maker of a thing, who does not learn who you are.
+
+    The answer goes from neighbour to neighbour, sealed. Say nothing in it that tells who you are.
+    """
+    item = thing_in(session, "owned", thing)
+    if not item.rest:
+        raise UsageError("What do you want to say?", session.line("thing notices"))
+    notices = session.call(MakersFeature.notices, item.id)["notices"]
+    unanswered = [
+        notice
+        for notice in notices
+        if notice["takes_answers"] and not _is_answered(notice, item.id)
+    ]
+    if not unanswered and any(_is_answered(notice, item.id) for notice in notices):
+        raise UsageError(
+            "You have answered this already: each thing has one answer.",
+            _("What its maker replies: {command}", command=session.line("thing notices")),
+        )
+    if not unanswered:
+        raise UsageError(
+            "There is no notice about this that you can answer.", session.line("thing notices")
+        )
+    result = session.call(MakersFeature.answer, unanswered[0]["id"], item.id, " ".join(item.rest))
+    maker_name = clean(result["maker_name"])
+    session.out(
+        result,
+        lambda: [_("Your answer is on its way to {who}, without your name.", who=maker_name)],
+    )
+
+
+def _is_answered(notice: dict[str, Any], thing: str) -> bool:
+    return any(item["answer"] and item["id"].startswith(thing) for item in notice["things"])
+
+
+@command("mute", "passby thing mute Volt", "passby thing mute Volt --off")
+@click.argument("maker", nargs=-1, required=True)
+@click.option("--off", is_flag=True, help="Hear of this maker again.")
+def thing_mute(session: Session, *, maker: tuple[str, ...], off: bool) -> None:
+    """Hear no more of a maker, not even of recalls."""
+    name = folded(" ".join(maker))
+    makers = (
+        session.call(MakersFeature.notices)["notices"] + session.call(MakersFeature.muted)["makers"]
+    )
+    keys = {record["maker"] for record in makers if folded(record["maker_name"] or "") == name}
+    if len(keys) > 1:
+        raise UsageError(
+            _("Several makers are called {name}.", name=name),
+            _("Name one by its key: {keys}", keys=", ".join(sorted(map(formatting.short, keys)))),
+        )
+    if not keys and not is_id(name):
+        raise UsageError(
+            _("No maker of your things is called {name}.", name=" ".join(maker)),
+            session.line("thing notices"),
+        )
+    key = keys.pop() if keys else name
+    result = session.call(MakersFeature.mute, key, muted=not off)
+    maker_label = formatting.who(result["maker_name"], result["maker"])
+    message = (
+        _("You hear of {who} again.", who=maker_label)
+        if off
+        else _("You hear no more of {who}, not even of recalls.", who=maker_label)
+    )
+    session.out(result, lambda: [message])
+
+
+COMMANDS: Final = (thing_notices, thing_answer, thing_mute)

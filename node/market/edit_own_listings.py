@@ -1,0 +1,588 @@
+"""Editing, pausing and relocating the user's offers and requests.
+
+An offer's name, price and location are signed, so an edit is a new offer that `replaces` the old
+one. It is appended atomically with the entry that takes the old offer off the market. Users see one
+continuous offer under its original ID (the "first ID").
+
+- Reserved stock stays on the old offer, at the old terms. If it is released, it moves to the newest
+  version.
+- A pending proposal can still be accepted at the old terms. Until then, the old offer stays open
+  with no available stock.
+- A pause sets the available quantity to 0, in an entry that records the quantity withheld.
+
+Crash safety: all quantities are in the ledger, each step is a single append, and the private state
+file only lists the offers that need attention. After a crash between the two writes, `tidy`
+continues where it stopped, and no stock is offered twice.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Collection, Iterable, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import msgspec
+import trio
+
+from passby.geo.cells import cell_text, parent_at, resolution_of
+from passby.ledger.entry_drafts import Change, Draft
+from passby.ledger.open_lots import said_in
+from passby.node.callbacks import Callbacks
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.rollback_guard import RestoredError
+from passby.node.market.limits import BOOKS_REST_S
+from passby.node.market.listing import draft_of, read_listed
+from passby.node.market.listing_edit_entries import (
+    Lister,
+    OwnOfferNotes,
+    Successors,
+    as_told,
+    changed_listing,
+    first_id,
+    listed_twice,
+    listing_of,
+    newest_id,
+    paused_amount,
+    pausing,
+    replacing,
+    taken_off,
+)
+from passby.node.parsing.json_value import Json
+from passby.node.storage.trade_queries import pending_proposals
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
+from passby.protocol.errors import LocalError, RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.stock_accounting import LotStock
+from passby.protocol.trade import Trade
+from passby.protocol.units import Unit
+
+PAUSE_CHECK_S: Final = 60
+"""Maximum seconds between checks for due pauses, because clocks can jump and machines sleep."""
+PAUSED_MAX: Final = 1000
+"""Maximum number of offers paused at the same time, which is enough for a shop on holiday."""
+REPLACED_MAX: Final = 1000
+"""Maximum number of replaced offers that are tracked because they still have open trades.
+
+Each is forgotten when its trades end.
+"""
+
+_OLD_AND_NEWEST: Final = 2
+"""Number of stocks involved in accepting a proposal for an edited offer: the old and the newest."""
+_LOCATION_FIELDS: Final = frozenset({"cell", "lat", "lon", "cell_res"})
+log = logging.getLogger(__name__)
+
+
+class OwnOffers:
+    """Edits, pauses and relocates this device's offers and requests."""
+
+    def __init__(self, path: Path | None, lister: Lister) -> None:
+        self._file = PrivateFile[OwnOfferNotes](path, OwnOfferNotes, OwnOfferNotes())
+        self._node = lister
+        self._chains = lister.chains
+        self._successors = Successors(lister.chains)
+        self.have_moved = False
+        """Whether the start-up relocation of listings is done. Do not edit listings before then."""
+        self._due = trio.Event()
+        self.on_changed = Callbacks[Callable[[bytes, bytes], None]]()
+        """Callbacks that receive the IDs of a replaced listing and of its replacement."""
+        self._others: Callable[[], Collection[bytes]] = tuple
+        self._may_have_duplicates = True
+        self._chains.on_records(self._on_records)
+
+    def first(self, lot: bytes) -> bytes:
+        """Return the original ID of a listing, from before any edits, by which users know it."""
+        return first_id(self._chains, lot)
+
+    def newest(self, lot: bytes) -> bytes:
+        """Return the ID of the current version of a listing, or `lot` if it was not replaced."""
+        own_successor = self._successors.of(lot)
+        return own_successor or newest_id(self._chains, self._node.market, lot)
+
+    # --- Changes requested by the user -----------------------------------------------------
+
+    async def change(self, lot: bytes, changes: Json) -> bytes:
+        """Edit one of this device's listings, and return the ID of its current version.
+
+        Changing only the amount of an offer adjusts its stock. Any other change replaces the
+        listing with a new entry.
+
+        Args:
+            lot: the ID of any version of the listing.
+            changes: the fields to change, in the local API's format for new listings. `amount` is
+                the available quantity, excluding reserved stock.
+
+        Raises:
+            RefusedError: the listing is not this device's or is a closed offer, or the replacement
+                offer would have no available stock.
+            UsageError: the edited listing is invalid.
+        """
+        async with self._chains.moving_stock:
+            return await self._change(lot, changes)
+
+    async def _change(self, lot: bytes, changes: Json) -> bytes:
+        record = self._own(lot)
+        old = record.entry
+        stock = self._chains.reader.lot(old.id)
+        is_paused = self.first(old.id) in self.paused()
+        quantity = 0 if stock is None else stock.remaining + self._put_by(stock)
+        old_fields = listing_of(record, quantity)
+        fields = changed_listing(old_fields, changes)
+        if stock is not None and changes.keys() <= {"amount"}:
+            await self._set_amount(stock, read_listed(fields).amount, is_paused=is_paused)
+            return old.id
+        if fields["side"] == "offer" and not fields["amount"]:
+            raise RefusedError(
+                "All of it is promised, at the old terms.",
+                "`passby trade list` shows to whom; what is free again can be changed.",
+            )
+        category_of = self._node.market.meanings.category
+        is_renamed = fields["name"] != old_fields["name"] and "category" not in changes
+        if is_renamed and old_fields["category"] == category_of(old_fields["name"]):
+            del fields["category"]  # it was inferred, so infer it from the new name
+        location_changes = changes.keys() & _LOCATION_FIELDS
+        if location_changes:
+            fields = {
+                name: value for name, value in fields.items() if name not in _LOCATION_FIELDS
+            } | changes
+        draft = draft_of(
+            read_listed(fields, category_of),
+            self._node.market.home,
+            self._node.clock(),
+            self._node.location_privacy.cell if location_changes else as_told,
+        )
+        if draft.facts[1] != fields["until_ms"] and changes.get("until_ms"):
+            raise UsageError(
+                "It ends with its meeting time, or on its best-before day.",
+                "Change that as well: --window, --best-before.",
+            )
+        new_id = await self.replace(record, stock, replacing(draft, record))
+        if category := changes.get("category"):
+            self._node.market.correct(fields["name"], category)
+        if is_paused:
+            await self._tidy()
+        return new_id
+
+    async def replace(self, record: Record, stock: LotStock | None, new: Draft) -> bytes:
+        """Replace one of this device's listings with the unsigned entry `new`.
+
+        Returns the new ID. The caller must hold the lock `Chains.moving_stock`.
+        """
+        old = record.entry
+        has_proposals = self._has_proposals(old.id)
+        records = await self._node.append_drafts(
+            [*taken_off(old, stock, is_asked=has_proposals), new]
+        )
+        new_id = records[-1].entry.id
+        if stock is not None and (stock.reserved or has_proposals):
+            self._remember(replaced={old.id.hex(): new_id.hex()})
+        for callback in self.on_changed:
+            callback(old.id, new_id)
+        return new_id
+
+    async def _set_amount(self, stock: LotStock, amount: int, *, is_paused: bool) -> None:
+        if is_paused:
+            # A paused offer has no stock to withhold, so raise it first. Both entries are appended
+            # together, so the offer never appears available.
+            increase, to_zero = (
+                Change(stock.lot_seq, quantity)
+                for quantity in (stock.remaining + max(amount, 1), 0)
+            )
+            raise_draft = Draft(EntryType.ADJUST, (stock.lot_id,), move=increase)
+            empty_draft = Draft(EntryType.ADJUST, (stock.lot_id,), move=to_zero)
+            await self._node.append_drafts(
+                [raise_draft, pausing(stock, amount) if amount else empty_draft]
+            )
+        elif amount != stock.remaining:
+            move = Change(stock.lot_seq, amount)
+            await self._node.append_drafts([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
+
+    async def pause(self, lot: bytes, until_ms: int = 0, from_ms: int = 0) -> bytes:
+        """Pause one of this device's offers, and return its original ID.
+
+        A paused offer has no available stock, but existing reservations are unaffected. The pause
+        ends at `until_ms`, or at `resume` if that is 0. Pausing again replaces the end time. A
+        `from_ms` in the future schedules the pause to start then. If the current pause lasts until
+        `from_ms` or later, its end time is replaced instead, but an indefinite pause is left
+        unchanged.
+
+        Raises:
+            RefusedError: the listing is not an offer of this device, or `PAUSED_MAX` offers are
+                already paused.
+            UsageError: `until_ms` is in the past.
+        """
+        record = self._own(lot)
+        if self._chains.reader.lot(record.entry.id) is None:
+            raise RefusedError("Only offers can be paused.", "`passby close` ends a request.")
+        if until_ms and until_ms <= self._node.clock():
+            raise UsageError("That pause would be over already.", "Give a time still to come.")
+        first, pauses = self.first(record.entry.id), self._file.read().paused
+        if first.hex() not in pauses and len(pauses) >= PAUSED_MAX:
+            raise RefusedError(
+                _("{paused_max} offers are paused already.", paused_max=PAUSED_MAX),
+                "Resume or close some.",
+            )
+        current_until_ms = pauses.get(first.hex(), -1)
+        if current_until_ms == 0 and from_ms:
+            return first  # already paused indefinitely
+        if from_ms > max(self._node.clock(), current_until_ms):
+            self._save_scheduled_pauses({**self.paused_ahead(), first: (from_ms, until_ms)})
+            self._due.set()
+            return first
+        scheduled = self.paused_ahead()
+        if not 0 < until_ms < scheduled.get(first, (0, 0))[0]:
+            scheduled.pop(first, None)
+        self._save_scheduled_pauses(scheduled)
+        self._remember(paused={first.hex(): until_ms})
+        self._due.set()  # a new end time appends no entry that would wake `run`
+        await self.tidy()
+        return first
+
+    async def resume(self, lot: bytes) -> bytes:
+        """End an offer's pause and cancel any scheduled one, and return its original ID.
+
+        Raises:
+            RefusedError: the offer is not paused and has no scheduled pause.
+        """
+        first, scheduled = self.first(lot), self.paused_ahead()
+        if scheduled.pop(first, None):
+            self._save_scheduled_pauses(scheduled)
+            if first not in self.paused():
+                return first
+        if first not in self.paused():
+            raise RefusedError("This is not paused.", "`passby book --own` lists what you offer.")
+        async with self._chains.moving_stock:
+            await self._resume(first)
+        return first
+
+    def paused(self) -> dict[bytes, int]:
+        """Map each paused offer's original ID to the pause's end time, or 0 if it is indefinite."""
+        return {bytes.fromhex(lot): until for lot, until in self._file.read().paused.items()}
+
+    def paused_ahead(self) -> dict[bytes, tuple[int, int]]:
+        """Map each offer's original ID to the start and end times of its scheduled pause."""
+        scheduled = self._file.read().ahead
+        return {bytes.fromhex(lot): (start, end) for lot, (start, end) in scheduled.items()}
+
+    def _save_scheduled_pauses(self, scheduled: dict[bytes, tuple[int, int]]) -> None:
+        latest = {lot.hex(): times for lot, times in list(scheduled.items())[-PAUSED_MAX:]}
+        self._file.write(msgspec.structs.replace(self._file.read(), ahead=latest))
+
+    def _begin_pauses(self) -> None:
+        """Mark offers as paused whose scheduled pause is due to start."""
+        scheduled, now_ms = self.paused_ahead(), self._node.clock()
+        begun = {lot: end for lot, (start, end) in scheduled.items() if start <= now_ms}
+        if begun:
+            self._remember(paused={lot.hex(): end for lot, end in begun.items()})
+            self._save_scheduled_pauses(
+                {lot: times for lot, times in scheduled.items() if lot not in begun}
+            )
+
+    # --- Background maintenance --------------------------------------------------------------
+
+    async def run(self) -> None:
+        """Relocate listings if the node has moved, then maintain pauses and replaced offers.
+
+        Runs until cancelled.
+        """
+        while self._node.market.whole_books() is None:  # noqa: ASYNC110 - only at start-up
+            await trio.sleep(BOOKS_REST_S)
+        try:
+            await self.move_house()
+        except LocalError as error:
+            log.warning("own offers stay at the old home until the next start: %s", error)
+        self.have_moved = True
+        while True:
+            self._due = trio.Event()
+            try:
+                await self.tidy()
+            except LocalError as error:
+                log.warning("an own offer waits to be brought up to date: %s", error)
+            now_ms = self._node.clock()
+            times = [*self.paused().values(), *(start for start, _ in self.paused_ahead().values())]
+            ends_s = [(at_ms - now_ms) / 1000 for at_ms in times if at_ms]
+            wait_s = min(max(min(ends_s), 1), PAUSE_CHECK_S) if ends_s else float("inf")
+            with trio.move_on_after(wait_s):
+                await self._due.wait()
+
+    async def move_house(self) -> int:
+        """Move listings from the node's previous location to its current one, and count them.
+
+        Listings that were published at any other location are not moved.
+        """
+        home, previous_home = self._node.market.home, self._file.read().home
+        moved = 0
+        if previous_home not in (0, home):
+            for lot in self._own_lot_ids():
+                record = self._chains.reader.record(lot)
+                payload = said_in(record)
+                if (
+                    payload is None
+                    or parent_at(previous_home, resolution_of(payload.cell)) != payload.cell
+                ):
+                    continue
+                cell = cell_text(self._node.location_privacy.cell(home))
+                try:
+                    await self.change(lot, {"cell": cell})
+                    moved += 1
+                except RestoredError:
+                    raise  # the chain is not writable yet, so move everything later
+                except (RefusedError, UsageError) as error:
+                    log.info("%s stays where it was: %s", lot.hex()[:12], error)
+        if previous_home != home:
+            self._file.write(msgspec.structs.replace(self._file.read(), home=home))
+        return moved
+
+    def _own_lot_ids(self) -> list[bytes]:
+        """Return the IDs of this device's open listings, even if paused or fully reserved."""
+        me, market = self._chains.author, self._node.market
+        listed = [lot for book in (market.offers, market.requests) for lot in book.ids_by(me)]
+        # A rebuilt order book omits offers with no available stock.
+        return list(dict.fromkeys((*listed, *map(self.newest, self.paused()))))
+
+    async def tidy(self) -> None:
+        """Append the ledger entries needed to keep this device's listings consistent.
+
+        This maintains paused offers and offers replaced by an edit, and withdraws listings that
+        another of the user's devices relisted first.
+        """
+        async with self._chains.moving_stock:
+            await self._tidy()
+
+    async def _tidy(self) -> None:
+        self._begin_pauses()
+        notes = self._file.read()
+        steps = [
+            *(partial(self._withdraw_duplicate, lot) for lot in self._find_duplicates()),
+            *(
+                partial(self._bring_back, bytes.fromhex(old), bytes.fromhex(new))
+                for old, new in notes.replaced.items()
+            ),
+            *(
+                partial(self._maintain_pause, first, until)
+                for first, until in self.paused().items()
+            ),
+        ]
+        for step in steps:
+            try:
+                await step()
+            except RestoredError:
+                raise  # the chain is not writable yet
+            except (RefusedError, UsageError) as error:
+                # One offer that cannot be updated must not block the others.
+                log.warning("an own offer stays as it is: %s", error)
+
+    async def _maintain_pause(self, first: bytes, until_ms: int) -> None:
+        """Withhold any available stock of a paused offer, or resume it if the pause has ended."""
+        newest = self.newest(first)
+        stock = self._chains.reader.lot(newest)
+        if stock is not None and not self._is_mine(newest):
+            return  # a lost device's offer, which this device may still relist
+        if stock is None or stock.closed:
+            self._forget(paused=first)
+        elif until_ms and until_ms <= self._node.clock():
+            await self._resume(first)
+        elif stock.remaining:
+            await self._node.append_drafts([pausing(stock, stock.remaining + self._put_by(stock))])
+
+    # --- Duplicates relisted by the user's other devices -------------------------------------
+
+    def know_devices(self, others: Callable[[], Collection[bytes]]) -> None:
+        """Set the callback that returns the keys of the user's other devices.
+
+        If one of them relisted a lost device's listing first, this device withdraws its duplicate.
+        """
+        self._others = others
+
+    def see_heads(self, authors: Iterable[bytes]) -> None:
+        """Handle new entries by `authors`, scheduling a check if one is another device of the user.
+
+        The check looks for listings that both devices have relisted.
+        """
+        others = self._others()
+        if others and any(author in others for author in authors):
+            self._may_have_duplicates = True
+            self._due.set()
+
+    def _find_duplicates(self) -> list[bytes]:
+        if not self._may_have_duplicates:
+            return []
+        self._may_have_duplicates = False
+        others = [device for device in self._others() if not self._chains.is_closed(device)]
+        return listed_twice(self._chains, self._own_lot_ids(), others)
+
+    async def _withdraw_duplicate(self, lot: bytes) -> None:
+        record, stock = self._own(lot, newest=False), self._chains.reader.lot(lot)
+        if stock is None or not stock.closed:
+            log.info("%s is listed by another device of yours as well", lot.hex()[:12])
+            try:
+                await self._node.append_drafts(taken_off(record.entry, stock, is_asked=False))
+            except LocalError:
+                self._may_have_duplicates = True  # retry on the next pass
+                raise
+
+    async def _resume(self, first: bytes) -> None:
+        stock = self._chains.reader.lot(self.newest(first))
+        if stock is not None and not stock.closed and (withheld := self._put_by(stock)):
+            move = Change(stock.lot_seq, stock.remaining + withheld)
+            await self._node.append_drafts([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
+        self._forget(paused=first)
+
+    def _put_by(self, stock: LotStock) -> int:
+        return paused_amount(self._chains, self._chains.author, stock)
+
+    async def _bring_back(self, old: bytes, new: bytes) -> None:
+        """Move no longer reserved stock from the replaced offer `old` to its newest version.
+
+        Closes `old` once it has no reservations or pending trade proposals.
+        """
+        stock = self._chains.reader.lot(old)
+        if stock is None or stock.closed or not self._is_mine(old):
+            self._forget(replaced=old)
+            return
+        has_proposals = self._has_proposals(old)
+        if not stock.remaining and (stock.reserved or has_proposals):
+            return
+        drafts = taken_off(self._own(old, newest=False).entry, stock, is_asked=has_proposals)
+        if stock.remaining:
+            lot = self.newest(new)
+            target = self._chains.reader.lot(lot)
+            if target is not None and not target.closed:
+                withheld = self._put_by(target)
+                total = target.remaining + withheld + stock.remaining
+                drafts.append(Draft(EntryType.ADJUST, (lot,), move=Change(target.lot_seq, total)))
+                if withheld:
+                    drafts.append(pausing(target, total))
+        await self._node.append_drafts(drafts)
+        if not stock.reserved and not has_proposals:
+            self._forget(replaced=old)
+
+    def _has_proposals(self, lot: bytes) -> bool:
+        return any(pending_proposals(self._chains, lot, self._node.clock()))
+
+    async def restock_replaced(self, trade: Trade) -> None:
+        """Move stock back to old versions of edited offers so that `trade` can be accepted.
+
+        For each replaced offer in `trade`, the shortfall is taken from the newest version, if that
+        has enough. The caller must hold the lock `Chains.moving_stock` and reserve the stock before
+        releasing the lock. Otherwise the stock returns to the newest version.
+        """
+        for leg in trade.legs:
+            stocks = self._source_stocks(leg.lot)
+            if len(stocks) < _OLD_AND_NEWEST or not self._is_mine(leg.lot):
+                continue
+            old, newest = stocks
+            shortfall = leg.amount - old.remaining
+            if 0 < shortfall <= newest.remaining:
+                decrease = Change(newest.lot_seq, newest.remaining - shortfall)
+                increase = Change(old.lot_seq, old.remaining + shortfall)
+                await self._node.append_drafts(
+                    [
+                        Draft(EntryType.ADJUST, (newest.lot_id,), move=decrease),
+                        Draft(EntryType.ADJUST, (old.lot_id,), move=increase),
+                    ]
+                )
+
+    def free(self, lot: bytes, *, is_freed: bool = False) -> int:
+        """Return the quantity that accepting a proposal for the offer `lot` could reserve.
+
+        This includes the stock that `restock_replaced` can take from the newest version. With
+        `is_freed`, it also includes stock that is reserved for other trades.
+        """
+        stocks = self._source_stocks(lot)
+        return sum(stock.remaining + (stock.reserved if is_freed else 0) for stock in stocks)
+
+    def _source_stocks(self, lot: bytes) -> list[LotStock]:
+        """Return the stocks of the offer `lot` and its newest version, which can supply a trade."""
+        stocks = list[LotStock]()
+        for version_id in dict.fromkeys((lot, self.newest(lot))):
+            stock = self._chains.reader.lot(version_id)
+            if (
+                stock is None
+                or stock.closed
+                or self._author_and_unit(version_id) != self._author_and_unit(lot)
+            ):
+                break
+            stocks.append(stock)
+        return stocks
+
+    def _author_and_unit(self, lot: bytes) -> tuple[bytes, Unit] | None:
+        """Return a listing's author and unit, or None if it is unreadable."""
+        record = self._chains.reader.record(lot)
+        payload = said_in(record)
+        return None if record is None or payload is None else (record.entry.author, payload.unit)
+
+    def look(self) -> None:
+        """Schedule a re-check of offers replaced by an edit. Call when a trade changes state."""
+        if self._file.read().replaced:
+            self._due.set()
+
+    def _on_records(self, records: Sequence[Record]) -> None:
+        """Schedule offer maintenance if this device's stock changes while it tracks any offer."""
+        me = self._chains.author
+        stock_records = [
+            record for record in records if record.entry.author == me and record.entry.body.stock
+        ]
+        if not stock_records:
+            return
+        # A file import may have replaced an offer that has reserved stock.
+        if replaced := dict(filter(None, map(self._replacement_with_reservations, stock_records))):
+            try:
+                self._remember(replaced=replaced)
+            except LocalError as error:
+                log.warning("what is let go of stays on an offer's old terms: %s", error)
+        notes = self._file.read()
+        if notes.replaced or notes.paused:
+            self._due.set()
+
+    def _replacement_with_reservations(self, record: Record) -> tuple[str, str] | None:
+        """Return (old ID, new ID) in hex if `record` replaces an offer with reserved stock."""
+        payload = said_in(record) if record.entry.body.type == EntryType.OFFER else None
+        stock = self._chains.reader.lot(payload.replaces) if payload and payload.replaces else None
+        if stock is None or not stock.reserved:
+            return None
+        return stock.lot_id.hex(), record.entry.id.hex()
+
+    def _is_mine(self, lot: bytes) -> bool:
+        record = self._chains.reader.record(lot)
+        return record is not None and record.entry.author == self._chains.author
+
+    # --- Helpers -------------------------------------------------------------------------------
+
+    def _own(self, lot: bytes, *, newest: bool = True) -> Record:
+        record = self._chains.reader.record(self.newest(lot) if newest else lot)
+        if (
+            record is None
+            or record.entry.author != self._chains.author
+            or record.entry.body.type not in PLACED_TYPES
+        ):
+            raise RefusedError(
+                "This is neither an offer nor a request of yours.",
+                "`passby book --own` lists what you offer.",
+            )
+        return record
+
+    def _remember(
+        self, replaced: dict[str, str] | None = None, paused: dict[str, int] | None = None
+    ) -> None:
+        notes = self._file.read()
+        all_replaced = {**notes.replaced, **(replaced or {})}
+        while len(all_replaced) > REPLACED_MAX:
+            all_replaced.pop(next(iter(all_replaced)))
+        all_paused = {**notes.paused, **(paused or {})}
+        self._file.write(msgspec.structs.replace(notes, replaced=all_replaced, paused=all_paused))
+
+    def _forget(self, replaced: bytes = b"", paused: bytes = b"") -> None:
+        notes = self._file.read()
+        self._file.write(
+            msgspec.structs.replace(
+                notes,
+                replaced={old: new for old, new in notes.replaced.items() if old != replaced.hex()},
+                paused={lot: until for lot, until in notes.paused.items() if lot != paused.hex()},
+            )
+        )
+
+    # Deprecated alias.
+    give_back = restock_replaced

@@ -1,0 +1,111 @@
+"""Chooses between the contextual and the context-free interpretation of a sentence.
+
+The contextual one comes from `clause_splitting.steps_in`, which considers the user's trades,
+conversations and listings. The context-free one comes from `dispatch.meant`.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from passby.node.nlu.clause_splitting import ANSWERING, ASKING, EXCEPT, SAID_SURE, is_told_to
+from passby.node.nlu.dialogue_context import STEPS_OF_LOTS
+from passby.node.nlu.dispatch import OF_THE_READER
+from passby.node.nlu.phrase_matcher import plain
+from passby.node.parsing.word_table_loader import words
+from passby.protocol.handover_secret import CODE_WORDS, is_code
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from passby.node.nlu.clause_splitting import Part
+    from passby.node.nlu.dispatch import ResolvedAction
+
+
+def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) -> list[Part]:
+    """Choose between interpreting a sentence with and without existing trades and listings.
+
+    Returns `parts` if the interpretation with that context wins, and [] otherwise.
+
+    Args:
+        found: the context-free interpretation, from `dispatch.meant`.
+        parts: the contextual interpretation, from `steps_in`.
+        commands: the names of all CLI commands.
+    """
+    if _would_drop_code(found, parts):
+        return []
+    if len(parts) != 1:
+        return parts
+    (part,), command = parts, found.line[0] if found.line else ""
+    best, first = part.found[0], plain(part.words.split()[0])
+    if EXCEPT.search(part.words) and best.step in ("accept", "decline"):
+        return parts  # a context-free command would act on the person who is excluded
+    if is_told_to(part.words):
+        may_be_answer = not part.is_sure and best.step in ANSWERING
+        # Without context, `ask` cannot find a trade, and `say` cannot find a person with whom there
+        # is no conversation yet, unless the message is a bid.
+        kind = best.subject.kind if best.subject else ""
+        is_first_contact = kind in STEPS_OF_LOTS and not re.search(r"\d", part.words)
+        needs_context = kind == "trade" if first in ASKING else is_first_contact
+        is_named = (
+            part.is_sure
+            and best.told.is_words
+            and best.subject
+            and ": " not in part.words
+            and (
+                part.said.names(best.subject.name) or first in ASKING - {*commands} or needs_context
+            )
+        )
+        return parts if part.said.people and (may_be_answer or is_named) else []
+    if "--code" in best.told.line:
+        return [] if first in commands else parts
+    is_lot = best.subject is not None and best.subject.kind in STEPS_OF_LOTS
+    has_text = is_lot and "--text" in best.told.line[2:3]
+    if part.is_sure and (has_text or best.step in ("matches", "state")):
+        return parts  # a phrase pattern cannot know which subjects have that name
+    if (first in commands and first not in _AMBIGUOUS_COMMANDS) or command not in OF_THE_READER | {
+        ""
+    }:
+        return []
+    if found.is_sure and command and best.told.is_words and command in _READ_ONLY:
+        return []
+    if (
+        is_lot
+        and best.step != "supply"
+        and found.is_sure
+        and found.step[:1] == tuple(best.told.line[:1]) != ()
+    ):
+        return []  # the phrase pattern is more specific than the parser
+    is_weak = best.said < SAID_SURE and best.told.is_sure and not best.told.is_words
+    can_defer = is_lot or best.subject is None or (is_weak and best.step != "cancel")
+    is_same_command = can_defer and best.told.line[:1] == [command] and found.is_sure
+    if (
+        is_same_command
+        and not part.said.things[1:]
+        and all(candidate.step == best.step or candidate.told.is_words for candidate in part.found)
+    ):
+        return []  # the command itself asks which one is meant, and shows more details
+    has_line = any(
+        candidate.told.line for candidate in (part.found[:1] if part.is_sure else part.found)
+    )
+    return parts if has_line else []
+
+
+def _would_drop_code(action: ResolvedAction, parts: list[Part]) -> bool:
+    """Return whether the contextual parse would lose a handover code that the user typed.
+
+    Applies if the sentence is clearly a `handover` or `return` command. A code consists of random
+    words, which can make the sentence look like a message or a date.
+    """
+    return (
+        action.is_sure
+        and action.line[:1] in (("handover",), ("return",))
+        and is_code(action.line[1:][-CODE_WORDS:])
+        and not any("--code" in part.found[0].told.line for part in parts)
+    )
+
+
+_AMBIGUOUS_COMMANDS: Final = words("give say")
+"""Command names that often start a sentence with another intent: "give Bo five stars"."""
+_READ_ONLY: Final = words("book totals owed")

@@ -1,0 +1,389 @@
+"""Detect trades that have fallen through and explain the reason to the user.
+
+A buyer learns that a proposal was declined or expired unanswered, or that the goods are no longer
+available. A seller learns that the buyer has withdrawn. Users are not notified of their own
+cancellations, and not twice of the same failure.
+
+The module also warns when the other party to an open trade is proven to have cheated.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from typing import Any, Final, Literal
+
+import msgspec
+import trio
+
+from passby.ledger.frame_ingest import AffectedRecords
+from passby.ledger.open_lots import said_in
+from passby.node.callbacks import Callbacks
+from passby.node.clock import Clock
+from passby.node.events import Events, trade_ended
+from passby.node.market.listing_edit_entries import newest_id, paused_by
+from passby.node.market.market import Market
+from passby.node.storage.chains import Chains
+from passby.node.storage.trade_queries import offer_of
+from passby.node.trade.limits import LOT_SETTLES_S, TRADES_WATCHED_MAX
+from passby.node.trade.trade_service import TradeService
+from passby.node.trust.display_names import Names
+from passby.protocol.entry import Entry, Record
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.stock_accounting import LotStock
+from passby.protocol.trade import OPEN_STATES, Leg, Trade, TradeState
+
+ENDINGS_KEPT_MAX: Final = 64
+"""Maximum number of failed trades that are remembered in order to avoid duplicate reports."""
+ENDINGS_SHOWN_MAX: Final = 8
+"""Maximum number of failed trades to display at once, so that other content fits on the screen."""
+ENDINGS_SHOWN_MS: Final = 2 * 24 * 3600 * 1000
+"""Milliseconds for which a failed trade stays on display: two days, as people check daily."""
+
+Why = Literal["declined", "unanswered", "withdrawn", "called-off", "gone"]
+
+
+class TradeFailure(msgspec.Struct, frozen=True):
+    """Describes why a trade fell through.
+
+    Attributes:
+        trade: the id of the trade.
+        lot: the id of the offer concerned, normally the trade's first lot.
+        author: the key of the device whose action, or failure to respond, ended the trade.
+        why: the machine-readable reason.
+        text: the reason as a complete sentence for display.
+        at_ms: when the trade fell through, in Unix milliseconds.
+    """
+
+    trade: bytes
+    lot: bytes
+    author: bytes
+    why: Why
+    text: str
+    at_ms: int
+
+
+class _PendingProposal(msgspec.Struct):
+    """One of the user's proposals that the seller has not answered yet."""
+
+    trade: Trade
+    was_there: bool
+    """Whether the requested stock was available at the last check.
+
+    If it was not, there is nothing to report: a buyer who asks for reserved goods knows that they
+    are unavailable.
+    """
+
+
+class FailedTrades:
+    """Detects this device's failed trades, reports each once and remembers the most recent.
+
+    Args:
+        desk: the trade service, which knows the trades that were active since the node started.
+        market: resolves an edited offer to its latest version.
+    """
+
+    def __init__(
+        self,
+        chains: Chains,
+        desk: TradeService,
+        market: Market,
+        names: Names,
+        clock: Clock,
+        events: Events,
+    ) -> None:
+        self._chains = chains
+        self._trade_service = desk
+        self._market = market
+        self._names = names
+        self._clock = clock
+        self._events = events
+        self._ended: dict[bytes, TradeFailure] = {}
+        """The recent failures by trade id, in the order in which they were detected."""
+        self._pending_proposals: dict[bytes, _PendingProposal] = {}
+        self.on_ended = Callbacks[Callable[[TradeFailure], None]]()
+        """Callbacks for each failure as it is detected, including old ones after a restart."""
+        self._moved = trio.Event()
+        """Set when the stock of an offer may have changed, to trigger a re-check."""
+        chains.on_records(self._on_records)
+        chains.on_bulk(self._on_bulk_ingest)
+
+    def lately(self) -> list[TradeFailure]:
+        """Return the failed trades of the last two days, newest first.
+
+        At most `ENDINGS_SHOWN_MAX` are returned. If there are more, each author's newest failure is
+        selected before any author's second.
+        """
+        since_ms = self._clock() - ENDINGS_SHOWN_MS
+        by_author: Counter[bytes] = Counter()
+        ranked: list[tuple[int, int, TradeFailure]] = []
+        for ending in reversed(self._ended.values()):
+            if ending.at_ms >= since_ms:
+                ranked.append((by_author[ending.author], -ending.at_ms, ending))
+                by_author[ending.author] += 1
+        selected = sorted(ranked, key=lambda row: row[:2])[:ENDINGS_SHOWN_MAX]
+        return [ending for _, _, ending in sorted(selected, key=lambda row: row[1])]
+
+    def _report(self, ending: TradeFailure) -> None:
+        previous = self._ended.pop(ending.trade, None)
+        if previous is not None and not self._is_new_information(ending, previous):
+            self._ended[ending.trade] = previous
+            return
+        self._ended[ending.trade] = ending
+        while len(self._ended) > ENDINGS_KEPT_MAX:
+            # Evict from the busiest author, since strangers can propose and cancel without limit.
+            busiest_author = Counter(stored.author for stored in self._ended.values()).most_common(
+                1
+            )[0][0]
+            del self._ended[
+                next(
+                    trade_id
+                    for trade_id, stored in self._ended.items()
+                    if stored.author == busiest_author
+                )
+            ]
+        for callback in self.on_ended:
+            callback(ending)
+        # Send no events for trades that had already ended before the node started.
+        if self._trade_service.is_watched(ending.trade):
+            self._events.emit(
+                trade_ended(ending.trade, ending.lot, ending.author, ending.why, ending.text)
+            )
+
+    def _is_new_information(self, ending: TradeFailure, previous: TradeFailure) -> bool:
+        """Return whether `ending` adds to the failure already reported for the same trade.
+
+        An answer can arrive late at a node that was offline, and change the reason. That the seller
+        never answered is not reported if the goods were already reported as gone.
+        """
+        if previous.why == "gone" and ending.why == "unanswered":
+            return ending.author == self._chains.author
+        return ending.text != previous.text
+
+    # --- trades that end -------------------------------------------------------------
+
+    def see_trade(self, trade: Trade) -> None:
+        if trade.state is TradeState.PROPOSED:
+            previous = self._ended.get(trade.id)
+            if previous is not None and previous.why == "unanswered":
+                del self._ended[trade.id]  # it only seemed expired because the clock was fast
+            if trade.taker == self._chains.author and trade.id not in self._pending_proposals:
+                self._pending_proposals[trade.id] = _PendingProposal(
+                    trade, self._unavailable_ending(trade) is None
+                )
+                while len(self._pending_proposals) > TRADES_WATCHED_MAX:
+                    del self._pending_proposals[next(iter(self._pending_proposals))]
+            return
+        self._pending_proposals.pop(trade.id, None)
+        ending = self._ending(trade)
+        if ending is not None:
+            self._report(ending)
+        elif trade.state in OPEN_STATES:
+            # The goods were reported as gone, but the trade is going ahead after all.
+            self._ended.pop(trade.id, None)
+
+    def _ending(self, trade: Trade) -> TradeFailure | None:
+        """Return why a trade fell through, or None if it did not or if this device left it."""
+        releases = [leg.release for leg in trade.legs if leg.release]
+        released = min(releases, key=lambda entry: entry.at_ms, default=None)
+        declined = next((leg.declined for leg in trade.legs if leg.declined), None)
+        match trade.state:
+            case TradeState.LAPSED:
+                return self._lapsed(trade)
+            case TradeState.DECLINED if declined is not None:
+                return self._withdrawal(trade, declined, "declined")
+            case TradeState.WITHDRAWN if released is not None:
+                return self._withdrawal(trade, released, "withdrawn")
+            case TradeState.CANCELLED if trade.cancel is not None:
+                if _is_cleanup_cancel(trade, trade.cancel):
+                    return self._lapsed(trade)
+                why: Why = "withdrawn" if trade.confirm is None else "called-off"
+                return self._withdrawal(trade, trade.cancel, why)
+            case TradeState.CANCELLED if released is not None:
+                return self._withdrawal(trade, released, "called-off")
+            case _:
+                return None
+
+    def _withdrawal(self, trade: Trade, entry: Entry, why: Why) -> TradeFailure | None:
+        if entry.author == self._chains.author:
+            return None
+        author_name, title = self._names.shown(entry.author), self._trade_title(trade)
+        if why == "called-off":
+            text = _("{who} called off the hand-over of {thing}.", who=author_name, thing=title)
+        elif trade.taker != self._chains.author:
+            buyer_name = self._names.shown(trade.taker)
+            text = _("{who} no longer asks for {thing}.", who=buyer_name, thing=title)
+        elif why == "declined":
+            text = _("{who} said no to your request for {thing}.", who=author_name, thing=title)
+        else:
+            text = _(
+                "{who} took back the yes to your request for {thing}.", who=author_name, thing=title
+            )
+        return TradeFailure(trade.id, trade.legs[0].lot, entry.author, why, text, entry.at_ms)
+
+    def _lapsed(self, trade: Trade) -> TradeFailure | None:
+        """Describe a trade that expired because one party did not respond in time.
+
+        Returns None if that party is this device as the seller, since the user knows already.
+        """
+        me, title = self._chains.author, self._trade_title(trade)
+        if trade.commit_by_ms is None:
+            silent_party = next((leg.lister for leg in trade.legs if not leg.reserves), None)
+            at_ms = trade.respond_by_ms
+        else:
+            uncommitted = (leg.lister for leg in trade.legs if not leg.commits)
+            silent_party = trade.taker if trade.confirm is None else next(uncommitted, None)
+            at_ms = trade.commit_by_ms
+        if silent_party is None or (silent_party == me and trade.taker != me):
+            return None
+        silent_name = self._names.shown(silent_party)
+        if silent_party == me:
+            text = _(
+                "The answer to your request for {thing} was yes, but your node did not confirm"
+                " it in time. Ask again.",
+                thing=title,
+            )
+        elif trade.taker == me:
+            text = _(
+                "No answer from {who} to your request for {thing} came in time.",
+                who=silent_name,
+                thing=title,
+            )
+        else:
+            text = _(
+                "Nothing more came from {who} in time: {thing} is free again.",
+                who=silent_name,
+                thing=title,
+            )
+        return TradeFailure(trade.id, trade.legs[0].lot, silent_party, "unanswered", text, at_ms)
+
+    def _trade_title(self, trade: Trade) -> str:
+        """Return the quoted title of our own offer in a sale, or of the first lot in a purchase."""
+        me = self._chains.author
+        own_legs = [leg for leg in trade.legs if leg.lister == me and trade.taker != me]
+        return self._leg_title(own_legs[0] if own_legs else trade.legs[0])
+
+    def _leg_title(self, leg: Leg) -> str:
+        record = self._chains.reader.record(leg.lot)
+        try:
+            return _("something") if record is None else f"“{offer_of(record).name}”"
+        except RefusedError:
+            return _("something")
+
+    # --- goods that become unavailable before the seller answers ---------------------
+
+    async def run(self) -> None:
+        """Report pending proposals whose goods become unavailable, until cancelled."""
+        while True:
+            await self._moved.wait()
+            await trio.sleep(LOT_SETTLES_S)
+            self._moved = trio.Event()
+            for trade_id, pending in list(self._pending_proposals.items()):
+                # The missing stock may have been reserved for this very trade. On a slow machine,
+                # the trade service reports the acceptance only seconds later, after computing the
+                # handover codes.
+                if self._trade_service.trade(trade_id).state is not TradeState.PROPOSED:
+                    continue
+                ending = self._unavailable_ending(pending.trade)
+                if ending is None:
+                    self._ended.pop(trade_id, None)
+                elif pending.was_there:
+                    self._report(ending)
+                pending.was_there = ending is None
+
+    def _on_records(self, records: Sequence[Record]) -> None:
+        if self._pending_proposals and any(record.entry.body.stock for record in records):
+            self._moved.set()
+
+    async def _on_bulk_ingest(self, _places: AffectedRecords) -> None:
+        self._moved.set()
+
+    def _unavailable_ending(self, trade: Trade) -> TradeFailure | None:
+        """Return a "gone" failure if a seller no longer has the requested amount, or else None.
+
+        Our own offers, and offers that were replaced by an edited version, are skipped.
+        """
+        for leg in trade.legs:
+            stock = self._chains.reader.lot(leg.lot)
+            if leg.lister in (None, self._chains.author) or stock is None:
+                continue
+            if stock.remaining >= leg.amount:
+                continue
+            if self._was_replaced(leg, stock):
+                continue
+            text = self._describe_unavailable(leg, stock)
+            lister = leg.lister or b""
+            return TradeFailure(trade.id, leg.lot, lister, "gone", text, self._clock())
+        return None
+
+    def _was_replaced(self, leg: Leg, stock: LotStock) -> bool:
+        """Return whether the leg's offer was replaced by an edited version, rather than ended."""
+        if newest_id(self._chains, self._market, leg.lot) != leg.lot:
+            return True
+        # The order book may lag behind the ledger. In the seller's chain, the replacement offer
+        # directly follows the entry that closed the old one.
+        reader = self._chains.reader
+        following = reader.record_at(leg.lister or b"", stock.last_seq + 1)
+        listing = said_in(following)
+        if following is None or listing is None or listing.replaces != leg.lot:
+            return False
+        new_stock = reader.lot(following.entry.id)
+        return new_stock is not None and not new_stock.closed
+
+    def _describe_unavailable(self, leg: Leg, stock: LotStock) -> str:
+        title = self._leg_title(leg)
+        last_record = self._chains.reader.record_at(leg.lister or b"", stock.last_seq)
+        kind = None if last_record is None else last_record.entry.body.type
+        if last_record is not None and kind == EntryType.ADJUST and paused_by(last_record):
+            return _("{thing} is not on offer for now.", thing=title)
+        if stock.remaining:
+            return _("{thing} is on offer still, but less of it than you asked for.", thing=title)
+        if stock.reserved or kind == EntryType.HANDOVER:
+            return _("{thing} has gone to somebody else.", thing=title)
+        return _("{thing} is no longer on offer.", thing=title)
+
+
+def _is_cleanup_cancel(trade: Trade, cancel: Entry) -> bool:
+    """Return whether the buyer's cancel only cleaned up after a missed commit deadline."""
+    by_ms = trade.commit_by_ms
+    return by_ms is not None and cancel.at_ms > by_ms and not all(leg.commit for leg in trade.legs)
+
+
+# Warnings that another party to an open trade has been proven to cheat, and is frozen.
+#
+# The trade can still be finished: the frozen party's handover, receipt, release and cancel entries
+# are still accepted (see `ledger.device_chain_status.finishes`). However, the node agrees to
+# nothing new with that party.
+
+
+def warnings_of(chains: Chains, trade: Trade) -> list[dict[str, Any]]:
+    """Return a warning for each party to a trade that is proven to have broken a rule.
+
+    Each warning has the party's key in hex ("author"), the position from which its chain is invalid
+    ("false_from"), and the rule that it broke ("rule").
+    """
+    warnings: list[dict[str, Any]] = []
+    for party in sorted(trade.parties()):
+        false_from = chains.false_from(party)
+        if false_from is not None:
+            rules = [evidence.rule for evidence in chains.reader.evidence(party)]
+            warnings.append({"author": party.hex(), "false_from": false_from, "rule": rules[0]})
+    return warnings
+
+
+class Alerts:
+    """Emits a "warning" event when a party to an open trade is proven to have cheated."""
+
+    def __init__(self, chains: Chains, desk: TradeService, events: Events) -> None:
+        self._chains = chains
+        self._trade_service = desk
+        self._events = events
+        chains.on_proven(self._on_proven)
+
+    def _on_proven(self, author: bytes) -> None:
+        for trade in self._trade_service.open_trades():
+            for warning in warnings_of(self._chains, trade):
+                if warning["author"] == author.hex():
+                    self._events.emit({"kind": "warning", "trade": trade.id.hex(), **warning})

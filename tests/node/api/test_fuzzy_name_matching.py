@@ -1,0 +1,64 @@
+"""Which one a few words mean, and what is asked where they may mean several."""
+
+from __future__ import annotations
+
+import pytest
+
+from passby.node.api.fuzzy_name_matching import Candidate, known, named_by, question, telling_words
+
+SOFA = Candidate("ab12cd34", "offer", "Sofa", "Anna", "40.00 EUR")
+COVER = Candidate("1234abcd", "offer", "Sofa cover", "Anna", "5.00 EUR")
+BOS = Candidate("99aa88bb", "offer", "Old sofa", "Bo", "free")
+DRILL = Candidate("77cc66dd", "offer", "Drill", "Bo", "free", more="tools Bosch")
+ALL = (SOFA, COVER, BOS, DRILL)
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("the drill", [DRILL]),
+        ("drills", [DRILL]),
+        ("Bo's sofa", [BOS]),
+        ("bos sofa", [BOS]),
+        ("sofa", [SOFA]),
+        ("cover", [COVER]),
+        ("anna", [SOFA, COVER]),
+        ("99aa88", [BOS]),
+        ("it", list(ALL)),
+        ("", list(ALL)),
+        ("ladder", []),
+    ],
+)
+def test_words_mean_what_is_called_so(typed: str, meant: list[Candidate]) -> None:
+    found = named_by(telling_words(typed), ALL)
+    assert found.found == meant
+    assert not found.is_guess or not meant
+
+
+def test_one_of_two_things_in_a_trade_is_named_as_well_as_a_thing_alone() -> None:
+    both = Candidate("55ee44ff", "trade", "Sofa + honey", "Cyd", "free")
+    assert named_by(["sofa"], [SOFA, both, COVER]).found == [SOFA, both]
+
+
+@pytest.mark.parametrize("typed", ["drlil", "sfoa cover", "bosch"])
+def test_what_is_only_nearly_said_or_beside_the_name_is_a_guess(typed: str) -> None:
+    found = named_by(telling_words(typed), ALL)
+    assert len(found.found) == 1
+    assert found.is_guess
+
+
+def test_the_question_names_what_tells_them_apart() -> None:
+    other = SOFA._replace(id="0", who="Bo")
+    assert question([SOFA, other], "sofa") == "Which sofa? The one from Anna, or the one from Bo?"
+    dear = SOFA._replace(detail="90.00 EUR")
+    assert question([SOFA, dear], "it") == "Which Sofa? “Sofa” (40.00 EUR), or “Sofa” (90.00 EUR)?"
+    asked = DRILL._replace(gives=True)
+    assert question([SOFA, asked], "") == "Which one? “Sofa” from Anna, or “Drill” for Bo?"
+    assert question([DRILL], "dril") == "Did you mean “Drill” from Bo?"
+    many = [DRILL._replace(name=f"Thing {number}") for number in range(9)]
+    assert question(many, "").endswith("or 5 more?")
+    assert known([SOFA]) == "There is “Sofa” from Anna."
+
+
+def test_a_name_of_several_lines_stays_in_one() -> None:
+    assert "\n" not in question([SOFA._replace(name="So\nfa"), DRILL], "")

@@ -1,0 +1,112 @@
+"""First sentences of neighbours, and the command that each of them means, without a node."""
+
+from __future__ import annotations
+
+import re
+import time
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from passby.node.cli import line_of, sentence_parsing
+from passby.node.cli.command_suggestions import CommandSuggestionError
+from passby.node.nlu.keyword_intents import nearest_deed
+from passby.node.nlu.time_slots import tells_time
+from passby.node.nlu.tokenizer import words_of
+from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.word_table_loader import words
+
+TABLE = Path(__file__).with_name("intents.txt").read_text("utf-8").splitlines()
+SENTENCES = [tuple(line.split(" => ")) for line in TABLE if " => " in line]
+JOINING = words("""
+    a an the my das die der ein eine einen mein meine mon het de mijn un une la le el mi to it is
+    for in on at from eur euro euros pieces jars jar gone only left half be help someone
+    voor bis für zum um uhr uur te fur du pour por want borrow hour week weekend this
+    of om ce las
+""")
+
+
+@pytest.fixture(autouse=True)
+def tuesday_morning(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Have "at 6" mean this evening, whenever the tests run."""
+    now = Now(1_766_395_200_000, ZoneInfo("Europe/Amsterdam"))
+    monkeypatch.setattr(sentence_parsing, "_now", lambda: now)
+
+
+def names(line: str) -> set[str]:
+    """Return the words of a line that name somebody or something: no option, number or time."""
+    said = words_of(re.sub(r"--[\w-]+=?|[\"“”€]", " ", line))
+    return {
+        word.bare
+        for word in said
+        if word.bare not in JOINING and word.text[0].isalpha() and not tells_time(word)
+    }
+
+
+def meant(said: str) -> tuple[str, bool]:
+    """Return the line that a sentence means, and whether it is only shown to be copied."""
+    try:
+        return " ".join(line_of(said.split())), False
+    except CommandSuggestionError as shown:
+        return " ".join(shown.line), True
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("said", "line"), SENTENCES)
+def test_a_first_sentence_means_a_command(said: str, line: str) -> None:
+    found = meant(said)[0]
+    assert found.split()[0] == line.split(maxsplit=1)[0]
+    assert names(line) <= names(found)
+
+
+@pytest.mark.parametrize("trade", ["4ca917f7", "95143914", "a51ae91e"])
+def test_the_id_of_a_trade_is_no_time(trade: str) -> None:
+    line = ["say", trade, "At six?"]
+    assert line_of(line) == line
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        "I don't want to see Cem any more",
+        "I changed my mind about the mirror",
+    ],
+)
+def test_what_cannot_be_undone_is_only_shown(said: str) -> None:
+    assert meant(said)[1]
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        "drill 28 euro",
+        "price tag gun 5 euro",
+        "phone holder for the car",
+        "new tyres 40 euro",
+        "message board 5 euro",
+        "money box",
+        "home trainer 30 euro",
+    ],
+)
+def test_a_thing_is_no_deed(said: str) -> None:
+    assert nearest_deed(said.split()) is None
+
+
+def test_words_behind_a_command_that_can_use_them_are_no_other_deed() -> None:
+    for said in (
+        "offer travel cot, I am moving to Paris",
+        "say I am back on friday",
+        "request phone that was lost",
+        "find new phone",
+    ):
+        line = said.replace("find", "book")
+        assert meant(said) == (line, False)
+
+
+def test_a_sentence_is_read_at_once() -> None:
+    nearest_deed(["ladder"])
+    started_s = time.perf_counter()
+    for said, _ in SENTENCES:
+        nearest_deed(said.split())
+    assert time.perf_counter() - started_s < 0.02 * len(SENTENCES)

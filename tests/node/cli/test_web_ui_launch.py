@@ -1,0 +1,88 @@
+"""Whoever starts passby from a menu sees a page, or is told why there is none."""
+
+from __future__ import annotations
+
+import os
+import stat
+from pathlib import Path
+from queue import SimpleQueue
+from threading import enumerate as running_threads
+
+import pytest
+
+from passby.node.cli import web_ui_launch
+from passby.node.home.browser_sessions import remove_opening_page, write_opening_page
+from passby.protocol.errors import LocalError
+
+LINK = "http://127.0.0.1:4480/enter/key"
+
+
+@pytest.fixture
+def told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleQueue[LocalError]:
+    """What a desktop is told whose programs all stand in `tmp_path`."""
+    monkeypatch.delenv("BROWSER", raising=False)
+    monkeypatch.setenv("DISPLAY", ":no-such-screen")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    heard: SimpleQueue[LocalError] = SimpleQueue()
+    monkeypatch.setattr(web_ui_launch, "tell_desktop_of", heard.put)
+    return heard
+
+
+def opens_by(folder: Path, *lines: str) -> None:
+    program = folder / "xdg-open"
+    program.write_text("\n".join(["#!/bin/sh", f"cd '{folder}'", *lines, ""]))
+    program.chmod(0o700)
+
+
+def test_a_missing_browser_is_told_and_nobody_waits_for_it(
+    tmp_path: Path, told: SimpleQueue[LocalError]
+) -> None:
+    # Only once the page is served can a browser be done with it.
+    opens_by(tmp_path, "until [ -e served ]; do /bin/sleep 0.1; done", "exit 3")
+    web_ui_launch.show_page(LINK, tmp_path / "home")
+    assert told.empty()
+    (tmp_path / "served").touch()
+    assert "No browser has opened" in told.get(timeout=60).message
+
+
+def test_the_link_stands_in_no_argument_but_in_a_page_that_nobody_else_reads(
+    tmp_path: Path, told: SimpleQueue[LocalError]
+) -> None:
+    opens_by(tmp_path, 'echo "$0 $@" >opened', "/usr/bin/env >>opened")
+    before, home = set(running_threads()), tmp_path / "home"
+    web_ui_launch.show_page(LINK, home)
+    for thread in set(running_threads()) - before:
+        thread.join()
+    told_to_all = (tmp_path / "opened").read_text()
+    page = Path(told_to_all.splitlines()[0].rpartition("file://")[2])
+    assert "/enter/" not in told_to_all
+    assert f"0; url={LINK}" in page.read_text()
+    assert stat.S_IMODE(page.stat().st_mode) == 0o600
+    other = write_opening_page(home, f"{LINK}-2")  # of a second click
+    remove_opening_page(home, "key")
+    assert (page.exists(), other.exists()) == (False, True)
+    assert told.empty()
+
+
+def test_a_browser_is_opened_where_there_is_no_room_for_the_page(
+    tmp_path: Path, told: SimpleQueue[LocalError]
+) -> None:
+    opens_by(tmp_path, 'echo "$1" >opened')
+    before, home = set(running_threads()), tmp_path / "away" / "home"
+    web_ui_launch.show_page(LINK, home)
+    for thread in set(running_threads()) - before:
+        thread.join()
+    assert (tmp_path / "opened").read_text() == "http://127.0.0.1:4480/\n"
+    assert told.empty()
+
+
+@pytest.mark.parametrize("is_logged", [True, False])
+def test_no_link_stands_in_the_log_of_the_machine(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_logged: bool
+) -> None:
+    with (tmp_path / "printed").open("w") as printed:
+        found = os.fstat(printed.fileno())
+        journal = f"{found.st_dev}:{found.st_ino if is_logged else 0}"
+        monkeypatch.setenv("JOURNAL_STREAM", journal)
+        monkeypatch.setattr("sys.stdout", printed)
+        assert web_ui_launch._is_logged() is is_logged

@@ -1,0 +1,95 @@
+"""Offers that were taken down: gone from one node and its guests, and nowhere else."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+import trio
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import Street, street
+
+from passby.node.features.community_node import offer_moderation as taken_down
+from passby.node.features.community_node.offer_moderation import (
+    TakenDown,
+    TakenDownOffer,
+    flag,
+    flags_of,
+)
+from passby.node.trust.limits import WITNESS_CHAINS_MAX
+from passby.protocol.entry_types import FlagReason
+from passby.protocol.errors import RefusedError
+
+
+@pytest.fixture
+async def lane() -> AsyncIterator[Street]:
+    async with street(MemoryMaker()) as here:
+        yield here
+
+
+@pytest.mark.slow
+async def test_guests_do_not_see_what_their_host_has_taken_down_and_others_do(
+    lane: Street, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(taken_down, "TAKEN_DOWN_LOOK_S", 0.01)
+    host, guest, ben = await lane.settle("host", "guest", "ben")
+    lot = await ben.list()
+    await eventually(lambda: host.has_lot(lot) and guest.has_lot(lot))
+    (tmp_path / "guests" / "guest").mkdir(parents=True)
+    by_host = TakenDown(tmp_path, host.participant)
+    by_guest = TakenDown(tmp_path / "guests" / "guest", guest.participant)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(by_guest.follow_host)
+        offer = TakenDownOffer(lot.hex(), lot.hex(), "Brake fluid", "It leaks", 1)
+        by_host.add(offer)
+        assert not host.has_lot(lot)
+        await eventually(lambda: not guest.has_lot(lot))
+        assert ben.has_lot(lot)
+        # A new node on the same home still knows.
+        host.participant.market.left_out = frozenset()
+        assert TakenDown(tmp_path, host.participant).get(lot) == offer
+        by_host.put_back(offer)
+        assert host.has_lot(lot)
+        await eventually(lambda: guest.has_lot(lot))
+        nursery.cancel_scope.cancel()
+
+
+async def test_the_last_word_of_each_counts_and_those_who_are_known_come_first(
+    lane: Street, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    lot = await ann.list()
+    await eventually(lambda: ben.has_lot(lot) and cem.has_lot(lot))
+    record = cem.participant.chains.reader.record(lot)
+    assert record is not None
+    await flag(cem.participant, record, FlagReason.FRAUD, "")
+    await flag(ben.participant, record, FlagReason.UNSAFE, "It leaks")
+    await ann.vouch(ben)
+    await eventually(lambda: len(flags_of(ann.participant, lot)) == 2)
+    await eventually(lambda: flags_of(ann.participant, lot)[0].is_known)
+    first, second = flags_of(ann.participant, lot)
+    assert (first.author, first.text, second.is_known) == (ben.author, "It leaks", False)
+    # Made-up names take all the places of those that are read.
+    with monkeypatch.context() as flooded:
+        for module in ("ledger.reader_sqlite", "node.features.community_node.offer_reports"):
+            flooded.setattr(f"passby.{module}.FLAGS_READ_MAX", 0)
+        assert flags_of(ann.participant, lot) == [first]
+    await flag(ben.participant, record, FlagReason.TAKEN_BACK, "")
+    await eventually(lambda: [one.author for one in flags_of(ann.participant, lot)] == [cem.author])
+    with pytest.raises(RefusedError, match="your own"):
+        await flag(ann.participant, record, FlagReason.UNSAFE, "")
+
+
+async def test_a_witness_with_a_full_street_makes_room_for_who_is_known(lane: Street) -> None:
+    (hal,) = await lane.settle("hal")
+    witness = hal.participant.own_witness
+    for number in range(WITNESS_CHAINS_MAX):
+        assert witness._has_place(number.to_bytes(32))
+        witness._record_served(number.to_bytes(32))
+    friend = b"f" * 32
+    assert not witness._has_place(friend)
+    witness.is_known = lambda author: author == friend
+    assert witness._has_place(friend)
+    assert witness._has_place(bytes([*bytes(31), 5]))
+    assert len(witness.served()) == WITNESS_CHAINS_MAX - 1

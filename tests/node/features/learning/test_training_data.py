@@ -1,0 +1,114 @@
+"""What is learnt is what many do: neither one neighbour alone nor a wrong clock decides it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from tests.node.features.learning.market import NOW_MS, OldMarket
+
+from passby.ledger.validation_verdicts import Head
+from passby.node.features.learning.components import is_due
+from passby.node.features.learning.training_data import DAY_MS, LEARN_DAYS, History
+from passby.protocol.entry import Record
+
+
+def lively() -> OldMarket:
+    """Return a market of five people who sell and want honey."""
+    market = OldMarket()
+    for number, who in enumerate("abcde"):
+        for week in range(10):
+            market.offer(who, "Honey", 400 + 50 * number, 69 - 7 * week - number / 5)
+            market.ask(who, "Honey", 68 - 7 * week - number / 5)
+    return market
+
+
+@pytest.mark.slow
+def test_one_neighbour_alone_moves_neither_the_usual_price_nor_what_is_wanted() -> None:
+    market = lively()
+    before = market.learnt()
+    for number in range(300):
+        market.offer("flood", "Honey", 99_900, 0.9 - number / 400)
+        market.ask("flood", "Honey", 0.9 - number / 400)
+        market.ask("flood", "Buy my watches", 0.9 - number / 400)
+    after = market.learnt()
+    (cost,), (dearer,) = before.prices, after.prices
+    assert (cost.usual, cost.people, dearer.people) == (500, 5, 6)
+    assert cost.usual <= dearer.usual <= cost.high
+    assert [one.kind for one in after.demand] == ["food/honey"]
+    assert after.demand[0].week < before.demand[0].week + 3
+
+
+def test_what_this_person_says_is_not_what_others_want() -> None:
+    market = lively()
+    for day in range(30):
+        market.ask("me", "Ladder", day + 0.5)
+        market.offer("me", "Ladder", 4000, day + 0.4)
+    market.ask("a", "Ladder", 3)
+    learned = market.learnt("me")
+    assert [one.kind for one in learned.demand] == ["food/honey"]
+    assert [one.kind for one in learned.prices] == ["food/honey"]
+    assert {one.kind for one in learned.own} == {"tools/ladder"}
+
+
+def test_what_a_loan_costs_is_not_what_a_thing_is_worth() -> None:
+    market = OldMarket()
+    for who in "abc":
+        market.offer(who, "Ladder", 4000, 3)
+        market.offer(who, "Ladder", 200, 2, lent_s=86_400)
+    prices = {one.coin: one.usual for one in market.learnt().prices}
+    assert prices == {"EUR/H87": 4000, "EUR/H87/lent": 200}
+
+
+def test_what_comes_while_the_ledger_is_read_counts_once() -> None:
+    market = lively()
+
+    class BusyLedger:
+        """Somebody speaks between the look at the heads and that at their chains."""
+
+        def heads(self) -> Iterator[tuple[bytes, Head]]:
+            found = list(market.store.heads())
+            market.ask("a", "Ladder", 0)
+            yield from found
+
+        def log(self, author: bytes, before_seq: int | None, limit: int) -> list[Record]:
+            return market.store.log(author, before_seq, limit)
+
+    history = History()
+    assert history.read(BusyLedger(), lambda _, name, __: name) == 100
+    assert history.read(market.store, lambda _, name, __: name) == 1
+
+
+def test_old_deeds_are_forgotten_but_not_by_a_clock_that_is_years_ahead() -> None:
+    market = OldMarket()
+    market.ask("a", "Ladder", LEARN_DAYS + 9)
+    market.ask("a", "Honey", 5)
+    market.ask("b", "Eggs", 1)
+    market.read()
+    assert market.history.forget(NOW_MS + 9 * LEARN_DAYS * DAY_MS)
+    kinds = market.history.kinds
+    assert [kinds[at] for at in market.history.rows["kind"]] == ["food/honey", "food/eggs"]
+    assert len(kinds) == 2
+    assert not market.history.forget(NOW_MS)
+    assert market.read() == 0
+    assert is_due(NOW_MS + 1, NOW_MS)
+    assert not is_due(NOW_MS, NOW_MS + 1)
+
+
+def test_a_damaged_file_is_read_anew(tmp_path: Path) -> None:
+    market, path = lively(), tmp_path / "history.npz"
+    market.read()
+    market.history.save(path)
+    whole = path.read_bytes()
+    assert len(History.load(path, "").rows) == 100
+    assert not len(History.load(path, "other names").rows)
+    for data in (b"", whole[:-40], whole[:2000] + bytes(200) + whole[2200:]):
+        path.write_bytes(data)
+        assert not len(History.load(path, "").rows)
+
+
+def test_an_empty_market_teaches_nothing() -> None:
+    learned = OldMarket().learnt()
+    assert [*learned.demand, *learned.prices, *learned.cells, *learned.own] == []
+    assert all(one.used == "" for one in learned.judged)

@@ -1,0 +1,184 @@
+"""The model comes whole or not at all, from a hub that is played on this machine."""
+
+from __future__ import annotations
+
+import os
+import resource
+import ssl
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+
+import numpy as np
+import pytest
+from tests.node.features.photo_recognition.colour_model import at_the_hub, weights
+from tests.node.web.own_certificate import write_certificate
+
+from passby.node.features.photo_recognition.image_encoder import Siglip
+from passby.node.features.photo_recognition.limits import FETCHED, Failed
+from passby.node.features.photo_recognition.model_download import HUB, FetchError, fetch
+
+SOURCE, WHOLE = at_the_hub()
+
+
+class Hub(HTTPServer):
+    """Leads on to where the file is, as the hub does; `most` bytes come of each answer."""
+
+    data, most, status, knows_ranges, sent = WHOLE, len(WHOLE), 302, True, 0
+
+
+class Answering(BaseHTTPRequestHandler):
+    """Answers for `Hub`, also as a proxy."""
+
+    server: Hub
+
+    def do_GET(self) -> None:
+        hub = self.server
+        if self.path.endswith("/some/model/resolve/1/model.safetensors"):
+            self.send_response(hub.status)
+            self.send_header("Location", "/stored")
+            self.send_header("Content-Type", "text/html; charset=utf-8")
+            self.end_headers()
+            with suppress(OSError):
+                self.wfile.write(b"<p>Not this way")
+            return
+        first, last = map(int, self.headers["Range"].removeprefix("bytes=").split("-"))
+        body = hub.data[first : last + 1] if hub.knows_ranges else hub.data + bytes(2**20)
+        self.send_response(206 if hub.knows_ranges else 200)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        hub.sent += len(body[: hub.most])
+        with suppress(OSError):
+            self.wfile.write(body[: hub.most])
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+@pytest.fixture
+def hub(monkeypatch: pytest.MonkeyPatch) -> Iterator[Hub]:
+    for name in list(os.environ):
+        if name.upper().endswith(("_PROXY", "_CA_BUNDLE")) or name.startswith("HF_"):
+            monkeypatch.delenv(name)
+    with Hub(("127.0.0.1", 0), Answering) as server:
+        monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{server.server_port}/")
+        serving = threading.Thread(target=server.serve_forever, args=(0.01,))
+        serving.start()
+        yield server
+        server.shutdown()
+        serving.join()
+
+
+@pytest.fixture
+def file(tmp_path: Path) -> Path:
+    return tmp_path / "cache/model.npz"
+
+
+def failure(file: Path) -> Failed:
+    with pytest.raises(FetchError) as raised:
+        fetch(file, SOURCE)
+    assert not file.exists()
+    return Failed(raised.value.args[0])
+
+
+def is_whole(file: Path) -> bool:
+    with np.load(file) as kept:
+        same = [np.allclose(Siglip(kept)[name], one) for name, one in weights().items()]
+    return all(same) and list(file.parent.iterdir()) == [file]
+
+
+def test_people_are_told_the_size_of_what_comes() -> None:
+    assert HUB.fetched == FETCHED
+
+
+@pytest.mark.parametrize("most", [100, 5_000_000])
+def test_what_was_cut_off_goes_on_and_no_byte_comes_twice(hub: Hub, file: Path, most: int) -> None:
+    hub.most = most
+    assert failure(file) is Failed.UNREACHED
+    hub.most = len(WHOLE)
+    fetch(file, SOURCE)
+    assert is_whole(file)
+    assert hub.sent == SOURCE.fetched
+
+
+def test_a_mirror_may_know_no_ranges_and_send_too_much(hub: Hub, file: Path) -> None:
+    hub.knows_ranges = False
+    fetch(file, SOURCE)
+    assert is_whole(file)
+
+
+def test_one_wrong_byte_and_all_is_fetched_anew(hub: Hub, file: Path) -> None:
+    hub.data = WHOLE[:-1] + b"\1"
+    assert failure(file) is Failed.CHECKSUM
+    hub.data = WHOLE
+    fetch(file, SOURCE)
+    assert is_whole(file)
+
+
+@pytest.mark.slow
+def test_a_page_in_the_place_of_the_model_is_not_kept(hub: Hub, file: Path) -> None:
+    hub.status = 200
+    assert failure(file) is Failed.REFUSED
+    hub.status = 302
+    fetch(file, SOURCE)
+    assert is_whole(file)
+
+
+@pytest.mark.usefixtures("hub")
+def test_a_disk_that_takes_no_more_gets_its_room_back(file: Path) -> None:
+    before = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (SOURCE.fetched - 1, before[1]))
+    try:
+        assert failure(file) is Failed.DISK
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, before)
+    assert list(file.parent.iterdir()) == []
+
+
+@pytest.mark.slow
+def test_of_two_at_once_each_has_its_own_try_and_it_comes_once(hub: Hub, file: Path) -> None:
+    hub.data = WHOLE[:-1] + b"\1"
+    with ThreadPoolExecutor() as pool:
+        assert list(pool.map(failure, [file] * 2)) == [Failed.CHECKSUM] * 2
+        hub.data, hub.sent = WHOLE, 0
+        list(pool.map(fetch, [file] * 2, [SOURCE] * 2))
+    assert is_whole(file)
+    assert hub.sent == SOURCE.fetched
+
+
+def test_each_failure_is_told_by_its_cause(
+    hub: Hub, file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    hub.status = 403
+    assert failure(file) is Failed.REFUSED
+    assert failure(file.with_suffix(".part") / "model.npz") is Failed.DISK
+    monkeypatch.setenv("HF_ENDPOINT", "no address")
+    assert failure(file) is Failed.UNREACHED
+    monkeypatch.setenv("HF_HUB_OFFLINE", "true")
+    assert failure(file) is Failed.OFFLINE
+
+
+def test_a_proxy_is_asked_instead(hub: Hub, file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with Hub(("127.0.0.1", 0), Answering) as deaf:
+        monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{deaf.server_port}")
+        monkeypatch.setenv("HTTP_PROXY", f"http://127.0.0.1:{hub.server_port}")
+        fetch(file, SOURCE)
+    assert is_whole(file)
+
+
+@pytest.mark.parametrize("variable", ["SSL_CERT_FILE", "REQUESTS_CA_BUNDLE"])
+def test_a_certificate_counts_once_it_is_named(
+    hub: Hub, file: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variable: str
+) -> None:
+    write_certificate(tmp_path / "chain", tmp_path / "key", "localhost")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tmp_path / "chain", tmp_path / "key")
+    hub.socket = context.wrap_socket(hub.socket, server_side=True)
+    monkeypatch.setenv("HF_ENDPOINT", f"https://127.0.0.1:{hub.server_port}")
+    assert failure(file) is Failed.CERTIFICATE
+    monkeypatch.setenv(variable, str(tmp_path / "chain"))
+    fetch(file, SOURCE)
+    assert is_whole(file)

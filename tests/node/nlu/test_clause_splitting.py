@@ -1,0 +1,153 @@
+"""Sentences on a busy day: which of all that is open each of them is about; see `steps.txt`."""
+
+from __future__ import annotations
+
+import random
+from datetime import datetime
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from passby.geo.lexicon.classify import shipped_names
+from passby.node.cli import COMMANDS, UNLISTED
+from passby.node.nlu.action_ranking import Situation
+from passby.node.nlu.clause_analysis import without_code
+from passby.node.nlu.clause_splitting import steps_in
+from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject
+from passby.node.nlu.dispatch import meant
+from passby.node.nlu.interpretation_choice import beside
+from passby.node.nlu.parser import KnownHere
+from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.epoch_ms import to_ms
+
+ZONE = ZoneInfo("Europe/Amsterdam")
+NOW = Now(to_ms(datetime(2026, 12, 22, 10, tzinfo=ZONE)), ZONE)  # a Tuesday
+
+
+def at(day: int, hour: int) -> int:
+    return to_ms(datetime(2026, 12, day, hour, tzinfo=ZONE))
+
+
+def open_one(kind, name, who, steps, minor=0, amount=1, unit="H87", **more):
+    """Return a subject whose ids say what it is."""
+    steps = frozenset(["say", "state", *steps.split()])
+    lot = f"own:{name}" if kind != "quote" else f"offer:{name}"
+    return Subject(
+        kind, f"{kind}:{name}", name, who, steps, who, lot, minor, "EUR", amount, unit, **more
+    )
+
+
+def lots(kind, who, *names):
+    return [Subject(kind, f"{kind}:{name}", name, who, STEPS_OF_LOTS[kind]) for name in names]
+
+
+AGREED = "cancel nobody_came later"
+THERE = [
+    open_one("trade", "honey", "Bo", "accept decline", 800, 2, at_ms=1),
+    open_one("trade", "apples", "Cem", "accept decline", 0, 1000, "GRM", at_ms=2),
+    open_one("bid", "sofa", "Cem", "take refuse counter", 6000, at_ms=3),
+    open_one("quote", "pram", "Dora", "take refuse counter", 3500, at_ms=4),
+    open_one("trade", "ladder", "Emil", f"{AGREED} agree handover", day_ms=at(27, 11), at_ms=5),
+    open_one("trade", "lamp", "Finn", f"{AGREED} handover got_paid", 1000, at_ms=6),
+    open_one("trade", "kettle", "Bo", f"{AGREED} paid code", 600, at_ms=7),
+    open_one("trade", "desk", "Gus", "got_paid rate", 2500, at_ms=8),
+    open_one("trade", "mirror", "Dora", "receive paid dispute rate", 1500, at_ms=9),
+    open_one("trade", "tent", "Cem", "return later", back_ms=at(24, 18), at_ms=10),
+    open_one("trade", "eggs", "Emil", "refund rate", 180, 6, at_ms=11),
+    open_one("trade", "plums", "Finn", "receive paid dispute rate", 200, 4, at_ms=12),
+    open_one("trade", "sledge", "Gus", "cancel", 900, at_ms=13),
+    open_one("thread", "bike", "Hanna", "", at_ms=14, is_unanswered=True),
+    *lots("own", "", "honey", "sofa", "apples", "bike", "eggs", "old games", "rocking chair"),
+    *lots("offer", "Bo", "guitar", "drill", "muffins", "toaster"),
+    *lots("offer", "Dora", "pram", "potatoes", "sewing machine"),
+    *lots("request", "Bo", "lawn mower"),
+    *lots("request", "Hanna", "ride to Haarlem"),
+    *lots("request", "Ivo", "baking dish"),
+]
+HOME = KnownHere(
+    people=frozenset(one.who for one in THERE if one.who),
+    things=frozenset(one.name for one in THERE if one.kind == "own"),
+)
+AROUND = Situation(THERE, shipped_names().same, NOW, HOME)
+KNOWN = {*COMMANDS, *UNLISTED}
+
+
+def meaning(text: str, around: Situation = AROUND) -> str:
+    """Return the lines of a sentence, without the words that go along."""
+    found = meant(text.split(), KNOWN, NOW, HOME)
+    parts = beside(found, steps_in(text, around), KNOWN)
+
+    def short(line):
+        line = line[:2] if line[:1] in (["say"], ["ask"], ["dispute"]) else line
+        return " ".join(word for word in line if not word.startswith(("--text=", "--reason=")))
+
+    told = [
+        " | ".join(
+            short(one["line"])
+            or f"({short(list(meant(part.words.split(), KNOWN, NOW, HOME).line))})"
+            for one in part.as_json()["choices"]
+        )
+        + ("" if part.is_sure else " ?")
+        for part in parts
+    ]
+    return "; ".join(told) or f"({short(list(found.line))})"
+
+
+CASES = [
+    line.split("  ->  ")
+    for line in (Path(__file__).parent / "steps.txt").read_text("utf-8").splitlines()
+    if "  ->  " in line
+]
+
+
+@pytest.mark.parametrize(("text", "lines"), CASES, ids=[text for text, _ in CASES])
+def test_a_sentence_means_the_steps_that_fit_what_is_open(text: str, lines: str) -> None:
+    assert meaning(text) == lines
+
+
+def test_the_order_in_which_things_are_open_changes_no_sure_step() -> None:
+    dice = random.Random(1)
+    for text, lines in dice.sample([case for case in CASES if "?" not in case[1]], 30):
+        shuffled = AROUND._replace(subjects=dice.sample(THERE, len(THERE)))
+        assert meaning(text, shuffled) == lines, text
+
+
+def test_words_thrown_together_take_only_steps_that_are_open() -> None:
+    dice = random.Random(2)
+    words = [word for text, _ in CASES for word in text.split()] + ["", "?", "-", "€", '"', "0"]
+    for _ in range(150):
+        text = " ".join(dice.choices(words, k=dice.randint(1, 12)))
+        for part in steps_in(text, AROUND):
+            assert part.found, text
+            for one in part.found:
+                assert one.subject is None or one.step in one.subject.steps, text
+
+
+def test_two_who_want_one_thing_each_get_their_answer() -> None:
+    bid = open_one("bid", "honey", "Cem", "take refuse counter", 400)
+    around = AROUND._replace(subjects=[THERE[0], bid])
+    assert meaning("yes to Bo, but no to Cem", around) == "accept trade:honey; cancel bid:honey"
+
+
+def test_of_a_thousand_offers_that_of_the_named_neighbour_is_found() -> None:
+    others = [lots("offer", f"N{at}", "muffins")[0]._replace(id=str(at)) for at in range(1000)]
+    said = "I would like 3 muffins from Bo"
+    (part,) = steps_in(said, AROUND._replace(subjects=[*others, *THERE]))
+    assert part.is_sure
+    assert part.found[0].told.line[:2] == ["buy", "offer:muffins"]
+
+
+def test_words_go_to_the_trade_of_whose_name_they_have_a_word() -> None:
+    two = [
+        open_one("trade", "beer bench set", "Bo", "accept decline", 500, at_ms=1),
+        open_one("trade", "lemonade", "Bo", AGREED, 400, at_ms=2),
+    ]
+    said = "tell Bo the benches are in the garage, just ring the bell"
+    assert meaning(said, AROUND._replace(subjects=two)) == "say trade:beer bench set"
+
+
+@pytest.mark.parametrize("told", ["his words were", "her code was", "his words are", "she said"])
+def test_the_words_of_a_hand_over_are_heard_in_any_tense(told: str) -> None:
+    code = ["shiver", "debate", "winter", "burst"]
+    assert without_code(f"Bo has the eggs, {told} {' '.join(code)}") == ("Bo has the eggs", code)

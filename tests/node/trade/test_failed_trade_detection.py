@@ -1,0 +1,241 @@
+"""Requests that come to nothing: whoever waits hears of it, in words, and once."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from typing import Any
+
+import pytest
+import trio
+from tests.ledger.authors import Author, named
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import BRAKE_FLUID, Household, Street, street
+
+from passby.ledger.ingest import SignatureCheck
+from passby.node.market.listing import close
+from passby.node.trade.failed_trade_detection import ENDINGS_KEPT_MAX, ENDINGS_SHOWN_MS
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
+from passby.protocol.trade import TradeState
+
+DAY_MS = 24 * 3_600_000
+DRILL = BRAKE_FLUID | {
+    "name": "Drill",
+    "category": "tools",
+    "unit": "H87",
+    "amount": 1,
+    "price": {"minor": 500, "per_amount": 1, "currency": "EUR"},
+}
+
+
+@pytest.fixture
+async def lane() -> AsyncIterator[Street]:
+    async with street(MemoryMaker()) as here:
+        yield here
+
+
+class Listener:
+    """A program that follows the events of a household."""
+
+    def __init__(self, household: Household) -> None:
+        self._events = household.participant.events.listen()
+
+    def heard(self) -> list[dict[str, Any]]:
+        """Return the endings that were told since the last call."""
+        found: list[dict[str, Any]] = []
+        while True:
+            try:
+                event = self._events.receive_nowait()
+            except trio.WouldBlock:
+                return found
+            if event["kind"] == "ended":
+                found.append(event)
+
+    async def hears(self) -> tuple[str, str]:
+        """Wait for an ending; return its reason and its words."""
+        found: list[dict[str, Any]] = []
+
+        def look() -> bool:
+            found.extend(self.heard())
+            return bool(found)
+
+        await eventually(look)
+        (event,) = found
+        return event["why"], event["text"]
+
+
+async def ask(bo: Household, kim: Household, **changes: Any) -> tuple[bytes, bytes]:
+    """Have Bo ask for a thing of Kim's; return the lot and the trade."""
+    lot = await kim.list(**DRILL | changes)
+    return lot, await ask_for(bo, kim, lot)
+
+
+async def ask_for(bo: Household, kim: Household, lot: bytes) -> bytes:
+    await eventually(lambda: bo.has_lot(lot))
+    trade = (await bo.participant.desk.propose(lot, 1)).id
+    await kim.sees(trade, TradeState.PROPOSED)
+    return trade
+
+
+def record_of(household: Household, lot: bytes) -> Record:
+    record = household.participant.chains.reader.record(lot)
+    assert record is not None
+    return record
+
+
+def shown(household: Household) -> list[str]:
+    """Return what `passby status` says of endings."""
+    return [ending.text for ending in household.participant.endings.lately()]
+
+
+async def test_whoever_is_told_no_hears_it_once_and_who_said_it_does_not(lane: Street) -> None:
+    kim, bo = await lane.settle("kim", "bo")
+    at_kims, at_bos = Listener(kim), Listener(bo)
+    _, trade = await ask(bo, kim)
+    await kim.participant.desk.cancel(trade)
+    said = "kim said no to your request for “Drill”."
+    assert await at_bos.hears() == ("declined", said)
+    assert shown(bo) == [said]
+    bo.look_at_the_clock()
+    # Whatever comes after it has been looked at when this is told.
+    _, other = await ask(bo, kim, name="Saw")
+    await kim.participant.desk.cancel(other)
+    assert await at_bos.hears() == ("declined", "kim said no to your request for “Saw”.")
+    assert at_kims.heard() == []
+    assert shown(kim) == []
+
+
+async def test_no_answer_in_time_is_an_answer(lane: Street) -> None:
+    kim, bo = await lane.settle("kim", "bo")
+    at_bos = Listener(bo)
+    await ask(bo, kim)
+    await kim.stop()
+    lane.pass_time(DAY_MS + 1000, bo)
+    said = "No answer from kim to your request for “Drill” came in time."
+    assert await at_bos.hears() == ("unanswered", said)
+    # It is still told on the next day, also after a restart, and then no more.
+    await bo.restart()
+    again = Listener(bo)
+    await eventually(lambda: shown(bo) == [said])
+    assert again.heard() == []
+    lane.pass_time(ENDINGS_SHOWN_MS, bo)
+    assert shown(bo) == []
+
+
+@pytest.mark.slow
+async def test_what_is_taken_back_or_goes_to_somebody_else_is_told_to_who_waits(
+    lane: Street,
+) -> None:
+    kim, bo, cem = await lane.settle("kim", "bo", "cem")
+    at_bos = Listener(bo)
+    desk, _ = await ask(bo, kim, name="Desk")
+    await close(kim.participant.chains, record_of(kim, desk))
+    assert await at_bos.hears() == ("gone", "“Desk” is no longer on offer.")
+    drill, _ = await ask(bo, kim)
+    cems = await ask_for(cem, kim, drill)
+    await kim.participant.desk.accept(cems)
+    assert await at_bos.hears() == ("gone", "“Drill” has gone to somebody else.")
+
+
+@pytest.mark.slow
+async def test_what_is_only_changed_is_not_gone_and_what_comes_back_is_no_ending(
+    lane: Street,
+) -> None:
+    kim, bo = await lane.settle("kim", "bo")
+    at_bos = Listener(bo)
+    offers = kim.participant.own_offers
+    changed, _ = await ask(bo, kim, name="Lamp")
+    cheaper = await offers.change(changed, {"price": DRILL["price"] | {"minor": 400}})
+    paused, trade = await ask(bo, kim)
+    await offers.pause(paused)
+    assert await at_bos.hears() == ("gone", "“Drill” is not on offer for now.")
+    await offers.resume(paused)
+    await eventually(lambda: shown(bo) == [])
+    await kim.participant.desk.accept(trade)
+    await bo.sees(trade, TradeState.CONFIRMED)
+    assert at_bos.heard() == []
+    await close(kim.participant.chains, record_of(kim, cheaper))
+    assert await at_bos.hears() == ("gone", "“Lamp” is no longer on offer.")
+
+
+@pytest.mark.slow
+async def test_a_lister_hears_that_who_asked_no_longer_wants_it(lane: Street) -> None:
+    kim, bo = await lane.settle("kim", "bo")
+    at_kims, at_bos = Listener(kim), Listener(bo)
+    lot, trade = await ask(bo, kim)
+    await bo.participant.desk.cancel(trade)
+    assert await at_kims.hears() == ("withdrawn", "bo no longer asks for “Drill”.")
+    trade = await ask_for(bo, kim, lot)
+    await kim.participant.desk.accept(trade)
+    for household in (kim, bo):
+        await household.sees(trade, TradeState.CONFIRMED)
+    await bo.participant.desk.cancel(trade)
+    assert await at_kims.hears() == ("called-off", "bo called off the hand-over of “Drill”.")
+    assert at_bos.heard() == []
+
+
+@pytest.mark.slow
+async def test_a_yes_that_is_taken_back_is_told_and_one_that_nobody_confirms(lane: Street) -> None:
+    kim, bo = await lane.settle("kim", "bo")
+    lot, trade = await ask(bo, kim)
+    await bo.stop()
+    await kim.participant.desk.accept(trade)
+    await kim.participant.desk.cancel(trade)
+    await bo.start()
+    at_bos = Listener(bo)
+    await bo.join(kim)
+    assert await at_bos.hears() == (
+        "withdrawn",
+        "kim took back the yes to your request for “Drill”.",
+    )
+    at_kims = Listener(kim)
+    trade = await ask_for(bo, kim, lot)
+    await bo.stop()
+    await kim.participant.desk.accept(trade)
+    lane.pass_time(DAY_MS + 1000, kim)
+    words = "Nothing more came from bo in time: “Drill” is free again."
+    assert await at_kims.hears() == ("unanswered", words)
+    await bo.start()
+    await bo.join(kim)
+    await eventually(lambda: any("Ask again" in text for text in shown(bo)))
+
+
+async def test_who_asks_and_steps_back_without_end_hides_no_other_ending(lane: Street) -> None:
+    kim, bo = await lane.settle("kim", "bo")
+    lot, trade = await ask(bo, kim)
+    await bo.participant.desk.cancel(trade)
+    said = "bo no longer asks for “Drill”."
+    await eventually(lambda: shown(kim) == [said])
+    fickle, now_ms = Author("fickle"), kim.clock()
+    fickle.genesis()
+    for _ in range(ENDINGS_KEPT_MAX + 10):
+        asked = fickle.say(
+            EntryType.PROPOSE,
+            refs=(lot,),
+            facts=(named("terms"), now_ms + DAY_MS, 1, 0, now_ms + DAY_MS),
+            at_ms=now_ms,
+        )
+        fickle.say(EntryType.CANCEL, refs=(asked.entry.id,), facts=(1,), at_ms=now_ms)
+    await kim.participant.chains.admit(fickle.records, SignatureCheck.RUNS)
+    endings = kim.participant.endings._ended
+    await eventually(lambda: len(endings) == ENDINGS_KEPT_MAX)
+    assert trade in endings
+    assert said in shown(kim)
+
+
+@pytest.mark.slow
+async def test_what_is_set_aside_for_oneself_is_not_gone_while_the_desk_is_busy(
+    lane: Street,
+) -> None:
+    kim, bo = await lane.settle("kim", "bo")
+    at_bos = Listener(bo)
+    _, trade = await ask(bo, kim)
+    async with bo.participant.chains.moving_stock:
+        await kim.participant.desk.accept(trade)
+        await bo.sees(trade, TradeState.RESERVED)
+        moved = bo.participant.endings._moved
+        moved.set()
+        # It has looked once more, after that.
+        await eventually(lambda: bo.participant.endings._moved is not moved)
+        assert at_bos.heard() == []
+    await bo.sees(trade, TradeState.CONFIRMED)

@@ -1,0 +1,350 @@
+"""What was seen against what would be signed: the rule for each value, and for real offers."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import AsyncIterator
+from typing import Any, Final
+
+import msgspec
+import pytest
+import trio
+import trio.testing
+from tests.node.delivery import ROOM
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import MINUTE_MS, Household, Street, street
+
+from passby.geo.cells import cell_at, cell_text
+from passby.node.api.messages import MessagesApi
+from passby.node.api.terms_snapshot import seen_in_trade
+from passby.node.api.trades import StepBody, TradesApi
+from passby.node.api.witnesses import WitnessesApi
+from passby.node.storage.trade_queries import offer_of, terms_in
+from passby.node.trade.accept_lowered_price import LoweredPriceError
+from passby.node.trade.shown_terms_check import DisplayedTerms, as_seen, check_seen, seen_of
+from passby.protocol.errors import ChangedError, RefusedError
+from passby.protocol.trade import Trade, TradeState
+
+PLACES: Final = [cell_text(cell_at(*at)) for at in ((52.375, 4.884), (52.36, 4.91))]
+SHOWN: Final = {
+    "lot": "0e25c1be77",
+    "name": "Jam",
+    "amount": 3,
+    "unit": "H87",
+    "total_minor": 600,
+    "currency": "EUR",
+    "window": {"from_ms": 2_000, "until_ms": 3_000},
+    "lent_s": 600,
+    "cell": "881969c9b7fffff",
+    "carry_to": None,
+}
+
+
+def seen(**changes: Any) -> DisplayedTerms:
+    return msgspec.convert(SHOWN | changes, DisplayedTerms)
+
+
+@pytest.mark.parametrize(
+    "now",
+    [
+        {},
+        {"total_minor": 599},
+        {"total_minor": 0, "currency": "EUR"},
+        {"window": {"from_ms": 1_000, "until_ms": 4_000}},
+        {"window": None},
+        {"lent_s": 601},
+    ],
+)
+def test_what_is_no_worse_goes_through(now: dict[str, Any]) -> None:
+    check_seen([seen()], [seen(**now)])
+
+
+@pytest.mark.parametrize(
+    ("now", "said"),
+    [
+        ({"total_minor": 601}, "“Jam” costs 6.01 EUR now, not 6.00 EUR."),
+        ({"currency": "GBP"}, "“Jam” costs 6.00 GBP now, not 6.00 EUR."),
+        ({"amount": 4}, "It is about 4 pc of “Jam” now, not 3 pc."),
+        ({"amount": 2}, "It is about 2 pc of “Jam” now, not 3 pc."),
+        ({"unit": "GRM"}, "It is about 3 g of “Jam” now, not 3 pc."),
+        ({"window": {"from_ms": 2_001, "until_ms": 3_000}}, "fetched at another time now"),
+        ({"window": {"from_ms": 2_000, "until_ms": 2_999}}, "fetched at another time now"),
+        ({"lent_s": 599}, "“Jam” is only lent now, for 9 minutes."),
+        ({"lent_s": None}, "“Jam” is not lent any more."),
+        ({"cell": "881969516bfffff"}, "at another place now: in"),
+        ({"carry_to": "881969516bfffff"}, "goes somewhere else now:"),
+        ({"name": "Mustard"}, "It is called “Mustard” now, not “Jam”."),
+        ({"lot": "77aa01bc"}, "It would be another offer now: Jam."),
+    ],
+)
+def test_what_is_worse_is_said_and_refused(now: dict[str, Any], said: str) -> None:
+    with pytest.raises(ChangedError, match="Jam") as refused:
+        check_seen([seen()], [seen(**now)])
+    assert said in refused.value.message
+    assert refused.value.now == [SHOWN | now]
+    # A yes to that goes through, and so does one by somebody who was shown nothing of it.
+    check_seen(msgspec.convert(refused.value.now, list[DisplayedTerms]), [seen(**now)])
+    left = {name: value for name, value in SHOWN.items() if name not in now}
+    check_seen([msgspec.convert(left, DisplayedTerms)], [seen(**now)])
+    check_seen([], [seen(**now)])
+
+
+def test_of_what_one_gives_no_less_money_goes_through_and_no_other_lots() -> None:
+    check_seen([seen(), seen()], [seen(), seen(total_minor=700)], given=1)
+    with pytest.raises(ChangedError, match="costs 5"):
+        check_seen([seen(), seen()], [seen(), seen(total_minor=500)], given=1)
+    with pytest.raises(ChangedError, match="Other things"):
+        check_seen([seen()], [seen(), seen()])
+
+
+# --- with real offers --------------------------------------------------------------------
+
+
+@pytest.fixture
+async def lane() -> AsyncIterator[Street]:
+    async with street(MemoryMaker()) as here:
+        yield here
+
+
+def total(who: Household, trade: bytes) -> int:
+    terms = terms_in(who.participant.chains, who.participant.desk.trade(trade))
+    assert terms is not None
+    return sum(lot.total_minor for lot in terms.lots)
+
+
+async def test_a_price_that_falls_or_rises_by_itself_costs_at_most_what_was_seen(
+    lane: Street,
+) -> None:
+    ann, ben = await lane.settle("ann", "ben")
+    now_ms = ann.clock()
+    for first, last, is_dearer in ((900, 100, False), (100, 900, True)):
+        knots = [[now_ms, first], [now_ms + 100 * MINUTE_MS, last]]
+        price = {"minor": max(first, last), "per_amount": 1, "currency": "EUR", "knots": knots}
+        lot = await ann.list(unit="H87", amount=1, price=price, name=f"Cake {first}")
+        await eventually(lambda lot=lot: ben.has_lot(lot))  # type: ignore[misc]
+        offer = ben.participant.market.offers.get(lot)
+        assert offer is not None
+        shown = offer.price.total_minor(1, ben.clock())
+        lane.pass_time(10 * MINUTE_MS, ann, ben)
+        check = as_seen([DisplayedTerms(total_minor=shown)])
+        if is_dearer:
+            with pytest.raises(ChangedError, match="costs"):
+                await ben.participant.desk.propose(lot, 1, check=check)
+        else:
+            trade = await ben.participant.desk.propose(lot, 1, check=check)
+            assert total(ben, trade.id) < shown
+
+
+async def test_a_second_yes_is_to_what_was_agreed_and_to_nothing_else(lane: Street) -> None:
+    ann, ben = await lane.settle("ann", "ben")
+    lot = await ann.list()
+    await eventually(lambda: ben.has_lot(lot))
+    trade = (await ben.participant.desk.propose(lot, None)).id
+    await ann.sees(trade, TradeState.PROPOSED)
+    node = ann.participant
+    trades = TradesApi(node, MessagesApi(node), WitnessesApi(node))
+    asked = msgspec.convert(seen_in_trade(trades.trade(trade.hex())), list[DisplayedTerms])
+    for _ in range(2):  # the second comes from a page that still shows the question
+        assert (await trades.step(trade.hex(), "accept", StepBody(seen=asked)))["id"] == trade.hex()
+    for other in (
+        DisplayedTerms(total_minor=399),
+        DisplayedTerms(amount=945),
+        DisplayedTerms(lot="77aa01bc"),
+    ):
+        with pytest.raises(ChangedError):
+            await trades.step(trade.hex(), "accept", StepBody(seen=[other]))
+
+
+async def test_of_several_lots_and_a_carrier_each_is_compared(lane: Street) -> None:
+    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    goods = await ann.list()
+    more = await ann.list(name="Funnel", unit="MLT", amount=500)
+    room = await cem.list(**ROOM)
+    await eventually(lambda: all(map(ben.has_lot, (goods, more, room))))
+    shown = [
+        DisplayedTerms(total_minor=400),
+        DisplayedTerms(total_minor=212),
+        DisplayedTerms(total_minor=318),
+    ]
+    for number, lot in enumerate(("Brake fluid DOT 4", "Funnel")):
+        less = [*shown]
+        less[number] = DisplayedTerms(total_minor=1)
+        with pytest.raises(ChangedError, match=f"“{lot}” costs"):
+            await ben.participant.desk.propose(
+                goods, None, more=[(more, None)], carriers=[(room, 1_500)], check=as_seen(less)
+            )
+    # A sum by itself is for all of it; and who has seen nothing is told what there is.
+    for seen_before, told in (
+        ([DisplayedTerms(total_minor=929)], "costs 9.30 EUR now, not"),
+        (None, "yet"),
+    ):
+        with pytest.raises(ChangedError, match=told) as refused:
+            await ben.participant.desk.propose(
+                goods,
+                None,
+                more=[(more, None)],
+                carriers=[(room, 1_500)],
+                check=as_seen(seen_before),
+            )
+        assert [one["total_minor"] for one in refused.value.now] == [400, 212, 318]
+    assert ben.participant.desk.trades() == []
+    trade = await ben.participant.desk.propose(
+        goods,
+        None,
+        more=[(more, None)],
+        carriers=[(room, 1_500)],
+        check=as_seen([DisplayedTerms(total_minor=930)]),
+    )
+    assert total(ben, trade.id) == 400 + 212 + 318
+
+
+CHANGES: Final[dict[str, dict[str, Any]]] = {
+    "price": {"price": {"minor": 2000, "per_amount": 1, "currency": "EUR"}},
+    "amount": {"amount": 3},
+    "place": {"cell": PLACES[1]},
+    "name": {"name": "Coffee"},
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("value", CHANGES)
+async def test_who_waits_in_line_gets_what_they_asked_for_or_nothing(
+    lane: Street, value: str
+) -> None:
+    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    await ann.vouch(ben, cem)
+    price = {"minor": 1200, "per_amount": 1, "currency": "EUR"}
+    lot = await ann.list(name="Tea", unit="H87", amount=2, price=price, cell=PLACES[0])
+    await eventually(lambda: ben.has_lot(lot) and cem.has_lot(lot))
+    first = await cem.participant.desk.propose(lot, 1)
+    await ann.sees(first.id, TradeState.PROPOSED)
+    await ann.participant.desk.accept(first.id)
+    await cem.sees(first.id, TradeState.CONFIRMED)
+    asked = await ben.participant.desk.propose(lot, 2, backup=True)
+    waits = await ann.sees(asked.id, TradeState.PROPOSED)
+    ann.participant.waiting_list.add(waits)
+    await ann.participant.own_offers.change(lot, CHANGES[value])
+    await cem.participant.desk.cancel(first.id)
+    await ann.sees(first.id, TradeState.CANCELLED)
+    if value == "amount":  # it is the same offer, of which there is enough now
+        await ben.sees(asked.id, TradeState.CONFIRMED)
+    else:
+        await trio.testing.wait_all_tasks_blocked(0.05)
+        assert ann.participant.desk.trade(asked.id).state is TradeState.PROPOSED
+    assert total(ben, asked.id) == 2400
+
+
+# --- by chance ---------------------------------------------------------------------------
+
+
+class Haste:
+    """Ben looks and says yes, while Ann changes what she offers.
+
+    Attributes:
+        shown: what Ben has seen last, and said yes to.
+        owed: what he owes by each agreed trade, and had seen.
+    """
+
+    def __init__(self, ann: Household, ben: Household, seed: int) -> None:
+        self.ann, self.ben = ann, ben
+        self.chance = random.Random(seed)
+        self.refused = self.agreed = 0
+
+    async def change(self, lot: bytes) -> int:
+        """Change something of an offer, or nothing; return what one piece costs then."""
+        offers, choose = self.ann.participant.own_offers, self.chance.choice
+        price = {"minor": choose((900, 1200, 2000)), "per_amount": 1, "currency": "EUR"}
+        changes: list[dict[str, Any]] = [
+            {},
+            {"price": price},
+            {"amount": choose((1, 2, 5))},
+            {"cell": choose(PLACES)},
+            {"price": price, "cell": choose(PLACES), "name": choose(("Vase", "Vases"))},
+        ]
+        if change := choose(changes):
+            await offers.change(lot, change)
+        record = self.ann.participant.chains.reader.record(offers.newest(lot))
+        assert record is not None
+        return offer_of(record).price.minor
+
+    def look(self, lot: bytes) -> DisplayedTerms:
+        """Return what Ben sees of all that is left."""
+        node = self.ben.participant
+        record, stock = node.chains.reader.record(lot), node.chains.reader.lot(lot)
+        assert record is not None
+        assert stock is not None
+        offer = offer_of(record)
+        total_minor = offer.price.total_minor(stock.remaining, self.ben.clock())
+        return seen_of(lot, offer, stock.remaining, total_minor)
+
+    async def trade(self, number: int) -> None:
+        """Have one offer seen, changed, asked for, changed and accepted."""
+        ann, ben, choose = self.ann, self.ben, self.chance.choice
+        price = {"minor": 1200, "per_amount": 1, "currency": "EUR"}
+        lot = await ann.list(name=f"Vase {number}", unit="H87", amount=2, price=price)
+        await eventually(lambda: ben.has_lot(lot))
+        shown = self.look(lot)
+        await self.change(lot)
+        if choose((True, True, False)):  # else his node knows, or does not: both are right
+            newest = ann.participant.own_offers.newest(lot)
+            left = ann.remaining(newest)
+            await eventually(lambda: ben.has_lot(newest) and ben.remaining(newest) == left)
+        while True:
+            newest = ben.participant.own_offers.newest(lot)
+            try:
+                trade = await ben.participant.desk.propose(newest, None, check=as_seen([shown]))
+                break
+            except ChangedError as changed:
+                self.refused += 1
+                (shown,) = msgspec.convert(changed.now, list[DisplayedTerms])
+            except RefusedError:  # the old one is gone, and the new one on its way
+                await trio.sleep(0.01)
+        await ann.sees(trade.id, TradeState.PROPOSED)
+        now_minor = await self.change(lot)
+        try:
+            await ann.participant.desk.accept(trade.id)
+        except LoweredPriceError:
+            if self.is_the_same(trade):  # else Ben has to say yes to that himself
+                instead = ann.participant.yes_for_less.instead_of
+                await eventually(lambda: instead(trade) is not None)
+        except RefusedError:  # too little is left
+            pass
+        self.hold(shown, now_minor)
+
+    def is_the_same(self, trade: Trade) -> bool:
+        """Tell whether only the price of an offer has changed since it was asked for."""
+        (leg,) = trade.legs
+        found = []
+        for lot in (leg.lot, self.ann.participant.own_offers.newest(leg.lot)):
+            record = self.ann.participant.chains.reader.record(lot)
+            assert record is not None
+            found.append(seen_of(lot, offer_of(record), leg.amount, 0))
+        return found[0] == found[1]
+
+    def hold(self, shown: DisplayedTerms, now_minor: int) -> None:
+        """Hold what is owed for a thing to what Ben has seen, and to what it costs now."""
+        node = self.ann.participant
+        for trade in node.desk.trades():
+            (leg,) = trade.legs
+            record, terms = node.chains.reader.record(leg.lot), terms_in(node.chains, trade)
+            assert record is not None
+            assert terms is not None
+            offer, total = offer_of(record), terms.lots[0].total_minor
+            if (offer.first or leg.lot).hex() == shown.lot and leg.reserve:
+                self.agreed += 1
+                check_seen([shown], [seen_of(leg.lot, offer, leg.amount, total)])
+                assert total <= now_minor * leg.amount
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(2))
+async def test_whatever_changes_nobody_owes_more_than_they_have_seen(
+    lane: Street, seed: int
+) -> None:
+    ann, ben = await lane.settle("ann", "ben")
+    await ann.vouch(ben)
+    haste = Haste(ann, ben, seed)
+    for number in range(15):
+        await haste.trade(number)
+    assert haste.refused
+    assert haste.agreed

@@ -1,0 +1,69 @@
+"""What was refused comes back whole, and what may not be done is not offered."""
+
+from __future__ import annotations
+
+import re
+
+from passby.node.web.form_html_rewriting import refill_rejected_form, without_forbidden
+
+PAGE = """<main id="content">
+<details><summary>Change</summary>
+<form method="post" action="/thing/1/note"><input type="hidden" name="once" value="1">
+<input name="name" required value="Jam"><textarea name="text" rows="3">Old</textarea>
+<label><input type="radio" name="who" value="all" checked><input type="radio" name="who" value="me">
+<select name="unit"><option value="g" selected>g</option><option value="ml">ml</option></select>
+<details><input name="until"></details><button>Keep it</button></form></details>
+<form method="post"><button formaction="/trade/1/yes">Yes</button><button formaction="/trade/1/no">
+No</button></form>
+<form method="post" action="/trade/1/day"><button name="when" value="friday">Friday</button></form>
+<form method="post" action="/trade/1/day"><input name="when"><button>Ask</button></form>
+<ul><li><a href="/node">This node</a></li><li><a href="/near?q=1">Near you</a></li></ul>
+</main>"""
+
+
+def test_all_that_was_typed_stands_in_its_form_again() -> None:
+    typed = {"once": "1", "name": '"Plum" <jam>', "text": "New", "who": "me", "unit": "ml"}
+    page = refill_rejected_form(
+        PAGE, "/thing/1/note", typed | {"until": "some day"}, "<p>No day.</p>"
+    )
+    (form,) = re.findall(r'action="/thing/1/note">(.*?)</form>', page, re.DOTALL)
+    assert form.startswith("<p>No day.</p>")
+    assert 'name="name" required value="&#34;Plum&#34; &lt;jam&gt;">' in form
+    assert ">\nNew</textarea>" in form
+    assert re.findall(r'value="(\w+)" (?:checked|selected)', form) == ["me", "ml"]
+    assert 'value="some day"' in form
+    assert page.count("<details open>") == 2
+
+
+def test_of_several_forms_the_one_that_was_sent_says_what_was_refused() -> None:
+    for when, begins in (("friday", '<button name="when"'), ("some day", '<input name="when" ')):
+        page = refill_rejected_form(PAGE, "/trade/1/day", {"when": when}, "<p>No.</p>")
+        assert f'action="/trade/1/day"><p>No.</p>{begins}' in page
+    assert '<form method="post"><p>No.</p>' in refill_rejected_form(
+        PAGE, "/trade/1/no", {}, "<p>No.</p>"
+    )
+    row = '<form method="post" action="/repairs"><input type="hidden" name="file" value="{}">'
+    rows = "".join(f"{row.format(name)}<button>Back</button></form>" for name in ("rules", "jobs"))
+    assert (
+        '"/repairs"><p>No.</p><input type="hidden" name="file" value="jobs">'
+        in refill_rejected_form(rows, "/repairs", {"file": "jobs"}, "<p>No.</p>")
+    )
+    # What is gone says it on top of the page.
+    assert '<main id="content"><p>No.</p>' in refill_rejected_form(PAGE, "/else", {}, "<p>No.</p>")
+
+
+def test_what_a_visitor_may_not_do_is_not_on_the_page() -> None:
+    page = without_forbidden(PAGE, lambda _, path: path in {"/near", "/trade/1/no"})
+    assert re.findall(r'(?:href|action)="([^"]+)"', page) == ["/trade/1/no", "/near?q=1"]
+    assert "<summary>" not in page
+    assert page.count("<li>") == 1
+
+
+def test_of_what_a_phone_may_not_do_no_icon_or_fold_is_left() -> None:
+    icon = '<svg class="icon"><use href="/static/vendor/lucide.svg#star"/></svg>'
+    form = '<form method="post" action="/thing/1/end"><button>End it</button></form>'
+    fold = f"<details>\n<summary>{icon}More</summary>\n<div class=stack>{form}</div>\n</details>"
+    line = f'<p class="with-icon">{icon}<span><a href="/wanted">What is wanted</a></span></p>'
+    stars = f"<p>{icon}{icon}</p>"
+    assert without_forbidden(fold + line + stars, lambda *_: False) == stars
+    assert without_forbidden(fold + line, lambda *_: True) == fold + line
