@@ -246,7 +246,7 @@ async def test_removed_methods_still_emit_events_and_notifications(service: Any)
         assert [events.receive_nowait()["kind"] for _ in range(3)] == ["wish", "taken", "stop"]
     producer: Any = call_adapters.NotificationProducer(node, service.notices, service.spoken)
     producer.see_wish(wish, match)
-    draft = named("node.features.sensors.rule_drafts:RuleDraft")
+    draft = named("node.features.sensors.inventory_rule_runner:RuleDraft")
     producer.see_draft(
         draft(id="d", key="k", thing="", name="Oil", then="remind", reason="", lot=None, made_ms=0)
     )
@@ -285,12 +285,12 @@ async def test_maker_answers_accept_their_old_constructor_and_methods(service: A
 
 async def test_api_components_accept_their_old_arguments(service: Any) -> None:
     node, home = service.participant, Home(service.home)
-    assert named("node.api.routing:routes")(service)
+    assert named("node.api.route_registration:routes")(service)
     readiness = named("node.api.health:Readiness")
     assert readiness(node, home)._running is service
     alone = readiness(SimpleNamespace(), home)  # a participant that has no service
     assert alone._running.home == home.path
-    preview = named("node.api.parse_preview:ParsePreviewApi")
+    preview = named("node.api.sentence_preview:ParsePreviewApi")
     assert preview(service.config, None, service.lots, node.clock)._running is service
     records = named("node.features.data_export.records:ExportRecords")
     assert records(node, home, service.talking, None, None, None, None)._service is service
@@ -321,8 +321,11 @@ async def test_item_components_accept_their_old_arguments(service: Any) -> None:
     documents = named(f"{items}.documents:ThingDocuments")(node)
     with pytest.raises(LocalError):
         await documents.take_in(body("ItemsFeature_take_in", {}, dry_run=True))
-    named(f"{items}.purchased_goods:NewGoods")(node)
-    assert named(f"{items}.purchased_goods:goods_to_keep")(node, SimpleNamespace(taker=b"")) is None
+    named(f"{items}.purchased_item_suggestions:NewGoods")(node)
+    assert (
+        named(f"{items}.purchased_item_suggestions:goods_to_keep")(node, SimpleNamespace(taker=b""))
+        is None
+    )
     exchange = named(f"{items}.history_exchange:HistoryExchange")
     histories = exchange(node.network, node.peer_identities, len)
     assert histories.own is len

@@ -378,7 +378,7 @@ def _line(lot: dict[str, Any]) -> str:
 _SWAP_SEPARATORS: Final = frozenset(
     {"for", "against", "with", "für", "gegen", "voor", "tegen", "pour"}
 )
-"""Words that separate the user's item from the other person's in `passby swap X for Y`."""
+"""Words that separate the user's item from the other person's in "swap X for Y"."""
 
 
 @command("swap", "passby swap my lamps for his plum jam", "passby swap my plant for yours")

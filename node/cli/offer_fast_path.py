@@ -1,4 +1,4 @@
-"""A fast path that publishes an offer such as `passby sell ...` without loading the full CLI.
+"""A fast path that publishes an offer typed as a sentence without loading the full CLI.
 
 The running node parses the sentence, and this module publishes and prints the result. It imports
 nothing slow, not even click. Anything that needs more, such as a prompt, falls back to the full

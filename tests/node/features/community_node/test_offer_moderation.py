@@ -72,7 +72,7 @@ async def test_the_last_word_of_each_counts_and_those_who_are_known_come_first(
     assert (first.author, first.text, second.is_known) == (ben.author, "It leaks", False)
     # Made-up names take all the places of those that are read.
     with monkeypatch.context() as flooded:
-        for module in ("ledger.reader_sqlite", "node.features.community_node.offer_reports"):
+        for module in ("ledger.reader_sqlite", "node.features.community_node.offer_moderation"):
             flooded.setattr(f"passby.{module}.FLAGS_READ_MAX", 0)
         assert flags_of(ann.participant, lot) == [first]
     await flag(ben.participant, record, FlagReason.TAKEN_BACK, "")

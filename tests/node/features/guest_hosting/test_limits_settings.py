@@ -12,7 +12,7 @@ from tests.shell import run_passby
 from passby.node.clock import machine_clock
 from passby.node.features.guest_hosting.guest_store import (
     _CHOSEN,
-    _HELD,
+    _FIXED_SETTINGS,
     Guests,
     enforce_settings,
     guest_config,
@@ -38,8 +38,8 @@ NEIGHBOUR = "/ip4/127.0.0.1/tcp/4411/p2p/12D3KooWD277jfsCo6ZVed5LvHoX4qxpDbDG92P
 
 
 def test_of_every_setting_it_is_decided_who_chooses_it() -> None:
-    assert {*_CHOSEN, *_HELD, "bootstrap", "page_link"} == KEYS.keys()
-    assert not set(_CHOSEN) & _HELD.keys()
+    assert {*_CHOSEN, *_FIXED_SETTINGS, "bootstrap", "page_link"} == KEYS.keys()
+    assert not set(_CHOSEN) & _FIXED_SETTINGS.keys()
 
 
 def test_a_home_from_elsewhere_brings_no_program_folder_or_address_along(tmp_path: Path) -> None:
