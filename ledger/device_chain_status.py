@@ -212,7 +212,8 @@ def stands_among(
 ) -> bool:
     """Return whether a revoked entry remains binding because another person relied on it.
 
-    Like `stands`, but `trade` is a function that looks up a trade's records by propose id.
+    That is the case if another person's entry in the same trade refers to it. `trade` looks up a
+    trade's records by the id of its `propose` entry. See `stands` for the reasoning.
     """
     if entry.body.type not in TRADE_TYPES:
         return False

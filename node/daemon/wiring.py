@@ -248,8 +248,7 @@ def make_network(home: Home, listen: Sequence[str], relays: Sequence[str]) -> Li
 def serve_others(node: Participant, network: RelayingNetwork, config: Config) -> None:
     """Apply the settings for witnessing, address sharing and relaying.
 
-    Also allows peers in the user's web of trust to be chosen as a replacement if this node's
-    mailbox stops serving it.
+    Also restricts the choice of a replacement mailbox to peers in the user's web of trust.
     """
     node.own_witness.is_on = config.witness
     node.is_told_of = config.tell

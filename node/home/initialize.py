@@ -222,7 +222,8 @@ def trip_salt(certificate: Certificate) -> bytes:
 def opening_of(root: SigningKey, genesis: Entry, known: Iterable[Certificate]) -> Opening | None:
     """Recover the hidden certificate and salt of a trip device (one that conceals its owner).
 
-    Returns None if `root` does not own the device.
+    The device's first entry contains only a hash of the two. Both can be derived from the root key
+    and a date, so this function tries candidates until one matches. Returns None if none does.
 
     Args:
         root: the user's root key.

@@ -94,9 +94,11 @@ class PeerConnection:
     is_punched: bool = False
     """Whether the connection was made by hole punching, so its address cannot be dialled again."""
     is_let_in: bool = False
-    """Whether this node has dialled the peer from its own listening port.
+    """Whether this node has opened a path through its router for the peer.
 
-    Some routers then admit all traffic from that peer, even if they block other peers.
+    That is the case after hole punching, or while a connection from this node's listening port to
+    the peer is open. Some routers then admit all traffic from that peer, even if they block other
+    peers.
     """
 
 

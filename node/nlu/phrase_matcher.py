@@ -214,7 +214,9 @@ def _is_fault(bare: Sequence[str]) -> bool:
 def _quantity(bare: Sequence[str], at: int) -> Iterator[tuple[int, int]]:
     """Match a quantity such as "one", "two jars of" or "one of my two".
 
-    Yields the end of the captured quantity and the index at which matching continues.
+    `bare` is the sentence as normalised words, and the match starts at index `at`. Yields one pair
+    of indices per possible reading: where the quantity ends, and where matching continues. They
+    differ if filler words such as "of my" follow the quantity.
     """
     if at >= len(bare) or not _is_number(bare[at]):
         return

@@ -85,7 +85,8 @@ class KindDemand(msgspec.Struct, frozen=True):
         week: the expected number of requests in the coming week.
         low, high: the 90% prediction interval for that number.
         people: the number of distinct people who requested it in the last four weeks.
-        weekday: the day with the most requests (Monday is 0), or None if no day stands out.
+        weekday: the weekday (Monday is 0) whose requests most significantly exceed its expected
+            share, or None if no day stands out.
     """
 
     kind: str

@@ -63,7 +63,10 @@ async def restore(visit: RequestContext) -> Response:
 
 
 def _takes_over_this_device(visit: RequestContext, uploaded: UploadedBackup) -> bool:
-    """Return whether a restore takes over this device's offers and trades, not the backup's."""
+    """Return whether the restored node continues the offers and trades of this current device.
+
+    If False, it continues those of the device on which the backup was made.
+    """
     node, backup_device = visit.node.participant, uploaded.backup.device
     if uploaded.root.public.hex() != visit.node.health.identity()["root"]:
         return False
