@@ -118,6 +118,11 @@ async def test_a_circuit_is_dialled_again_when_the_relay_comes_back() -> None:
                 if joins:
                     await other.connect(hidden.addresses()[0])
                 await eventually(lambda: hidden.peer_id in other.peers())
+                # A peer is listed before its connection is fully set up, so wait until it works.
+                stream = await other.open_stream(hidden.peer_id, ECHO)
+                await stream.send_all(b"ping")
+                await stream.close()
+                assert await read_all(stream) == b"ping"
             await eventually(lambda: hidden.peer_id not in other.peers())
             await eventually(lambda: not hidden.addresses())
 
