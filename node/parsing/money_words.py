@@ -17,6 +17,8 @@ CURRENCIES: Final = {
 
 CENTS: Final = {word: tuple(codes.split()) for word, codes in meanings_of(_TABLES["cents"]).items()}
 
+SCALES: Final = {word: int(factor) for word, factor in meanings_of(_TABLES["scales"]).items()}
+
 GIFTS: Final = phrases(_TABLES["gifts"])
 EACH: Final = phrases(_TABLES["each"])
 WHOLE: Final = phrases(_TABLES["whole"])

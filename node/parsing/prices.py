@@ -14,9 +14,20 @@ from typing import Final, Literal, NamedTuple
 from passby.node.parsing.ambiguity import AmbiguousInput, Mark
 from passby.node.parsing.amount_words import NUMBERS, PARTS
 from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount, show_amount
+from passby.node.parsing.currency_words import currencies_named, is_currency_word, word_key
 from passby.node.parsing.limits import TYPED_MAX
-from passby.node.parsing.money_words import CENTS, CURRENCIES, EACH, FOR, GIFTS, ONLY, PER, WHOLE
-from passby.node.parsing.numbers import DIGITS, meanings, parse_number, shown
+from passby.node.parsing.money_words import (
+    CENTS,
+    CURRENCIES,
+    EACH,
+    FOR,
+    GIFTS,
+    ONLY,
+    PER,
+    SCALES,
+    WHOLE,
+)
+from passby.node.parsing.numbers import DIGITS, ascii_digits, meanings, parse_number, shown
 from passby.node.parsing.times import parse_moment
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -29,7 +40,11 @@ DECIMALS: Final = {
     "HUF": 2, "INR": 2, "JPY": 0, "KRW": 0, "MXN": 2, "NOK": 2, "NZD": 2, "PLN": 2, "RON": 2,
     "SEK": 2, "SGD": 2, "TRY": 2, "USD": 2, "ZAR": 2,
 }  # fmt: skip
-"""Number of decimal places of common currencies, which avoids loading the full ISO 4217 table."""
+"""Number of decimal places of common currencies, which avoids loading the full ISO 4217 table.
+
+Prices are signed and sent in minor units, so these are part of the wire format. They follow ISO
+4217 and not CLDR, which gives the digits in everyday use and differs for IQD, RSD and others.
+"""
 
 _FORMAT_HINT: Final = 'write it like "4EUR", "4.50 EUR per l" or "free"'
 
@@ -37,12 +52,13 @@ _FORMAT_HINT: Final = 'write it like "4EUR", "4.50 EUR per l" or "free"'
 class UnclearCurrency(UsageError):  # noqa: N818 - more a question to the user than an error
     """Raised when a price names no currency, or a symbol that several currencies share.
 
-    `code` is an ISO 4217 code to suggest to the user.
+    `code` is an ISO 4217 code to suggest to the user. `codes` are all the candidates, including it.
     """
 
-    def __init__(self, message: str, hint: str, code: str) -> None:
+    def __init__(self, message: str, hint: str, code: str, *others: str) -> None:
         super().__init__(message, hint)
         self.code = code
+        self.codes = (code, *others)
 
 
 # --- fixed prices ------------------------------------------------------------------------
@@ -96,7 +112,8 @@ def parse_price(
     """Parse a fixed price, without rounding.
 
     Accepts forms such as "4EUR", "3 euro", "€4", "50 cents", "5,-", "4EUR per l", "30 euro an
-    hour", "2 for 5 EUR", "4EUR each", "4EUR in all", "free" and "0", in any letter case.
+    hour", "2 for 5 EUR", "4EUR each", "4EUR in all", "free" and "0", in any letter case, and
+    every sum that `parse_money` accepts.
     `default_currency` applies to a bare number and resolves shared symbols such as "$". `mark` is
     the decimal separator.
 
@@ -112,7 +129,7 @@ def parse_price(
         raise UsageError(_('"{text}" is not a price', text=shown(text)), _FORMAT_HINT)
     if " ".join(plain.casefold().split()) in GIFTS:
         return TypedPrice(0, default_currency or "EUR")
-    money = find_money(plain)
+    money = find_money(plain, default_currency)
     if money is None:
         raise UsageError(_('"{text}" is not a price', text=shown(text)), _FORMAT_HINT)
     per = _parse_price_quantity(plain, money, measure)
@@ -121,6 +138,28 @@ def parse_price(
     if mark is None and isinstance(per, TypedAmount) and per.unit not in (Unit.PIECE, Unit.SEAT):
         mark = "."  # fuel prices are written like "1.499 EUR per l"
     return TypedPrice(_minor_units(money, currency, mark), currency, per)
+
+
+def parse_money(
+    text: str, default_currency: str | None = None, mark: Mark | None = None
+) -> tuple[int, str]:
+    """Parse a sum of money and nothing else. Returns its minor units and its ISO 4217 code.
+
+    Accepts forms such as "¥1,500", "１５００円", "1万5000円", "Rs. 1,50,000/-", "1.5 lakh",
+    "$1.5k", "20 quid", "50p", "R$ 12,50" and "200 Thai baht". `default_currency` applies to a bare
+    number and resolves shared signs. `mark` is the decimal separator.
+
+    Raises:
+        UnclearCurrency: the sum has no currency, or a sign that several foreign currencies share.
+        AmbiguousInput: the number is ambiguous, as in "2.500 EUR", and `mark` is None.
+        UsageError: the text is not exactly one sum, or has too many decimals.
+    """
+    plain = text.strip()
+    money = find_money(plain, default_currency) if len(plain) <= TYPED_MAX else None
+    if money is None or money.start or plain[money.end :] not in ("", "."):
+        raise UsageError(_('"{text}" is not a price', text=shown(text)), _FORMAT_HINT)
+    currency = _currency(money, default_currency)
+    return _minor_units(money, currency, mark), currency
 
 
 def _parse_price_quantity(
@@ -169,11 +208,11 @@ def _currency(money: Money, default: str | None) -> str:
 
     Raises `UnclearCurrency` if the currency is missing or ambiguous.
     """
-    word = money.currency.casefold()
-    candidates = (CENTS if money.is_cents else CURRENCIES).get(word)
+    word = word_key(money.currency)
+    candidates = CENTS[word] if money.is_cents else currencies_named(word, default)
     if not word or (money.is_cents and default is None):
         code = default
-    elif candidates is None:
+    elif not candidates:
         code = word.upper()
     elif default in candidates or len(candidates) == 1:
         code = default if default in candidates else candidates[0]
@@ -181,7 +220,7 @@ def _currency(money: Money, default: str | None) -> str:
         raise UnclearCurrency(
             _('"{currency}" stands for several currencies', currency=money.currency),
             _("write the code of three letters, such as {value}", value=candidates[0]),
-            candidates[0],
+            *candidates,
         )
     if code is None:
         raise UnclearCurrency("the price names no currency", _FORMAT_HINT, "EUR")
@@ -194,12 +233,16 @@ def _minor_units(money: Money, currency: str, mark: Mark | None) -> int:
     if money.is_cents:
         return to_minor(parse_number(money.number, mark) / 100, currency)
     point, comma = meanings(money.number)
+    if point is None and comma is None:
+        raise UsageError(_('"{text}" is not a price', text=shown(money.number)), _FORMAT_HINT)
     cents = Fraction(int(money.cents or 0), 100)
     if point is None or comma is None or point == comma:
         return to_minor(((comma if point is None else point) or 0) + cents, currency)
     decimals = decimals_of(currency)
-    if mark is None and "." in money.number and decimals == _GROUP_DIGITS:
+    if mark is None and "." in ascii_digits(money.number) and decimals == _GROUP_DIGITS:
         mark = "."  # "1.234 KWD" has three decimals
+    if not decimals and {point.denominator, comma.denominator} != {1}:
+        mark = None  # "¥1,500" cannot be one and a half yen, whatever the user's separator is
     if mark is None:
         exact = [value for value in (point, comma) if (value * 10**decimals).denominator == 1]
         if len(exact) == 2:
@@ -409,65 +452,140 @@ class Money(NamedTuple):
     cents: str = ""
 
 
+_LETTER: Final = r"(?:[^\W\d_]|[\u0900-\u0dff\u0e31-\u0e3a\u0e47-\u0e4e])"
+"""Matches a letter. Indic and Thai vowel signs are not word characters for `re`."""
+_CJK_SCALES: Final = "".join(word for word in SCALES if len(word) == 1 and not word.isascii())
 _TOKEN: Final = re.compile(
-    rf"[1-9][0-9]{{0,2}}(?: [0-9]{{3}})+(?![0-9])(?:[.,][0-9]+)?|{DIGITS}|[^\W\d_]*[$€£¥₹₺₩¢]"
-    r"|[^\W\d_]+|[.,]?\s?[-–—]+|\S"
+    rf"[1-9][0-9]{{0,2}}(?: [0-9]{{3}})+(?![0-9])(?:[.,][0-9]+)?|{DIGITS}|(?<=[0-9])[{_CJK_SCALES}]"
+    rf"|[^\W\d_]*[$£¥¢\u0e3f\u20a0-\u20c0]|{_LETTER}+|[.,/]?\s?[-–—]+|\S"
 )
+_Token = tuple[int, int, str]
+"""The start, end and text of a token."""
 _CODE_LENGTH: Final = 3
 """Number of letters in an ISO 4217 currency code."""
 _NOT_CURRENCY_CODES: Final = PER | FOR | ONLY | frozenset({"all", "and", "und", "ea", "lot", "tot"})
+_NAME_TOKENS_MAX: Final = 4
+"""Most tokens in a currency's name or sign, as in "Papua New Guinean kina" and "S/"."""
 
 
-def find_money(text: str) -> Money | None:
+def find_money(text: str, currency: str | None = None) -> Money | None:
     """Locate the sum of money in `text`, or return None if there is none.
 
-    The candidates, in order of preference, are digits next to a currency, a number word before a
-    currency, and a bare number. A number with a currency on both sides gives None.
+    The candidates, in order of preference, are digits next to a currency, digits next to a word
+    that may be one, a number word before a currency, and a bare number. A number with a currency on
+    both sides gives None. `currency` is the home's currency, whose local signs are recognised too.
     """
-    tokens = [(match.start(), match.end(), match[0]) for match in _TOKEN.finditer(text)]
+    plain = ascii_digits(text)
+    tokens = [(match.start(), match.end(), match[0]) for match in _TOKEN.finditer(plain)]
+    tokens = _join_scales(_join_names(plain, tokens, currency), currency)
     number_indexes = [index for index, (_, _, token) in enumerate(tokens) if token[0].isdecimal()]
-    for index in number_indexes:
+
+    def is_by_currency(index: int) -> bool:
+        neighbours = tokens[max(0, index - 1) : index + 2]
+        return any(is_currency_word(token, currency) for _, _, token in neighbours)
+
+    is_choice = len(number_indexes) > 1 and any(token.casefold() in FOR for _, _, token in tokens)
+    for index in sorted(number_indexes, key=lambda index: is_choice and not is_by_currency(index)):
         symbol_index = index - 1 - (index > 1 and tokens[index - 1][2] == ".")  # "Fr. 45.50"
         before = tokens[symbol_index][2] if index else ""
         after = tokens[index + 1][2] if index + 1 < len(tokens) else ""
         end = index + 1
-        if after.strip(" .,-–—") == "" and after[-1:] in ("-", "–", "—"):  # "5,-"
+        if after.strip(" .,/-–—") == "" and after[-1:] in ("-", "–", "—"):  # "5,-", "500/-"
             after, end = tokens[index + 2][2] if index + 2 < len(tokens) else "", index + 2
             first, last, number_text = tokens[index]  # ",-" means no cents, so "14.500,-" is 14500
-            tokens[index] = first, last, re.sub("[.,](?=[0-9]{3}(?![0-9]))", "", number_text)
-        if _names(before) and _names(after):
+            if None not in meanings(number_text):
+                tokens[index] = first, last, re.sub("[.,](?=[0-9]{3}(?![0-9]))", "", number_text)
+        if _names(before, currency) and _names(after, currency):
+            codes = currencies_named(after, currency)
+            if _is_sign_of(before, codes):  # "$20 CAD"
+                return _with_cents(tokens, symbol_index, index, end, after)
             return None
-        if _names(after):
+        if _names(after, currency):
             return _with_cents(tokens, index, index, end, after)
-        if _names(before):
+        if _names(before, currency):
             return _with_cents(tokens, symbol_index, index, end - 1, before)
     for index, (start, __, token) in enumerate(tokens[:-1]):
         number = NUMBERS.get(token.casefold())
         next_token = tokens[index + 1][2]
-        if number is not None and number.denominator == 1 and _names(next_token, known=True):
-            is_cents = next_token.casefold() in CENTS
-            return Money(start, tokens[index + 1][1], str(number), next_token, is_cents)
+        folded = next_token.casefold()
+        is_named = folded in CURRENCIES or folded in CENTS or is_currency_word(next_token, currency)
+        if number is not None and number.denominator == 1 and is_named:
+            return Money(start, tokens[index + 1][1], str(number), next_token, folded in CENTS)
     return _bare_number(tokens, number_indexes)
 
 
-def _names(word: str, *, known: bool = False) -> bool:
-    """Return whether `word` is a currency word or symbol, or could be a three-letter code.
+def _is_sign_of(sign: str, codes: tuple[str, ...]) -> bool:
+    """Return whether `sign` is a shared sign that can mean the only currency in `codes`."""
+    return len(codes) == 1 and sign in ("$", "¥") and currencies_named(sign, codes[0]) == codes
 
-    With `known`, only the words and symbols in the currency tables count.
-    """
+
+def _join_names(text: str, tokens: list[_Token], currency: str | None) -> list[_Token]:
+    """Merge the tokens of each currency name or sign that has several, such as "US dollars"."""
+    joined, index = [], 0
+    while index < len(tokens):
+        token, size = tokens[index], 1
+        for count in range(min(_NAME_TOKENS_MAX, len(tokens) - index), 1, -1):
+            start, end = tokens[index][0], tokens[index + count - 1][1]
+            name = text[start:end]
+            if name[0].isalpha() and name[-1] != "." and currencies_named(name, currency):
+                token, size = (start, end, name), count
+                break
+        joined.append(token)
+        index += size
+    return joined
+
+
+def _join_scales(tokens: list[_Token], currency: str | None) -> list[_Token]:
+    """Replace each scaled number, such as "1.5k", "2 lakh 50 thousand" or "1万5000", by digits."""
+    joined, index = [], 0
+    while index < len(tokens):
+        total, last_factor, end = Fraction(0), None, index
+        while (term := _scaled_number(tokens[end : end + 2], currency)) is not None:
+            if last_factor is not None and term[0] * term[1] >= last_factor:
+                break
+            total, last_factor, end = total + term[0] * term[1], term[1], end + 2
+        if last_factor is not None and end < len(tokens) and tokens[end - 1][2] in _CJK_SCALES:
+            rest = tokens[end][2].replace(",", "")
+            if (
+                tokens[end][0] == tokens[end - 1][1]
+                and rest.isdecimal()
+                and int(rest) < last_factor
+            ):
+                total, end = total + int(rest), end + 1
+        if last_factor is None or total.denominator != 1:
+            joined.append(tokens[index])
+            index += 1
+        else:
+            joined.append((tokens[index][0], tokens[end - 1][1], str(total)))
+            index = end
+    return joined
+
+
+def _scaled_number(pair: list[_Token], currency: str | None) -> tuple[Fraction, int] | None:
+    """Return the number and the factor of two tokens such as "1.5" and "lakh", or None."""
+    if len(pair) < 2 or (factor := SCALES.get(pair[1][2].casefold())) is None:
+        return None
+    if pair[0][1] < pair[1][0] and currencies_named(pair[1][2], currency):
+        return None  # "50 K" in Zambia
+    values = {value for value in meanings(pair[0][2]) if value is not None}
+    if not values and (word := NUMBERS.get(pair[0][2].casefold())) is not None:
+        values = {word}
+    return (values.pop(), factor) if len(values) == 1 else None
+
+
+def _names(word: str, currency: str | None) -> bool:
+    """Return whether `word` is a currency word or symbol, or could be a three-letter code."""
     folded = word.casefold()
     if folded in CURRENCIES or folded in CENTS:
         return True
-    is_code = (
-        len(folded) == _CODE_LENGTH
-        and folded.isalpha()
-        and (folded not in _NOT_CURRENCY_CODES or word == "ALL")
-    )
-    return is_code and not known
+    if folded in _NOT_CURRENCY_CODES and word != "ALL":
+        return False
+    is_code = len(folded) == _CODE_LENGTH and folded.isalpha()
+    return is_code or bool(word and currencies_named(word, currency))
 
 
 def _with_cents(
-    tokens: list[tuple[int, int, str]], first: int, number_index: int, last: int, currency: str
+    tokens: list[_Token], first: int, number_index: int, last: int, currency: str
 ) -> Money:
     """Build a `Money` from the tokens `first` to `last`, adding any two-digit cents that follow."""
     is_cents = currency.casefold() in CENTS and currency.casefold() not in CURRENCIES
@@ -482,7 +600,7 @@ def _with_cents(
     )
 
 
-def _bare_number(tokens: list[tuple[int, int, str]], number_indexes: list[int]) -> Money | None:
+def _bare_number(tokens: list[_Token], number_indexes: list[int]) -> Money | None:
     """Return the number that is the price in a text without a currency, or None.
 
     This is the first number, except in a form such as "2 for 5", where it is the second.
