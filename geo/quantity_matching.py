@@ -28,6 +28,7 @@ _DIMENSION: Final[dict[Unit, int]] = {
     Unit.MILLILITRE: 1,
     Unit.MINUTE: 2,
     Unit.METRE: 3,
+    Unit.MILLIMETRE: 3,
 }
 """The dimension of each unit. Dimension 0 is a count, and the others are measurements.
 
