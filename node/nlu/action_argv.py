@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from passby.node.nlu import reply_words as known
 from passby.node.nlu import slot_values
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS
-from passby.node.nlu.dispatch import line_for_then
+from passby.node.nlu.deferral import line_for_then
 from passby.node.nlu.parse_result import Question
 from passby.node.nlu.parser import PUBLISHED, read
 from passby.node.nlu.phrase_matcher import plain, words_along
@@ -201,8 +201,7 @@ def _listing_argv(intent: str, clause: Clause, now: Now, home: KnownHere) -> lis
     for name in clause.labels.get("who", ()):
         text = re.sub(rf"(?i)(?:\b(?:to|for|an|für) )?{re.escape(name)}", "", text, count=1)
     parsed = read(" ".join(text.split()), now, home, do=intent)
-    line = [] if isinstance(parsed, Question) else line_of(parsed, clause.text) or []
-    return [line[0], " ".join(line[1:])] if line and "--text" not in line else line
+    return [] if isinstance(parsed, Question) else line_of(parsed, " ".join(text.split())) or []
 
 
 def _listing_action(action: str, context: _ActionContext) -> StepLine | None:

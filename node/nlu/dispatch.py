@@ -1,10 +1,9 @@
-"""Resolves the words typed after `passby` to a command line or a clarifying question.
+"""Resolves the words typed after `passby` to one action, or to a clarifying question.
 
-Two interpreters are combined, and neither looks at open trades. The phrase patterns
-(`phrase_commands`) generally win for commands outside trading, and the parser (`parser`) for
-trading commands. If the parser has a question, a matching pattern may still supply the command. For
-binding commands, the pattern's slots must then contain only plain names, because a number, a time
-or a second item might mean something that the command would not do.
+Open trades are not considered here; see `clause_splitting`. The parser decides every sentence about
+trading. The phrase patterns (`phrase_commands`) cover the commands that the parser doesn't know,
+such as `backup`, and the sentences for which it has no result. A pattern for a binding command must
+have only plain names in its slots, because the command would ignore a number or a time there.
 """
 
 from __future__ import annotations
@@ -14,32 +13,42 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from passby.node.nlu.clarification import SEVERAL, has_two_meanings
 from passby.node.nlu.compatible_offers import is_compatibility
-from passby.node.nlu.keyword_intents import times_in
+from passby.node.nlu.deferral import line_for_then
+from passby.node.nlu.listing import Listing, read_listing
 from passby.node.nlu.model_numbers import without_model_numbers
 from passby.node.nlu.parse_result import Question, ReadSentence
 from passby.node.nlu.parser import KnownHere, likely_deed, read, says_one_of
-from passby.node.nlu.phrase_commands import SaidInstead, is_question, said_instead, without_manners
+from passby.node.nlu.phrase_commands import (
+    SPEAKERS,
+    SaidInstead,
+    is_question,
+    said_instead,
+    without_manners,
+)
 from passby.node.nlu.phrase_matcher import ARTICLES, plain
-from passby.node.nlu.time_slots import tells_time, when
-from passby.node.nlu.to_argv import line_of
+from passby.node.nlu.time_slots import tells_time
+from passby.node.nlu.to_argv import LISTING_INTENTS, line_of
 from passby.node.nlu.tokenizer import TypedWord, words_of
-from passby.node.parsing.calendar_words import AT
-from passby.node.parsing.epoch_ms import from_ms
-from passby.node.parsing.former_price import split_former_prices
-from passby.node.parsing.journey_phrases import has_route, take_on_the_way
-from passby.node.parsing.quantity_phrase import has_remainder
-from passby.node.parsing.shelf_life import split_shelf_life
-from passby.node.parsing.unknown_price import without_unknown_price
+from passby.node.parsing.journey_phrases import take_on_the_way
+from passby.node.parsing.listing_cues import (
+    as_listing_command,
+    take_label,
+    take_verb,
+    without_verb,
+)
+from passby.node.parsing.listing_terms import take_side_terms
+from passby.node.parsing.sentence_to_lot import each_priced
 from passby.node.parsing.word_table_loader import words as listed
+from passby.protocol.errors import UsageError
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Sequence
+    from collections.abc import Collection, Sequence
 
     from passby.node.parsing.datetime_grammar import Now
 
 OF_THE_READER: Final = listed("""
     offer give lend swap ride request book buy bid quote edit accept cancel later handover receive
-    return pay refund rate close say ask answer pause resume totals owed wish block dispute remind
+    return pay refund rate close say ask answer pause resume totals owed wish block dispute
 """)
 """Commands that the parser can produce and generally handles better than phrase patterns."""
 _STRICT: Final = listed("""
@@ -75,7 +84,8 @@ class ResolvedAction(NamedTuple):
         reading: the parser's result, if it is available.
         is_sure: the command can run immediately. If false, it is only suggested, for example
             because it is irreversible.
-        step: the parser's command line, if a phrase pattern overrode it with a different command.
+        step: the parser's command line, if `line` comes from a phrase pattern and differs from it.
+        listings: the offers or the request that the sentence publishes.
     """
 
     line: tuple[str, ...] = ()
@@ -83,6 +93,7 @@ class ResolvedAction(NamedTuple):
     reading: ReadSentence | None = None
     is_sure: bool = True
     step: tuple[str, ...] = ()
+    listings: tuple[Listing, ...] = ()
 
 
 _IRREVERSIBLE: Final = listed("cancel block")
@@ -100,21 +111,14 @@ def meant(
         known: the node's currency, locale conventions and known names.
     """
     tokens = " ".join(words).split()
-    if (unpriced := _resolve_unpriced_offer(tokens, commands, now, known)) is not None:
-        return unpriced
-    if (verbatim := _resolve_verbatim_listing(tokens)) is not None:
-        return verbatim
-    if (expiring := _resolve_expiring_offer(tokens, commands, now, known)) is not None:
-        return expiring
     if (wanted := _resolve_wanted_on_the_way(tokens, commands, now, known)) is not None:
         return wanted
-    resolved = _resolve(words, commands, now, known)
-    if resolved.line[:1] in _OFFERING:
-        resolved = _resolve_reduced_offer(tokens, commands, now, known) or resolved
+    resolved = _resolve_listing(" ".join(tokens), commands, now, known)
     deferred = line_for_then(resolved.line or tokens, tokens, now)
     if deferred is not None:
         return resolved._replace(line=tuple(deferred), is_sure=False)
-    if resolved.line[:1] == ("request",) and _asks_for_anybody(tokens):
+    is_request = resolved.line[:1] == ("request",) and "--if-none" not in resolved.line
+    if is_request and _asks_for_anybody(tokens):
         return resolved._replace(line=("request", "--if-none", *resolved.line[1:]))
     if resolved.line and resolved.line[0] in _MUTATING and _is_real_question(tokens):
         return resolved._replace(is_sure=False)
@@ -125,75 +129,84 @@ def meant(
     return resolved
 
 
-_SELLING: Final = listed("offer sell selling verkaufe biete verkoop vends vendo")
 _CONDITIONAL: Final = listed("when whenever if once wenn sobald falls zodra quand cuando")
-"""Words that make a sentence a rule, as in "sell the milk when it expires in two days"."""
+"""Words that can make a sentence a rule, as in "sell the milk when it expires in two days"."""
+_OFFER_INTENTS: Final = listed("sell give lend")
 
 
-def _resolve_unpriced_offer(
-    tokens: list[str], commands: Collection[str], now: Now, known: KnownHere
-) -> ResolvedAction | None:
-    """Resolve a sale that says its price is unknown, or return None for any other sentence.
+def _resolve_listing(
+    text: str, commands: Collection[str], now: Now, known: KnownHere
+) -> ResolvedAction:
+    """Resolve a sentence, and parse its listings if it publishes any."""
+    rest, verb = take_verb(text)
+    label = None if is_question(text.split()) or _is_spoken(text) else take_label(rest)[1]
+    bare = _without_side_terms(text, now) if _CONDITIONAL.isdisjoint(_plain_words(text)) else text
+    resolved = _resolve(bare.split(), commands, now, known)
+    command = as_listing_command(resolved.line[0] if resolved.line else None)
+    is_other = bool(resolved.line) and command is None
+    if is_other and not (label and resolved.line[0] in ("book", "buy", "bid", "edit", "ask")):
+        return resolved if bare == text else _resolve(text.split(), commands, now, known)
+    if resolved.reading is not None and resolved.reading.do == "rule":
+        return resolved
+    options = resolved.line[1:2] if resolved.line[:2] == ("request", "--if-none") else ()
+    if verb or label:
+        command = verb or label
+        resolved = resolved._replace(line=(str(command), *rest.split()), is_sure=True)
+    elif command and bare != text:
+        resolved = resolved._replace(line=(command, *options, *without_verb(text).split()))
+    elif not resolved.line and _is_listing(bare, resolved):
+        command = as_listing_command(LISTING_INTENTS[likely_deed(bare)])
+        if _is_spoken(text) or without_verb(text) != text or command == "request":
+            resolved = resolved._replace(line=(str(command), *without_verb(text).split()))
+            resolved = resolved._replace(is_sure=True)
+    if command is None:
+        return resolved
+    words = " ".join(resolved.line[1:]).removeprefix("--if-none ") if resolved.line else text
+    items = (each_priced(words) if command == "offer" and bare == text else ()) or [words]
+    try:
+        listings = tuple(read_listing(item, command, now, known) for item in items)
+    except UsageError as error:
+        return ResolvedAction(resolved.line, Question.of_error(error), is_sure=resolved.is_sure)
+    reading = listings[0].reading._replace(is_ad=not resolved.line)
+    is_unpriced = reading.do == "sell" and "price" not in reading.values
+    if is_unpriced and resolved.question and not (resolved.line and resolved.question.is_left):
+        return resolved  # the 30 in "sell eggs 30" may be the price
+    return ResolvedAction(resolved.line, None, reading, resolved.is_sure, listings=listings)
 
-    The parser would take "no idea what to charge" for "no charge", and give the item away.
+
+def _plain_words(text: str) -> list[str]:
+    """Return the words of `text` without case, accents or punctuation."""
+    return [plain(word) for word in text.split()]
+
+
+def _without_side_terms(text: str, now: Now) -> str:
+    """Remove the terms that mislead the intent classifier, such as a best-before date."""
+    rest, verb = take_verb(text)
+    try:
+        terms = take_side_terms(rest, now, is_request=verb == "request")
+    except UsageError:
+        return text
+    return text if terms.rest == rest or not terms.rest else text.removesuffix(rest) + terms.rest
+
+
+def _is_spoken(text: str) -> bool:
+    return plain(text.split()[0]).partition("'")[0] in SPEAKERS
+
+
+def _is_listing(text: str, resolved: ResolvedAction) -> bool:
+    """Return whether a sentence without a command line is an ad, or clearly publishes a listing.
+
+    A spoken sentence with a word that the parser doesn't know is neither, because that word may
+    change its meaning.
     """
-    if not tokens or tokens[0].casefold() not in _SELLING:
-        return None
-    rest = without_unknown_price(" ".join(tokens)).split()
-    return meant(rest, commands, now, known) if 1 < len(rest) < len(tokens) else None
-
-
-def _resolve_verbatim_listing(tokens: list[str]) -> ResolvedAction | None:
-    """Pass a listing with a route or with "2 kg left of 4 kg" to its command as typed.
-
-    The parser may move the route into the public description, or lose the original amount.
-    """
-    verb, text = "".join(tokens[:1]).casefold(), " ".join(tokens[1:])
-    if verb in _SELLING and (has_route(text) or has_remainder(text)):
-        is_rule = not _CONDITIONAL.isdisjoint(map(plain, tokens))
-        return None if is_rule else ResolvedAction(("offer", *tokens[1:]))
-    if verb in ("request", "give", "lend") and has_route(text):
-        return ResolvedAction((verb, *tokens[1:]))
-    return None
-
-
-def _resolve_expiring_offer(
-    tokens: list[str], commands: Collection[str], now: Now, known: KnownHere
-) -> ResolvedAction | None:
-    """Resolve a sentence that offers goods with a best-before date, or return None for any other.
-
-    The parser would take the date for the end of the offer and the original price for the asking
-    price, so both are passed to the command as typed.
-    """
-    rest, phrases = split_shelf_life(" ".join(tokens), now)
-    if not phrases or not rest or not _CONDITIONAL.isdisjoint(map(plain, rest.split())):
-        return None
-    resolved = _resolve(rest.split(), commands, now, known)
-    if not resolved.line and tokens[0].casefold() in _SELLING:
-        return ResolvedAction(("offer", *tokens[1:]))
-    if resolved.line[:1] not in (("offer",), ("give",)):
-        return None
-    return ResolvedAction(_with_phrase(resolved.line, phrases), is_sure=resolved.is_sure)
-
-
-_OFFERING: Final = (("offer",), ("give",), ("lend",))
-
-
-def _resolve_reduced_offer(
-    tokens: list[str], commands: Collection[str], now: Now, known: KnownHere
-) -> ResolvedAction | None:
-    """Resolve an offer with a former price beside its asking price, or return None for any other.
-
-    The parser may take one for the other, so the former price is passed to the command in quotes.
-    """
-    rest, phrases = split_former_prices(" ".join(tokens))
-    if not phrases:
-        return None
-    resolved = _resolve(rest.split(), commands, now, known)
-    if resolved.line[:1] in _OFFERING:
-        quoted = "".join(f', "{phrase}"' for phrase in phrases)
-        return ResolvedAction(_with_phrase(resolved.line, quoted), is_sure=resolved.is_sure)
-    return ResolvedAction(("offer", *tokens[1:]) if tokens[0].casefold() in _SELLING else ())
+    if resolved.reading is not None:
+        return resolved.reading.is_ad and resolved.reading.do in LISTING_INTENTS
+    intent, question = likely_deed(text), resolved.question
+    if question is None or intent not in LISTING_INTENTS or intent == "ride":
+        return False
+    group = _OFFER_INTENTS if intent in _OFFER_INTENTS else ("request", "borrow")
+    is_chat = _is_spoken(text) or is_question(text.split())
+    return says_one_of(text, group) and not (question.is_left and is_chat)
 
 
 def _resolve_wanted_on_the_way(
@@ -318,14 +331,34 @@ def _resolve(
     line = (not parsed.is_ad and line_of(parsed, text)) or ()
     if phrase_match and parsed.do == "rule" and phrase_match.line[0] == "edit":
         phrase_match = None  # "from now on decline …" is a rule, not an edit
-    if phrase_match and (not line or _pattern_wins(phrase_match, parsed, line)):
-        is_same_command = not line or line[0] == phrase_match.line[0]
-        return ResolvedAction(
-            tuple(phrase_match.line), reading=parsed, step=() if is_same_command else tuple(line)
-        )
+    if phrase_match and not line:
+        return ResolvedAction(tuple(phrase_match.line), reading=parsed)
+    if phrase_match and phrase_match.line[0] != line[0]:
+        return _reconciled(phrase_match, parsed, tuple(line))
     is_irreversible = bool(_IRREVERSIBLE.intersection(line[:1])) and line[-2:] != ["nobody", "came"]
     is_sure = bool(phrase_match) or first in _IRREVERSIBLE or not is_irreversible
     return ResolvedAction(tuple(line), reading=parsed, is_sure=is_sure)
+
+
+def _reconciled(
+    phrase_match: SaidInstead, parsed: ReadSentence, line: tuple[str, ...]
+) -> ResolvedAction:
+    """Return the action for a sentence in which a pattern and the parser find different commands.
+
+    The pattern applies only to a job that the parser has no intent for. If both are about trading
+    and the pattern accounts for every word, the user chooses.
+    """
+    other = tuple(phrase_match.line)
+    is_search = other[0] == "book" and not other[-1].startswith("--")
+    if parsed.do == "rule":
+        return ResolvedAction(line, reading=parsed)
+    if is_search and line[0] == "request":
+        return ResolvedAction(("request", "--if-none", *line[1:]), reading=parsed)
+    if other[0] not in OF_THE_READER or (other[0] == "book" and not is_search):
+        return ResolvedAction(other, step=line)
+    if all(map(is_plain, phrase_match.names)) and not phrase_match.why:
+        return ResolvedAction(other, reading=parsed, is_sure=False, step=line)
+    return ResolvedAction(line, reading=parsed)
 
 
 def _is_likely(command: str, text: str) -> bool:
@@ -339,39 +372,6 @@ def _is_likely(command: str, text: str) -> bool:
     return intent in intents.get(command, ()) and not (intent == "ride" and SEVERAL.search(text))
 
 
-def _pattern_wins(phrase_match: SaidInstead, parsed: ReadSentence, line: Sequence[str]) -> bool:
-    """Return whether a phrase pattern's command should override the parser's command.
-
-    Apart from the special cases below, a pattern for a different command wins if the parser does
-    not handle that command, or if its slots contain only plain names. The parser is better at
-    numbers, prices, times and second items.
-    """
-    if parsed.do == "rule" or "--moved" in phrase_match.line:
-        return False
-    if parsed.do == "find" and phrase_match.line[0] in _MUTATING:
-        return False  # "anything for skiing around here?" is a search, not a receipt
-    if parsed.do == "bid" and phrase_match.line[0] == "buy":
-        return False
-    if phrase_match.line[0] == "dispute" and parsed.do in ("accept", "say"):
-        return False  # "yes Lou, come round" is not a complaint
-    if parsed.do == "borrow" and phrase_match.line[0] in _OFFER_COMMANDS:
-        return False  # "hedge trimmer wanted to borrow" is not an offer
-    is_priced = parsed.do == "edit" and "price" in parsed.values
-    if (is_priced or parsed.do in _PUBLISHED) and phrase_match.line[0] in ("later", "cancel"):
-        return False  # "I have a tent to lend, friday" is not a reason to postpone
-    if phrase_match.line[0] == "book" and parsed.do in _SEEKING_INTENTS:
-        # Prefer searching to publishing a request, unless there is a price or the slot holds more
-        # than a name.
-        # False for "someone who can …"
-        is_name = _FUNCTION_WORDS.isdisjoint(_bare_words(phrase_match.names))
-        return line[0] != "request" or ("price" not in parsed.values and is_name)
-    is_pattern_only = phrase_match.line[0] not in OF_THE_READER
-    if line[0] != phrase_match.line[0]:
-        return is_pattern_only or all(map(is_plain, phrase_match.names))
-    return line[0] in ("dispute", "ask") or phrase_match.line[1:2] == ["first"]
-
-
-_SEEKING_INTENTS: Final = listed("request borrow ride ask find")
 _OFFER_COMMANDS: Final = listed("offer give lend")
 _SELF_CHECKING: Final = listed("offer give lend ride book")
 """Commands for which a pattern match is safe to run even if the parser has a question.
@@ -457,85 +457,3 @@ _FUNCTION_WORDS: Final = listed("""
     if but not unless except only also then because since while and
     wenn aber nicht ausser nur auch dann weil als maar niet tenzij alleen ook omdat
 """)
-
-
-# Instructions for a later day that a command would carry out now: "remove the bike on friday".
-
-
-_IMMEDIATE: Final = listed("close refund resume move")
-"""Commands that take effect immediately and cannot be scheduled."""
-
-
-def line_for_then(line: Sequence[str], said: Sequence[str], now: Now) -> list[str] | None:
-    """Return a command to suggest if an immediate command was given a future time.
-
-    If the time is unambiguous, `close` becomes `edit ... until` and `resume` becomes `pause ...
-    until`. Otherwise the result is the same command without the time, to be run again on that day.
-    Returns None if the command is not an immediate one, the sentence names no future time, or the
-    sentence reports a past event.
-
-    Args:
-        line: the command that would run.
-        said: the words of the sentence.
-        now: the current time.
-    """
-    # "sold the bike on friday"
-    is_past_event = "--ask" in line and plain(said[0]) not in _REMOVAL_VERBS
-    if not line or line[0] not in _IMMEDIATE or is_past_event:
-        return None
-    time_words, moment = _future_time(said, now)
-    if not time_words:
-        return None
-    rest = _without([word for word in line[1:] if word != "--ask"], time_words)
-    if line[0] in _LATER and moment:
-        return [
-            _LATER[line[0]],
-            *(word for word in rest if word != "--all"),
-            "until",
-            *moment.split(),
-        ]
-    return [line[0], *rest]
-
-
-_REMOVAL_VERBS: Final = listed("take pull withdraw nimm haal")
-_LATER: Final = {"close": "edit", "resume": "pause"}
-
-
-def _future_time(tokens: Sequence[str], now: Now) -> tuple[Sequence[str], str]:
-    """Return the words of the first future or ambiguous time, and that time in ISO form.
-
-    The time has a space instead of "T", and can be empty if it is ambiguous. Returns `((), "")` if
-    there is no such time.
-    """
-    present = from_ms(now.ms, now.tz).isoformat()
-    for start, end in _time_ranges(tokens):
-        parsed = when(" ".join(tokens[start:end]).rstrip(",.;!?"), now)
-        if parsed is None:
-            continue
-        moment = str(next((parsed.fields[key] for key in _TIME_FIELDS if key in parsed.fields), ""))
-        if parsed.doubt or moment > present[: len(moment)]:
-            return tokens[start:end], moment.replace("T", " ")
-    return (), ""
-
-
-_TIME_FIELDS: Final = ("at", "from", "until")
-
-
-def _time_ranges(tokens: Sequence[str]) -> Iterator[tuple[int, int]]:
-    """Yield the index ranges of possible time expressions.
-
-    First come the runs of time words, then the rest of the sentence from each "at", starting with
-    the last.
-    """
-    yield from times_in(tokens)
-    for start in range(len(tokens) - 1, 0, -1):
-        if tokens[start].casefold() in AT:
-            yield start, len(tokens)
-
-
-def _without(line: Sequence[str], removed: Sequence[str]) -> list[str]:
-    """Return `line` without the first occurrence of the given run of words, if any."""
-    for index in range(len(line)):
-        if list(line[index : index + len(removed)]) == list(removed):
-            return [*line[:index], *line[index + len(removed) :]]
-    return list(line)

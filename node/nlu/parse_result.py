@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from passby.node.parsing.ambiguity import AmbiguousInput
+from passby.node.parsing.leftovers import LeftoverError
+
+if TYPE_CHECKING:
+    from passby.protocol.errors import UsageError
 
 
 class ReadSentence(NamedTuple):
@@ -37,15 +43,24 @@ class Question(NamedTuple):
         question: the translated text to show to the user.
         words: the typed words that the question is about.
         is_left: true if the parser could not make sense of the words, false if they are ambiguous.
+        hint: how to answer the question, or "".
     """
 
     question: str
     words: tuple[str, ...] = ()
     is_left: bool = False
+    hint: str = ""
+
+    @classmethod
+    def of_error(cls, error: UsageError) -> Question:
+        """Return the question that an error of `read_listing` stands for."""
+        about = (error.words,) if isinstance(error, AmbiguousInput | LeftoverError) else ()
+        return cls(error.message, about, isinstance(error, LeftoverError), error.hint)
 
     def as_json(self) -> dict[str, Any]:
         """Return the question as JSON for the API and for `--json` output."""
-        return {"question": self.question, "about": list(self.words), "left_over": self.is_left}
+        result = {"question": self.question, "about": list(self.words), "left_over": self.is_left}
+        return result | ({"hint": self.hint} if self.hint else {})
 
 
 class SaidMeaning(NamedTuple):

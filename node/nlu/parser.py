@@ -26,6 +26,7 @@ from passby.node.nlu.tokenizer import TypedWord, words_of
 from passby.node.parsing.am_pm import with_half_of_day
 from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS, PARTS
+from passby.node.parsing.amounts import Measure
 from passby.node.parsing.calendar_words import DAYS_ON, EACH_WEEK, SHORT_WEEKDAYS, WEEKDAYS
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import from_ms
@@ -84,12 +85,14 @@ class KnownHere(NamedTuple):
         habits: the local conventions for writing numbers and dates.
         people: the names of known neighbours.
         things: the names of listed items.
+        measure: the size of quarts, pints and gallons, or None to ask.
     """
 
     currency: str = "EUR"
     habits: LocaleConventions = UNKNOWN
     people: Collection[str] = ()
     things: Collection[str] = ()
+    measure: Measure | None = None
 
 
 def read(
@@ -146,7 +149,7 @@ def _read(text: str, now: Now, known: KnownHere, forced_intent: str) -> ReadSent
         for word in words_of(
             "".join(text[span.start : span.end] + " " for span in tagged if not span.label)
         ):
-            if not _is_filler(word):
+            if not is_filler(word):
                 raise left_over(word.text) from None
         raise
     collector = _CollectedValues(intent, text, now, writing_of(text, known))
@@ -328,7 +331,7 @@ def writing_of(text: str, known: KnownHere) -> Writing:
     return Writing(known.currency, known.habits.mark, language)
 
 
-def _is_filler(word: TypedWord) -> bool:
+def is_filler(word: TypedWord) -> bool:
     """Return whether a word has no digits and is known to the tagger as filler."""
     parts = re.findall(r"[^\W\d_]+", word.low)
     return bool(parts) and not re.search(r"\d", word.low) and network().idle.issuperset(parts)
@@ -454,7 +457,7 @@ class _CollectedValues:
         Words that state a previous value (`is_old`), such as an old price, are always accepted.
         """
         for word in words_of(raw):
-            if not is_old and (not _is_filler(word) or word.low in _never_filler()):
+            if not is_old and (not is_filler(word) or word.low in _never_filler()):
                 raise left_over(word.text)
             self.idle.append(word.text)
 

@@ -10,14 +10,14 @@ import re
 from collections.abc import Callable
 from typing import Any, Final
 
-from passby.node.nlu.canonical_sentence import CARRIED, counted, offer_text
+from passby.node.nlu.listing_values import counted
 from passby.node.nlu.parse_result import ReadSentence
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.calendar_words import DAYS_ON, HOLIDAYS, HOURS_TODAY, MONTHS, WEEKDAYS
 from passby.node.parsing.journey_phrases import has_recurring_days, offers_seats, states_own_journey
+from passby.node.parsing.listing_cues import without_verb
 from passby.node.parsing.prices import DECIMALS
 from passby.node.parsing.word_table_loader import words
-from passby.protocol.i18n import gettext as _
 
 _UNITS: Final = {"hour": "hours", "day": "days", "seat": "seats", "piece": "pieces"}
 """Maps the parser's unit names to the plurals that commands take. "g" or "ml" need none."""
@@ -102,14 +102,12 @@ def _line(parsed: ReadSentence, unconsumed: set[str], text: str) -> list[str] | 
             *_amount_option(parsed),
             *_time_text_option(parsed),
         ]
-    if parsed.do in _LISTING_COMMANDS and parsed.values.keys() - CARRIED:
-        unconsumed.clear()
-        typed = text.split()  # the command parses a falling price from the original words
-        return [
-            _LISTING_COMMANDS[parsed.do],
-            *(typed[1:] if parsed.unused[:1] == (typed[0],) else typed),
-        ]
-    if parsed.do == "seats" or (parsed.do == "ride" and states_own_journey(text)):
+    is_own_journey = parsed.do == "ride" and states_own_journey(text)
+    if parsed.do in LISTING_INTENTS and not is_own_journey:
+        unconsumed.clear()  # `read_listing` reads the values from the user's own words
+        typed = text or " ".join(parsed.words.values())
+        return [LISTING_INTENTS[parsed.do], *without_verb(typed).split()]
+    if parsed.do == "seats" or is_own_journey:
         return _journey(parsed, text or " ".join((*parsed.unused, *parsed.words.values())))
     builder = _BUILDERS.get(parsed.do)
     line = builder(parsed) if builder else None
@@ -202,29 +200,7 @@ def _clock(moment: Any) -> str:
 # --- command builders ----------------------------------------------------------------------
 
 
-def _offer(parsed: ReadSentence) -> list[str] | None:
-    """Build the command that publishes an offer or a request.
-
-    Listings have no deposit field, so a deposit goes into the description.
-    """
-    values = parsed.values
-    if not values.keys() & {"thing", "place"}:
-        return None
-    description = offer_text(parsed)
-    line = [
-        _LISTING_COMMANDS[parsed.do],
-        *(description[1:-1] if _QUOTED_NAME.fullmatch(description) else description).split(),
-    ]
-    remarks = list(parsed.because)
-    if deposit := values.get("deposit"):
-        money = _price({"price": deposit, "currency": values.get("currency", "EUR")})
-        remarks.append(_("Deposit: {money}", money=money))
-    return [*line, *(["--text", ". ".join(remarks)] if remarks else [])]
-
-
-_QUOTED_NAME: Final = re.compile(r'"[^"]+"')
-"""Matches a description that is only a quoted name, which then needs no quotes."""
-_LISTING_COMMANDS: Final = {
+LISTING_INTENTS: Final = {
     "sell": "offer",
     "give": "give",
     "lend": "lend",
@@ -232,6 +208,7 @@ _LISTING_COMMANDS: Final = {
     "borrow": "request",
     "ride": "request",
 }
+"""Maps each intent that publishes a listing to its command."""
 
 
 def _swap(parsed: ReadSentence) -> list[str]:
@@ -257,12 +234,28 @@ def _journey(parsed: ReadSentence, text: str) -> list[str] | None:
     The classifier has one intent for "I drive to Breda" with and without seats, and takes the
     passengers in "with 2 people" for seats.
     """
-    line = ["ride", *offer_text(parsed).removeprefix("ride ").split()]
-    if has_recurring_days(text) and "every" not in parsed.values:
-        return None  # "Monday to Friday" is not one long trip
-    if not offers_seats(text):
-        return None if parsed.values.keys() & {"amount", "price"} else line
-    return line if offers_seats(" ".join(line)) else ["ride", "offer", *line[1:]]
+    values = parsed.values
+    has_seats = offers_seats(text)
+    if "place" not in values or (not has_seats and values.keys() & {"amount", "price"}):
+        return None
+    if has_recurring_days(text):
+        if "every" not in values:
+            return None  # "Monday to Friday" is not one long trip
+        for field in values.keys() - {"at_most", "deposit"}:
+            values.get(field)
+        return ["ride", *text.removeprefix("ride ").split()]
+    line = ["ride", f"--to={values['place']}"]
+    if "from" in values and "until" in values:
+        line.append(f"--window={_format_time(values)}")
+    elif "until" not in values and (departure := _format_time(values)):
+        line.append(f"--at={departure}" if " " in departure else f"--window={departure}")
+    if has_seats:
+        line.append(f"--offer-seats={values.get('amount', 1)}")
+        values.get("unit")
+    if values.get("price") and values.get("per", 1) == 1:
+        line.append(f"--seat-price={_price({**values, 'per': None})}")
+        values.get("currency")
+    return [*line, "--from=home"]
 
 
 def _remind(parsed: ReadSentence) -> list[str]:
@@ -448,7 +441,6 @@ def _step(*command: str, behind: tuple[str, ...] = ()) -> Callable[[ReadSentence
 
 _IN: Final = re.compile(r"(?i)^(?:in|for|im|over|during|en) ")
 _BUILDERS: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
-    **dict.fromkeys(_LISTING_COMMANDS, _offer),
     "swap": _swap,
     "buy": _buy,
     "remind": _remind,

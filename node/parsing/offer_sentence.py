@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from datetime import tzinfo
-from typing import Final
+from typing import Final, NamedTuple
 
 from passby.node.parsing.ambiguity import UNKNOWN, AmbiguousInput, LocaleConventions
 from passby.node.parsing.amount_words import NUMBERS
@@ -65,7 +65,7 @@ from passby.node.parsing.sentence_per_person_limits import (
 from passby.node.parsing.sentence_time_classification import hours_said, offered_again, with_times
 from passby.node.parsing.sentence_times import Times, take_times
 from passby.node.parsing.sentence_words import BEFORE, MONEY_THINGS, RIDES
-from passby.node.parsing.shelf_life import take_shelf_life
+from passby.node.parsing.shelf_life import ShelfLife, take_shelf_life
 from passby.node.parsing.times import show_span, show_until
 from passby.node.parsing.unknown_price import without_unknown_price
 from passby.node.parsing.word_table_loader import words
@@ -110,14 +110,52 @@ def read_sentence(
         AmbiguousMeasure: the text has a unit such as quarts, and `measure` is None.
         UsageError: the text is too long, has no name or has an invalid part.
     """
+    now = Now(now_ms, zone, habits.month_first)
+    return complete_sentence(read_parts(text, now, currency, measure, habits, lend=lend), now)
+
+
+class ListingParts(NamedTuple):
+    """What the description of a listing states, before any value is inferred from another.
+
+    Attributes:
+        stated: the name, amount, price, limits and places.
+        times: the times, which may turn out to be a pickup window, a loan or an amount of work.
+        lend: whether the listing is a loan, or None if that is still to be inferred.
+        has_amount: whether the text gave the amount in `stated`.
+        open_name: the name without the parts that were in double quotes.
+        is_trusted_only: the offer is never opened to people whom the seller does not trust.
+    """
+
+    stated: Sentence
+    times: Times
+    lend: bool | None
+    has_amount: bool
+    open_name: str
+    is_trusted_only: bool = False
+
+
+def check_length(text: str) -> None:
+    """Raise `UsageError` if the description of a listing is longer than `SENTENCE_MAX`."""
     if len(text) > SENTENCE_MAX:
         raise UsageError(
             _("That has {length} characters.", length=len(text)),
             _("Say it in at most {most}, and the rest in a text.", most=SENTENCE_MAX),
         )
+
+
+def read_parts(
+    text: str,
+    now: Now,
+    currency: str | None,
+    measure: Measure | None,
+    habits: LocaleConventions,
+    *,
+    lend: bool | None,
+) -> ListingParts:
+    """Cut the values out of a description. The arguments and errors are those of `read_sentence`."""
+    check_length(text)
     rest, names = _mask_quoted(_RANGE_DASH.sub("-", with_former_prices_quoted(text)))
     rest, verb = take_opening(_APPROXIMATELY.sub("", _POLITE.sub("", rest)).strip())
-    now = Now(now_ms, zone, habits.month_first)
     rest, is_back = take_back(rest)
     lend = True if lend is None and (is_back or verb == "lend") else lend
     rest, haggling_word, is_fixed = take_haggling(rest)
@@ -135,7 +173,7 @@ def read_sentence(
     if priced.price is None:
         priced = take_bare_price(rest, currency, measure, habits)
         rest = priced.text
-    price = _price_of(priced.price, falling, now_ms, currency, is_gift=verb == "give")
+    price = _price_of(priced.price, falling, now.ms, currency, is_gift=verb == "give")
     per = price.per if price is not None else None
     extracted = _extract_amount(rest, per, measure, habits)
     if per == ONE and price and _unit_of(extracted.amount or per_person) is Unit.SEAT:
@@ -145,19 +183,16 @@ def read_sentence(
     item_count = (
         count_things(name) if per == ONE and priced.is_each and extracted.amount is None else 1
     )
-    amount = extracted.amount or _inferred_amount(price, per_person, item_count)
+    amount = extracted.amount or inferred_amount(price, per_person, item_count)
     per_person = per_person and in_unit_of(amount, per_person)
     share = take_container_share(rest, measure, habits.mark)
     sentence = Sentence(
         name=name,
         amount=amount,
         price=price,
-        until_ms=times.until_ms,
-        every_s=times.every_s,
         per_person=per_person,
         place=place,
-        start=_ride_place(name, "from|von|vom|van|de|desde"),
-        to=_ride_place(name, "to|nach|zum|zur|naar|vers|à|a"),
+        notes=_haggling_notes(haggling_word, is_fixed=is_fixed),
         trusted_until_ms=audience.until_ms,
         container=share.container if share and share.amount == amount else None,
     )
@@ -170,20 +205,32 @@ def read_sentence(
             _check_price_scope(priced, price, sentence, is_guess=extracted.amount is None)
         else:
             sentence = sentence._replace(price=price._replace(per="all"))
-    sentence = with_times(
-        sentence, times, now, lend=False if lend is None and is_collected else lend
+    return ListingParts(
+        sentence,
+        times,
+        lend=False if lend is None and is_collected else lend,
+        has_amount=extracted.amount is not None,
+        open_name=tidy_name(extracted.text),
+        is_trusted_only=audience.is_only,
     )
-    hours = None
-    if extracted.amount is None and times.lent_s is None:
+
+
+def complete_sentence(parts: ListingParts, now: Now) -> Sentence:
+    """Infer the fields that follow from the stated ones, and add the notes and the summary."""
+    stated, times = parts.stated, parts.times
+    sentence = stated._replace(
+        until_ms=times.until_ms,
+        every_s=times.every_s,
+        start=_ride_place(stated.name, "from|von|vom|van|de|desde"),
+        to=_ride_place(stated.name, "to|nach|zum|zur|naar|vers|à|a"),
+        notes=(),
+    )
+    sentence, hours = with_times(sentence, times, now, lend=parts.lend), None
+    if not parts.has_amount and times.lent_s is None:
         sentence, hours = offered_again(sentence)
-    notes = _notes(
-        sentence, times, haggling_word, is_fixed=is_fixed, is_guess=extracted.amount is None
-    )
-    sentence = sentence._replace(
-        notes=(*sentence.notes, *notes, *_warnings(hours, tidy_name(extracted.text)))
-    )
-    parts = _summary(sentence, now, is_only=audience.is_only, is_by_hour=hours is not None)
-    return sentence._replace(understood=tuple(parts))
+    notes = (*sentence.notes, *_notes(sentence, parts), *_warnings(hours, parts.open_name))
+    summary = _summary(sentence, now, is_only=parts.is_trusted_only, is_by_hour=hours is not None)
+    return sentence._replace(notes=notes, understood=tuple(summary))
 
 
 def read_offer(
@@ -205,28 +252,41 @@ def read_offer(
     Raises:
         UsageError: as for `read_sentence`, or the best-before date is unreadable or has passed.
     """
-    if len(text) > SENTENCE_MAX:
-        return read_sentence(text, now_ms, zone)  # raises the error
+    check_length(text)
     now = Now(now_ms, zone, habits.month_first)
     text = without_unknown_price(" ".join(text.split()))
     shelf_life = take_shelf_life(text, now, is_dated=is_dated)
     shelf_life.check_date()
     sentence = read_sentence(shelf_life.rest, now_ms, zone, currency, measure, habits, lend=lend)
-    name, understood = sentence.name, sentence.understood[1:]
     if sentence.price is not None and shelf_life.price_phrase:
-        name = f"{name}, {shelf_life.price_phrase}"  # beside an asking price, it is for buyers
+        name = f"{sentence.name}, {shelf_life.price_phrase}"  # beside a price, it is for buyers
+        sentence = sentence._replace(name=name, understood=(name, *sentence.understood[1:]))
+    return with_shelf_life(sentence, shelf_life, now, currency, measure, habits)
+
+
+def with_shelf_life(
+    sentence: Sentence,
+    shelf_life: ShelfLife,
+    now: Now,
+    currency: str | None,
+    measure: Measure | None,
+    habits: LocaleConventions,
+) -> Sentence:
+    """Add a best-before date and an original price to a parsed offer.
+
+    Raises:
+        UsageError: the best-before date has passed, or the original price is invalid.
+    """
+    understood = sentence.understood
     if (best_before_ms := shelf_life.best_before_ms) is not None:
-        if best_before_ms <= now_ms:
+        if best_before_ms <= now.ms:
             raise UsageError(_("The best-before date has passed."))
-        understood += (_("best before {time}", time=show_until(best_before_ms, zone)),)
+        understood += (_("best before {time}", time=show_until(best_before_ms, now.tz)),)
     original = shelf_life.original_price(currency, measure, habits.mark)
     if original and original.per == ONE and _unit_of(sentence.container) not in (None, Unit.PIECE):
         original = original._replace(per="all")  # "cost 44 euro a bag"
     return sentence._replace(
-        name=name,
-        understood=(name, *understood),
-        best_before_ms=best_before_ms,
-        original_price=original,
+        understood=understood, best_before_ms=best_before_ms, original_price=original
     )
 
 
@@ -315,24 +375,27 @@ def _extract_amount(
     return ExtractedAmount(None, text)  # "honey, 500 g, 6 euro a jar"
 
 
-def _notes(
-    sentence: Sentence, times: Times, haggling_word: str, *, is_fixed: bool, is_guess: bool
-) -> Iterator[str]:
+def _haggling_notes(word: str, *, is_fixed: bool) -> tuple[str, ...]:
+    if not word:
+        return ()
+    if is_fixed:
+        return (_('"{word}" is left out: you can say no to whoever offers less.', word=word),)
+    return (_('"{word}" is left out: everybody can offer less.', word=word),)
+
+
+def _notes(sentence: Sentence, parts: ListingParts) -> Iterator[str]:
     """Yield notes that tell the user about a guessed total amount and about ignored words."""
-    if sentence.per_person is not None and is_guess:
+    if sentence.per_person is not None and not parts.has_amount:
         yield _(
             "How many there are was not said: {amount} are enough for {people} people.",
             amount=show_amount(sentence.amount),
             people=PEOPLE,
         )
-    if haggling_word and is_fixed:
-        yield _('"{word}" is left out: you can say no to whoever offers less.', word=haggling_word)
-    elif haggling_word:
-        yield _('"{word}" is left out: everybody can offer less.', word=haggling_word)
-    if times.other_days:
+    yield from parts.stated.notes
+    if parts.times.other_days:
         yield _(
             "An offer comes again on one day of the week. Make another one for {days}.",
-            days=" + ".join(times.other_days),
+            days=" + ".join(parts.times.other_days),
         )
 
 
@@ -415,8 +478,8 @@ def _ride_place(name: str, joining: str) -> str | None:
     return match[1] if match else None
 
 
-def _inferred_amount(
-    price: TypedPrice | None, per_person: TypedAmount | None, item_count: int
+def inferred_amount(
+    price: TypedPrice | None, per_person: TypedAmount | None, item_count: int = 1
 ) -> TypedAmount:
     """Infer the total amount when the text gives none.
 

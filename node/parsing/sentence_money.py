@@ -323,6 +323,20 @@ def _without_gift_phrase(text: str) -> str | None:
     return None
 
 
+def money_in(text: str) -> list[re.Match[str]]:
+    """Return every sum of money in `text` that has a currency."""
+    return list(_money_pattern().finditer(text))
+
+
+def is_side_price(clause: str) -> bool:
+    """Return whether a clause is about a delivery charge, a deposit or a former price."""
+    words = {word.low for word in words_in(clause)}
+    return bool(_SURCHARGE.search(clause)) or not (BEFORE | _PAID).isdisjoint(words)
+
+
+_PAID: Final = frozenset({"paid", "cost", "bought", "bezahlt", "gekostet", "gekauft", "betaald"})
+
+
 def sum_in(name: str) -> str | None:
     """Return the first sum of money in a name that may have been meant as its price, or None.
 

@@ -42,6 +42,7 @@ class Sentence(NamedTuple):
         best_before_ms: the best-before date. Only `read_offer` sets it.
         original_price: what the goods cost new. Only `read_offer` sets it.
         container: the size of the container if `amount` is a share of one, as in "half a 5 l can".
+        description: the remarks that are published beside the name, such as "hardly used".
     """
 
     name: str
@@ -63,6 +64,7 @@ class Sentence(NamedTuple):
     best_before_ms: int | None = None
     original_price: TypedPrice | None = None
     container: TypedAmount | None = None
+    description: str = ""
 
     def original_amount(self, offered: TypedAmount) -> TypedAmount:
         """Return the quantity that an original price is for: the whole container, or `offered`.

@@ -173,7 +173,7 @@ def ride_command(session: Session, **given: Any) -> None:
         _confirm_offers(body, given)
     added = _add_ride(session, body, query)
     session.out(added, lambda: ride_lines(session, added))
-    if given["words"] and not added["published"]:
+    if given["goal"] and not added["published"]:
         typed = shlex.join(click.get_current_context().meta[TYPED])
         line = session.line(f"ride {typed} --offer-seats 1")
         session.note(_("Only you can see this ride. To offer a seat: {command}", command=line))

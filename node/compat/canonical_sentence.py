@@ -1,16 +1,12 @@
-"""Rewrites a parsed offer or request as one unambiguous English sentence.
-
-`passby.node.parsing.offer_sentence` turns that sentence into a listing and infers the remaining
-fields, such as the total quantity behind a per-person limit and the length of a loan. The item's
-name is put in quotes, so that none of its words is parsed as a price, amount or time.
-"""
+"""Deprecated: formats a parsed offer or request as one English sentence."""
 
 from __future__ import annotations
 
 from datetime import date, datetime
 from typing import TYPE_CHECKING, Any, Final
 
-from passby.node.parsing.amount_words import CONTAINERS, ENGLISH_CONTAINERS
+from passby.node.nlu.listing_values import counted
+from passby.node.parsing.amount_words import ENGLISH_CONTAINERS
 from passby.node.parsing.prices import DECIMALS
 from passby.node.parsing.word_table_loader import words
 
@@ -20,10 +16,6 @@ if TYPE_CHECKING:
 _SIGNS: Final = {"g": "g", "ml": "ml", "m": "m", "hour": "hours", "day": "days"}
 _PRICE_UNITS: Final = {(1000, "g"): "kg", (1000, "ml"): "l", (1, "hour"): "hour", (1, "day"): "day"}
 _WEEKDAYS: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
-_OF: Final = words("of von van de")
-_ARTICLES: Final = words("the your my der die das de het le la les el los las")
-_WITH: Final = words("with mit met avec con for für voor pour para")
-_VAGUE_QUANTITIES: Final = words("loads lots heaps tons")
 _ISO_DATE_LENGTH: Final = len("2026-12-25")
 
 
@@ -47,25 +39,6 @@ def offer_text(found: ReadSentence) -> str:
         *_time_phrases(values),
     ]
     return ", ".join(part for part in parts if part)
-
-
-def counted(thing: str) -> tuple[str, str]:
-    """Split an item name such as "jars of jam" into its container word and the rest.
-
-    The container is "" if the name does not start with one, or starts with a vague quantity such as
-    "loads of".
-    """
-    first, *rest = thing.split()
-    container = first.casefold()
-    has_of = len(rest) > 1 and rest[0].casefold() in _OF
-    if container not in CONTAINERS or not rest or (container in ENGLISH_CONTAINERS and not has_of):
-        return "", thing  # "bar stool"
-    name = rest[1:] if has_of else rest
-    while len(name) > 1 and name[0].casefold() in _ARTICLES:
-        name = name[1:]
-    if name[0].casefold() in _WITH:
-        return "", thing  # "pots with rosemary"
-    return ("" if container in _VAGUE_QUANTITIES else first), " ".join(name)
 
 
 def _item_phrase(values: dict[str, Any]) -> str:

@@ -1,0 +1,146 @@
+"""Parses the description of an offer or a request into a `Listing`, the action that is published.
+
+Every entry point calls `read_listing` on the user's own words: the CLI commands, `passby read` and
+the web app's preview. It cuts out the side terms, reads the remaining values, and rejects any value
+that fits no field.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from passby.node.nlu.listing_core import read_core
+from passby.node.nlu.listing_values import iso_time
+from passby.node.nlu.parse_result import ReadSentence
+from passby.node.nlu.parser import KnownHere, says_one_of
+from passby.node.nlu.phrase_commands import is_question
+from passby.node.parsing.am_pm import with_clear_hour
+from passby.node.parsing.journey_phrases import on_the_way_note
+from passby.node.parsing.leftovers import check_leftovers
+from passby.node.parsing.listing_cues import take_label
+from passby.node.parsing.listing_terms import SideTerms, take_side_terms
+from passby.node.parsing.offer_sentence import (
+    check_length,
+    complete_sentence,
+    with_shelf_life,
+)
+from passby.node.parsing.prices import TypedPrice, parse_price, show_money
+from passby.node.parsing.sentence_audience import check_trust
+from passby.node.parsing.sentence_money import says_free
+from passby.node.parsing.sentence_to_lot import with_hour
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.parsing.datetime_grammar import Now
+    from passby.node.parsing.listing_cues import ListingCommand
+    from passby.node.parsing.sentence_parts import Sentence
+
+
+class Listing(NamedTuple):
+    """An offer or a request that is ready to be previewed and published.
+
+    Attributes:
+        command: the command that publishes it.
+        sentence: its fields, including inferred ones.
+        reading: the stated values, in the form that `passby read` reports.
+    """
+
+    command: ListingCommand
+    sentence: Sentence
+    reading: ReadSentence
+
+
+def read_listing(
+    text: str,
+    command: ListingCommand,
+    now: Now,
+    known: KnownHere,
+    *,
+    lend: bool | None = None,
+    is_dated: bool = False,
+) -> Listing:
+    """Parse the description of a listing.
+
+    Args:
+        text: the user's words, without the command's name. Text in double quotes is part of the
+            title, whatever it looks like.
+        command: the kind of listing. An `offer` may turn out to be a gift or a loan.
+        now: the reference time for expressions such as "tomorrow".
+        known: the home's currency and conventions.
+        lend: whether the listing is a loan, or None to infer that from the text.
+        is_dated: the goods have a best-before date, even if the text has none.
+
+    Raises:
+        AmbiguousInput, AmbiguousMeasure: a phrase has two meanings. The error carries both.
+        LeftoverError: a value fits no field.
+        UsageError: the text is too long, has no name or has an invalid value.
+    """
+    check_length(text)
+    text = " ".join(text.split())
+    unlabelled, label = take_label(text)
+    if label and not is_question(text.split()) and (label == "request") is (command == "request"):
+        text, command = unlabelled, label if command == "offer" else command
+    terms = take_side_terms(text, now, is_request=command == "request", is_dated=is_dated)
+    rest = with_clear_hour(with_hour(terms.rest))
+    intent = _likely_intent(rest, command)
+    if command == "lend" or (lend is None and intent in ("lend", "borrow")):
+        lend = True
+    parts, reading = read_core(rest, intent, now, known, lend=lend)
+    check_trust(" ".join(reading.because), text)
+    check_leftovers(parts.open_name, reading.because, now, known.currency)
+    price = parts.stated.price
+    if command == "give" and price is None:
+        parts = parts._replace(stated=parts.stated._replace(price=TypedPrice(0, known.currency)))
+    elif command == "give" and price is not None and price.minor and price.per is None:
+        raise UsageError(
+            _("A gift has no price, but {price} is named.", price=show_money(*price[:2])),
+            _("To sell it, use `passby offer`. To give it away, leave the price out."),
+        )
+    sentence = complete_sentence(parts, now)
+    sentence = with_shelf_life(
+        sentence, terms.shelf_life, now, known.currency, known.measure, known.habits
+    )
+    return _with_side_terms(Listing(command, sentence, reading), terms, now, known)
+
+
+def _with_side_terms(listing: Listing, terms: SideTerms, now: Now, known: KnownHere) -> Listing:
+    sentence, reading = listing.sentence, listing.reading
+    values, remarks = dict(reading.values), [*reading.because, *terms.remarks]
+    if sentence.price is not None and terms.shelf_life.price_phrase:
+        remarks.append(terms.shelf_life.price_phrase)
+    if terms.deposit:
+        deposit = parse_price(terms.deposit, known.currency, known.measure, known.habits.mark)
+        values["deposit"] = deposit.minor
+        remarks.append(_("Deposit: {money}", money=show_money(deposit.minor, deposit.currency)))
+    elif "deposit" in values:
+        money = show_money(values["deposit"], values.get("currency", "EUR"))
+        remarks.append(_("Deposit: {money}", money=money))
+    if sentence.best_before_ms is not None:
+        values["best_before"] = iso_time(sentence.best_before_ms, now)
+    notes = (*sentence.notes, *([on_the_way_note(terms.on_the_way)] if terms.on_the_way else ()))
+    return listing._replace(
+        sentence=sentence._replace(description=". ".join(remarks), notes=notes),
+        reading=reading._replace(do=_intent(listing), values=values),
+    )
+
+
+def _intent(listing: Listing) -> str:
+    sentence = listing.sentence
+    if listing.command == "request":
+        return "ride" if sentence.to else "borrow" if sentence.is_lent else "request"
+    return "lend" if sentence.is_lent else "give" if sentence.is_free else "sell"
+
+
+_INTENTS: Final = {
+    "offer": ("sell", "give", "lend"),
+    "give": ("give", "sell", "lend"),
+    "lend": ("lend",),
+    "request": ("request", "borrow", "ride"),
+}
+"""The tagger's intents that each command can publish. The first is the default."""
+
+
+def _likely_intent(text: str, command: ListingCommand) -> str:
+    default, *others = _INTENTS[command]
+    return next((intent for intent in others if says_one_of(text, (intent,))), default)

@@ -1,0 +1,136 @@
+"""Finds values that no field accounts for, and that would otherwise be published as plain text.
+
+A number inside a name ("iPhone 13", "size 28") is part of that name. A sum of money, a date, a lone
+quantity or a negation may instead be a term of the listing that passby would not apply.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final
+
+from passby.node.parsing.currency_words import is_currency_word
+from passby.node.parsing.offer_sentence import left_over
+from passby.node.parsing.sentence_money import is_side_price, money_in, sum_in
+from passby.node.parsing.sentence_parts import words_in
+from passby.node.parsing.sentence_times import take_times
+from passby.node.parsing.sentence_words import DONE
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.parsing.datetime_grammar import Now
+
+
+class LeftoverError(UsageError):
+    """The typed `words` look like a value, but fit no field. `flag` is the option to use."""
+
+    def __init__(self, words: str, flag: str) -> None:
+        super().__init__(
+            _("Could not tell what “{words}” means here.", words=words),
+            _("Set it with {flag}, or put it in double quotes to keep it as text.", flag=flag),
+        )
+        self.words = words
+        self.flag = flag
+
+
+NEGATIONS: Final = frozenset(
+    {"not", "no", "never", "don't", "dont", "nicht", "kein", "keine", "niet", "geen", "pas"}
+)
+_NEGATION: Final = re.compile(
+    r"^(?:not|never|don'?t|do not|nicht|niet|pas)\b|\b(?:not|nicht|niet)$", re.IGNORECASE
+)
+_RECURRING_DAYS: Final = re.compile(
+    r"\b(?:weekends|weekdays|evenings|mornings|afternoons|werktags|wochentags|wochenends"
+    r"|doordeweeks|(?:bi|semi)-?(?:weekly|monthly))\b",
+    re.IGNORECASE,
+)
+_TIME_CONDITION: Final = re.compile(r"(?i)expir|before|until|bis\b|later|später|day|tag|dag")
+_PRICE_CONDITION: Final = re.compile(
+    r"(?i)\b(?:half[ -]price|halbe[rn] preis|halve prijs|moitié prix|mitad de precio)\b"
+    r"|\d\s?%\s?(?:off|rabatt|korting|discount)"
+    r"|(?<![\w.,])\d+ (?:for|für|voor|pour|por) (?:\d+(?:[.,]\d\d)?$|[€$£])"
+)
+_LONE_NUMBER: Final = re.compile(r"(?:about |ca\.? |~)?(?!(?:19|20)\d\d$)\d+(?:[.,]\d+)*")
+_ALTERNATIVES: Final = re.compile(r"(?i)^\d\S* (?:or|oder) \d\S*|^(?:or|oder)\b.*")
+
+
+def check_leftovers(title: str, remarks: tuple[str, ...], now: Now, currency: str) -> None:
+    """Raise `LeftoverError` for the first value in a listing's title or remarks.
+
+    `title` is without the text that the user put in quotes. `currency` is the home's currency.
+    """
+    for words, flag in _in_title(title, now, currency):
+        raise LeftoverError(words, flag)
+    for remark in remarks:
+        for words, flag in _in_clause(remark, now, currency, is_name=False):
+            raise LeftoverError(words, flag)
+
+
+def _in_title(title: str, now: Now, currency: str) -> Iterator[tuple[str, str]]:
+    name, *others = title.split(", ")
+    if _NEGATION.search(name):
+        yield name, "--text"
+    if alternatives := _ALTERNATIVES.search(name):
+        yield alternatives[0], "--amount"
+    yield from _in_clause(name, now, currency, is_name=True)
+    for clause in others:
+        yield from _in_clause(clause, now, currency, is_name=False)
+    if condition := left_over(", ".join(filter(lambda part: not is_side_price(part), others))):
+        if _TIME_CONDITION.search(condition):
+            yield condition, "--until"
+        elif re.search(r"\d", condition):
+            yield condition, "--minimum"
+
+
+def _in_clause(clause: str, now: Now, currency: str, *, is_name: bool) -> Iterator[tuple[str, str]]:
+    if is_name or not is_side_price(clause):
+        if money := sum_in(clause):
+            yield money, "--price"
+        elif not money_in(clause):
+            yield from ((word, "--price") for word in _stray_currencies(clause, currency))
+    if condition := _PRICE_CONDITION.search(clause):
+        yield clause if not is_name else condition[0], "--price"
+    if days := _RECURRING_DAYS.search(clause):
+        yield days[0], "--window"
+    if not is_name and _LONE_NUMBER.fullmatch(clause):
+        yield clause, "--amount"
+    if _states_time(clause, now, is_name=is_name):
+        yield clause, "--window"
+
+
+def _stray_currencies(clause: str, currency: str) -> Iterator[str]:
+    """Yield each currency sign, and each currency word beside a number, with that number."""
+    tokens = [word.text for word in words_in(clause)]
+    for index, token in enumerate(tokens):
+        if any(unicodedata.category(char) == "Sc" for char in token) and not re.search(
+            r"[^\W\d]\$[^\W\d]", token
+        ):
+            yield token
+        elif is_currency_word(token, currency) and not token.casefold().startswith("pound"):
+            for pair in (tokens[max(index - 1, 0) : index + 1], tokens[index : index + 2]):
+                if any(_LONE_NUMBER.fullmatch(word) for word in pair):
+                    yield " ".join(pair)
+
+
+_DENIAL: Final = re.compile(
+    r"\b(?:not|never|except|but not|nicht|außer|ausser|niet|behalve|pas|sauf)\s", re.IGNORECASE
+)
+_PAST: Final = re.compile(
+    r"(?i)\b(?:\w{3,}ed|ge\w{3,}(?:t|en|d)|was|were|since|last|ago|seit|sinds|new in|from 20\d\d)\b"
+)
+
+
+def _states_time(clause: str, now: Now, *, is_name: bool) -> bool:
+    """Return whether a clause names a day or an hour, other than that of a past event."""
+    if is_name and not _DENIAL.search(clause):
+        return False  # the parser has decided that "Friday" is part of "Friday night lights"
+    if _PAST.search(clause) or not DONE.isdisjoint(word.low for word in words_in(clause)):
+        return False
+    try:
+        times = take_times(_DENIAL.sub("", clause), now)
+    except (UsageError, OverflowError, ValueError):
+        return True
+    return any((times.until_ms, times.span, times.every_s))

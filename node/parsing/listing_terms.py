@@ -1,0 +1,137 @@
+"""Cuts the side terms out of a listing's description, before its price and amount are parsed.
+
+A best-before date, a former price and a deposit each look like another field. Once they are out of
+the text, no parser can take one for the end of the offer or for its price.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from passby.node.parsing.ambiguity import AmbiguousInput
+from passby.node.parsing.former_price import split_former_prices
+from passby.node.parsing.journey_phrases import check_no_route, take_on_the_way
+from passby.node.parsing.numbers import DIGITS
+from passby.node.parsing.sentence_money import money_in
+from passby.node.parsing.sentence_parts import GAP, cut
+from passby.node.parsing.sentence_per_person_limits import take_haggling
+from passby.node.parsing.sentence_words import PLEDGES
+from passby.node.parsing.shelf_life import ShelfLife, quotes_masked, take_shelf_life
+from passby.node.parsing.unknown_price import without_unknown_price
+
+if TYPE_CHECKING:
+    from passby.node.parsing.datetime_grammar import Now
+
+
+class SideTerms(NamedTuple):
+    """The result of `take_side_terms`.
+
+    Attributes:
+        rest: the description without the terms.
+        shelf_life: the best-before date and the original price.
+        deposit: the sum of the deposit as typed, or "".
+        remarks: the phrases for the listing's description, such as "was 80 euro" and "ono".
+        on_the_way: a phrase such as "on my way home", which must not be published, or "".
+    """
+
+    rest: str
+    shelf_life: ShelfLife
+    deposit: str = ""
+    remarks: tuple[str, ...] = ()
+    on_the_way: str = ""
+
+
+def take_side_terms(text: str, now: Now, *, is_request: bool, is_dated: bool = False) -> SideTerms:
+    """Cut the side terms out of a description.
+
+    `is_dated` means that the goods have a best-before date even if the text has none. In a request,
+    a price range is replaced by its upper end.
+
+    Raises:
+        AmbiguousInput: a date has two meanings, or an offer has a price range.
+        UsageError: the best-before date is unreadable, or the text would publish the user's route.
+    """
+    rest, on_the_way = take_on_the_way(text) if is_request else (text, "")
+    check_no_route(rest)
+    shelf_life = ShelfLife(rest)
+    if not is_request:
+        shelf_life = take_shelf_life(without_unknown_price(rest), now, is_dated=is_dated)
+        shelf_life.check_date()
+    rest, deposit = _take_deposit(shelf_life.rest)
+    rest, former_prices = split_former_prices(rest)
+    rest, haggling, __ = take_haggling(rest)
+    rest = _without_price_range(_rejoined(rest), is_request=is_request)
+    remarks = tuple(filter(None, (*former_prices, haggling)))
+    return SideTerms(rest, shelf_life, deposit, remarks, on_the_way)
+
+
+def _rejoined(text: str) -> str:
+    """Replace each gap that a cut has left with a comma."""
+    text = re.sub(rf"\(\s*{GAP}\s*\)", GAP, text)
+    return ", ".join(filter(None, (part.strip(" ,;.") for part in text.split(GAP))))
+
+
+_PLEDGE: Final = "|".join(sorted(PLEDGES))
+_BEFORE_DEPOSIT: Final = re.compile(
+    r"(?:\b(?:with|plus|and|against|mit|und|gegen|met|en|avec|con)\s|\+\s?)?(?:\b(?:an?|une)\s)?"
+    rf"(?P<word>\b(?:{_PLEDGE}):?\s(?:(?:of|is|von|van|de)\s)?)?$",
+    re.IGNORECASE,
+)
+_AFTER_DEPOSIT: Final = re.compile(
+    rf"\s(?:(?:as|als|de|refundable|security)\s)?(?:{_PLEDGE})\b(?:\s(?:required|please))?",
+    re.IGNORECASE,
+)
+
+
+def _take_deposit(text: str) -> tuple[str, str]:
+    """Cut out "20 euro deposit" or "deposit 20 euro", and return the rest and the sum."""
+    masked = quotes_masked(text)
+    for money in reversed(money_in(masked)):  # the last sum of "5 euro deposit 20 euro"
+        before = _BEFORE_DEPOSIT.search(masked, 0, money.start())
+        assert before is not None
+        after = _AFTER_DEPOSIT.match(masked, money.end())
+        if before["word"] or after:
+            end = after.end() if after and not before["word"] else money.end()
+            return _rejoined(cut(text, before.start(), end)), money[0]
+    return text, ""
+
+
+_RANGE_START: Final = re.compile(
+    rf"(?:\b(?:between|zwischen|tussen|entre)\s(?P<first>{DIGITS})\s(?:and|und|en|et|y)\s"
+    rf"|(?<![\w.,:/-])(?P<low>{DIGITS})(?:\s?[-–]\s?|\s(?:to|bis|tot)\s))$",
+    re.IGNORECASE,
+)
+_RANGE_END: Final = re.compile(
+    rf"(?:[-–]|\s(?:to|bis|tot)\s)(?P<sign>[€$£]?)(?P<high>{DIGITS})(?P<rest>\s?[€$£]|\s?eur\w*)?"
+    r"(?![\w:])",
+    re.IGNORECASE,
+)
+
+
+def _without_price_range(text: str, *, is_request: bool) -> str:
+    for money in money_in(quotes_masked(text)):
+        number = re.search(DIGITS, money[0])
+        if number is None:
+            continue
+        before, after = _RANGE_START.search(text, 0, money.start()), None
+        if before and not re.search(r"\s[-–]\s$", before[0]):  # not "size 10 - 20 euro"
+            start, end = before.start(), money.end()
+            low, high = before["first"] or before["low"], number[0]
+        elif after := _RANGE_END.match(text, money.end()):
+            start, end = money.start(), after.end()
+            low, high = number[0], after["high"]
+        else:
+            continue
+        if _magnitude(low) >= _magnitude(high):
+            continue
+        lowest, highest = (money[0].replace(number[0], value) for value in (low, high))
+        if not is_request:
+            raise AmbiguousInput(text[start:end], (lowest, highest))
+        return f"{text[:start]}{highest}{text[end:]}"
+    return text
+
+
+def _magnitude(number: str) -> int:
+    """Return the whole part of a number, which is enough to order the ends of a range."""
+    return int(re.sub(r"[.,]\d{1,2}$|\D", "", number) or 0)
