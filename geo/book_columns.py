@@ -16,6 +16,7 @@ from typing import Final, Generic, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from passby.protocol.customary_units import CUSTOMARY_CODES
 from passby.protocol.payloads import Condition
 from passby.protocol.units import Unit
 
@@ -24,6 +25,8 @@ from passby.protocol.units import Unit
 
 UNITS: Final = tuple(Unit)
 UNIT_NUMBER: Final = {unit: number for number, unit in enumerate(UNITS)}
+SOLD_IN: Final = (None, *sorted(CUSTOMARY_CODES))
+"""The US and imperial units that a price can be in, after None for a metric price."""
 CONDITIONS: Final = (None, Condition.DAMAGED, Condition.USED, Condition.REFURBISHED, Condition.NEW)
 """Item conditions in ascending rank: unspecified (None), then from worst to best.
 
@@ -63,7 +66,8 @@ REST: Final = np.dtype(
         ("category", np.uint32),
         ("brand", np.uint32),
         ("radius_m", np.int32),  # set to -1 if unspecified
-        ("unit", np.uint32),
+        ("unit", np.uint16),
+        ("sold_in", np.uint16),  # index in `SOLD_IN`
         ("kind", np.uint32),  # 0 if the name has not been classified yet
         ("letters", np.uint64, (2,)),  # trigram signature, see `product_kinds.letters_of`
     ]

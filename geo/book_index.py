@@ -39,6 +39,7 @@ from passby.geo.cells import (
 from passby.geo.limits import ANY_PRICE_MINOR, DEFAULT_RADIUS_M
 from passby.geo.product_kinds import UNKNOWN, base_kind, is_matched_by_spelling, is_unknown
 from passby.geo.quantity_matching import comparable
+from passby.protocol.units import LENGTH_UNITS, Unit
 
 COVERS_REMEMBERED: Final = 4096
 """Maximum number of cached neighbourhoods, each a set of about 80 grid cells.
@@ -333,6 +334,8 @@ The price is per base unit of the goods. It saturates at about 5,200 major curre
 """
 _COST_MAX: Final = 2**_PRICE_BITS - 1
 
+_MEASURED_UNITS: Final = (Unit.GRAM, Unit.MILLILITRE, Unit.MILLIMETRE)
+
 Marked = NDArray[np.uint64]
 """An array of order book slots, each with its listing's unit and price in the upper 32 bits."""
 
@@ -376,12 +379,14 @@ def filter_by_unit_and_price(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
     """
     price = lot.price
     minor, per_amount = price.minor_at(now_ms), price.per_amount
-    # Totals are rounded up, so allow a margin of one minor unit on the unit price.
+    # Totals are rounded up, so allow a margin of one minor unit on the unit price. Measured goods
+    # get 1/32 more, because the mark of a price per ounce is that of a price per 28 g.
+    margin = per_amount + (minor >> 5 if lot.unit in _MEASURED_UNITS else 0)
     min_cost, max_cost = 0, _COST_MAX
     if lot.side == Side.OFFER:
-        min_cost = min(max(minor - per_amount, 0) * _PRICE_SCALE // per_amount, _COST_MAX)
+        min_cost = min(max(minor - margin, 0) * _PRICE_SCALE // per_amount, _COST_MAX)
     elif minor < ANY_PRICE_MINOR:
-        max_cost = min((minor + per_amount) * _PRICE_SCALE // per_amount, _COST_MAX)
+        max_cost = min((minor + margin) * _PRICE_SCALE // per_amount, _COST_MAX)
     unit = UNIT_NUMBER[lot.unit] << _PRICE_BITS
     # Range check by unsigned subtraction: values below the lower bound wrap around and exceed the
     # upper bound.
@@ -391,6 +396,9 @@ def filter_by_unit_and_price(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
         other_units = comparable(lot)
         other_units[UNIT_NUMBER[lot.unit]] = False
         within |= other_units[units_of(lots)]
+    elif lot.unit in LENGTH_UNITS:
+        (other_length,) = LENGTH_UNITS - {lot.unit}
+        within |= units_of(lots) == UNIT_NUMBER[other_length]
     # Twice as fast as boolean indexing, which mispredicts a branch for every third listing.
     return lots.take(within.nonzero()[0])
 

@@ -30,6 +30,8 @@ from passby.geo.order_book import Book
 from passby.geo.product_kinds import is_same
 from passby.geo.quantity_matching import can_compare, taken
 from passby.protocol.payloads import Window
+from passby.protocol.price import sold_in
+from passby.protocol.units import LENGTH_UNITS
 
 MATCHES_MAX: Final = 1_000
 """Maximum number of matches per query, which is more than anyone reads or a page shows."""
@@ -362,9 +364,13 @@ class _Search(NamedTuple):
         if limit <= 0:
             return []
         slots = slots_of(lots)
-        if len(slots) > _SCALAR_SCORING_MAX:
+        # The vectorised scorer neither converts lengths nor computes totals in customary units.
+        is_plain = lot.unit not in LENGTH_UNITS and sold_in(lot.price) is None
+        if is_plain and len(slots) > _SCALAR_SCORING_MAX:
             units = None if lot.kind is None else units_of(lots)
             scores = points(book, slots, lot, self.products(), self.now_ms, self.trust, units)
+            if book.has_customary_prices:
+                scores[book.other_rows(slots)["sold_in"] != 0] = np.nan
         else:
             scores = np.full(len(slots), np.nan)
         for index in np.isnan(scores).nonzero()[0].tolist():

@@ -29,6 +29,7 @@ from passby.geo.book_columns import (
     MATCHED,
     NEVER_MS,
     REST,
+    SOLD_IN,
     UNIT_NUMBER,
     UNITS,
     InternTable,
@@ -59,7 +60,7 @@ from passby.geo.kind_filter import are_labels_enough, rows_under, same_kind
 from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.geo.product_kinds import letters_of
 from passby.protocol.payloads import Window
-from passby.protocol.price import Price
+from passby.protocol.price import Price, price_in_unit, sold_in
 
 BOOK_LOTS_MAX: Final = 2**22
 """Maximum number of listings in one order book: 1.2 GiB at about 300 bytes each."""
@@ -108,6 +109,8 @@ class Book:
         self._count_by_grid = [0] * len(GRIDS)
         self._price_curves: dict[int, Price] = {}
         """The prices that change over time, by slot."""
+        self.has_customary_prices = False
+        """Whether the book has held a price in a US or imperial unit since it was loaded."""
         self._due = SlotsByKey()
         """Slots grouped by their hour of expiry. `_expiry_hours` is a heap of these hours."""
         self._expiry_hours: list[int] = []
@@ -336,6 +339,7 @@ class Book:
             # Number 0 stands for None and has no reference count.
             numbers.restore(values, [0, *counts[1:].tolist()])
         self._unclassified_count = int(np.count_nonzero(rest["kind"] == 0))
+        self.has_customary_prices = bool(rest["sold_in"].any())
         self._ids.restore(ids, occupied)
         self._free = np.flatnonzero(category == _FREE).tolist()
         # A listing removed during the snapshot still has its GTIN, so a scan would find it.
@@ -496,7 +500,7 @@ class Book:
         ) = map(int, integer_fields)  # fmt: skip
         (
             cell, window_until_ms, gtin, category_number, brand_number, radius_m,
-            unit_number, kind_number, _,
+            unit_number, sold_in_number, kind_number, _,
         ) = self._rest[slot].item()  # fmt: skip
         author = self.authors.word(author_number)
         category = self.categories.word(category_number)
@@ -507,6 +511,8 @@ class Book:
             currency = self.currencies.word(currency_number)
             assert currency is not None
             price = Price(int(minor), per_amount, currency)
+        if sold_in_number:
+            price = price_in_unit(price, SOLD_IN[sold_in_number])
         day = None if day_ms == NEVER_MS else day_ms
         is_offer = self.side == Side.OFFER
         return BookLot(
@@ -551,7 +557,9 @@ class Book:
         last_ms = min(day_ms, lot.until_ms if window is None else window.until_ms)
         radius_m = DEFAULT_RADIUS_M if lot.radius_m is None else lot.radius_m
         if price.knots:
-            self._price_curves[slot] = price
+            self._price_curves[slot] = price_in_unit(price, None)
+        code = sold_in(price)
+        self.has_customary_prices |= code is not None
         self._matched[slot] = (
             lot.at_ms, lot.until_ms, lot.remaining, lot.minimum, lot.step, price.per_amount,
             from_ms,
@@ -574,6 +582,7 @@ class Book:
             self.brands.hold(lot.brand),
             -1 if lot.radius_m is None else lot.radius_m,
             UNIT_NUMBER[lot.unit],
+            SOLD_IN.index(code),
             self.kinds.hold(lot.kind),
             letters_of(lot.kind),
         )

@@ -5,9 +5,11 @@
 2. If one side counts pieces and the other measures, a piece is one portion: the offer's minimum
    quantity, or its whole stock if it has no minimum. A request for a measured quantity of goods
    that are sold by the piece gets the minimum number of pieces.
-3. Other pairs of units, such as minutes and grams, are incompatible.
+3. Metres and millimetres are converted. An offer in metres gives whole metres only.
+4. Other pairs of units, such as minutes and grams, are incompatible.
 
-Listings with different units are compared only if their names refer to the same product.
+Apart from lengths, listings with different units are compared only if their names refer to the
+same product.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from numpy.typing import NDArray
 
 from passby.geo.book_columns import UNITS, Rows
 from passby.geo.book_lots import BookLot, Side
-from passby.protocol.units import Unit
+from passby.protocol.units import LENGTH_UNITS, MM_PER_METRE, Unit
 
 _DIMENSION: Final[dict[Unit, int]] = {
     Unit.PIECE: 0,
@@ -56,13 +58,17 @@ Amounts = NDArray[np.float64]
 def can_compare(offer: BookLot, request: BookLot) -> bool:
     """Return whether the units of an offer and a request are compatible.
 
-    Different units are compatible only if both names have been classified, and the units either
-    have the same dimension or one of them is a count.
+    Lengths always are. Other different units are compatible only if both names have been classified,
+    and the units either have the same dimension or one of them is a count.
     """
-    if offer.unit == request.unit:
+    if offer.unit == request.unit or _is_mixed_length(offer, request):
         return True
     scales = _DIMENSION[offer.unit], _DIMENSION[request.unit]
     return _both_classified(offer, request) and (scales[0] == scales[1] or 0 in scales)
+
+
+def _is_mixed_length(offer: BookLot, request: BookLot) -> bool:
+    return offer.unit != request.unit and {offer.unit, request.unit} == LENGTH_UNITS
 
 
 def _both_classified(offer: BookLot, request: BookLot) -> bool:
@@ -73,8 +79,11 @@ def is_by_number(offer: BookLot, request: BookLot) -> bool:
     """Return whether an offer's and a request's quantities can be compared as plain numbers.
 
     They cannot if both product types are known and the units have different dimensions, such as
-    pieces and grams. One piece then counts as one portion of the measured goods.
+    pieces and grams. One piece then counts as one portion of the measured goods. Nor can they if
+    one is in metres and the other in millimetres.
     """
+    if _is_mixed_length(offer, request):
+        return False
     return _DIMENSION[offer.unit] == _DIMENSION[request.unit] or not _both_classified(
         offer, request
     )
@@ -87,6 +96,8 @@ def taken(offer: BookLot, request: BookLot) -> Taken:
     If one side counts pieces and the other measures, the portion rule in the module docstring
     applies. The units must be compatible (see `can_compare`).
     """
+    if _is_mixed_length(offer, request):
+        return _taken_length(offer, request)
     minimum, served = offer.minimum, 0
     by_number = is_by_number(offer, request)
     if by_number:
@@ -104,6 +115,23 @@ def taken(offer: BookLot, request: BookLot) -> Taken:
         served = amount
     elif not served:
         served = amount // minimum
+    return Taken(amount, served) if served >= request.minimum else NOTHING
+
+
+def _taken_length(offer: BookLot, request: BookLot) -> Taken:
+    """Compute `taken` for one listing in metres and one in millimetres."""
+    is_offer_in_metres = offer.unit is Unit.METRE
+    if is_offer_in_metres:
+        # Round down, unless that would be less than the request accepts.
+        wanted = max(request.remaining // MM_PER_METRE, -(-request.minimum // MM_PER_METRE))
+    else:
+        wanted = request.remaining * MM_PER_METRE
+    upper_bound = min(offer.remaining, wanted)
+    if upper_bound < offer.minimum:
+        return NOTHING
+    amount = upper_bound - (upper_bound - offer.minimum) % offer.step
+    length = amount * MM_PER_METRE if is_offer_in_metres else amount // MM_PER_METRE
+    served = min(length, request.remaining)
     return Taken(amount, served) if served >= request.minimum else NOTHING
 
 

@@ -12,7 +12,7 @@ from fractions import Fraction
 from math import ceil, floor
 from typing import Final
 
-from passby.protocol.units import TO_BASE
+from passby.protocol.units import TO_BASE, Unit
 
 _DIVISIONS: Final[dict[str, tuple[int, ...]]] = {
     "ONZ": (1, 4, 10),
@@ -41,6 +41,11 @@ _STOCK_DRIFT_MAX: Final = 3
 
 Each order that is not in whole ounces or inches, or that overlaps another, can add half a unit.
 """
+
+
+def is_customary(code: object, unit: Unit) -> bool:
+    """Return whether `code` names a US or imperial unit that converts to the base unit `unit`."""
+    return isinstance(code, str) and code in CUSTOMARY_CODES and TO_BASE[code][0] is unit
 
 
 def size_of(code: str) -> Fraction:

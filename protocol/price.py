@@ -10,10 +10,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from itertools import pairwise
+from math import ceil
 from typing import Any, Final
 
 import msgspec
 
+from passby.protocol.customary_units import CUSTOMARY_CODES, exact_amount
 from passby.protocol.limits import AMOUNT_MAX
 
 KNOTS_MAX: Final = 16
@@ -72,10 +74,37 @@ class Price(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=
         return -(-amount * self.minor_at(at_ms) // self.per_amount)
 
 
+class CustomaryPrice(Price, frozen=True):
+    """A price per pound, gallon, foot or similar unit, with totals that are exact in that unit.
+
+    `sold_in` is the unit's code. On the wire it is a key of the listing's payload and not an element
+    of the price, so older nodes read a plain `Price` (see `payloads.to_value`).
+    """
+
+    sold_in: str = "LBR"
+
+    def total_minor(self, amount: int, at_ms: int) -> int:
+        """Return the total price of the exact quantity that `amount` stands for, rounded up."""
+        share = exact_amount(amount, self.sold_in) / exact_amount(self.per_amount, self.sold_in)
+        return ceil(share * self.minor_at(at_ms))
+
+
+def sold_in(price: Price) -> str | None:
+    """Return the code of the US or imperial unit that `price` is in, or None if it is metric."""
+    return price.sold_in if isinstance(price, CustomaryPrice) else None
+
+
+def price_in_unit(price: Price, code: str | None) -> Price:
+    """Return `price` as a price in the customary unit `code`, or as a plain one for other codes."""
+    fields = price.minor, price.per_amount, price.currency, price.knots
+    return CustomaryPrice(*fields, code) if code in CUSTOMARY_CODES else Price(*fields)
+
+
 def price_from(terms: Mapping[str, Any]) -> Price:
-    """Build a `Price` from a JSON object with minor, per_amount, currency and optional knots."""
+    """Build a `Price` from JSON with minor, per_amount, currency, and optional knots and sold_in."""
     knots = tuple((at_ms, minor) for at_ms, minor in terms.get("knots") or ())
-    return Price(terms["minor"], terms["per_amount"], terms["currency"], knots)
+    price = Price(terms["minor"], terms["per_amount"], terms["currency"], knots)
+    return price_in_unit(price, terms["sold_in"]) if terms.get("sold_in") else price
 
 
 # International bank account numbers (IBAN, ISO 13616).

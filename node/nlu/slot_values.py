@@ -22,14 +22,26 @@ from passby.node.parsing.amount_words import (
     ONES,
     OTHER_MEASURES,
     PARTS,
-    UNITS,
 )
-from passby.node.parsing.amounts import AmbiguousMeasure, parse_amount
+from passby.node.parsing.amounts import (
+    Measure,
+    Measured,
+    TypedAmount,
+    amount_in,
+    parse_amount,
+)
 from passby.node.parsing.calendar_words import LENGTHS
 from passby.node.parsing.money_words import CURRENCIES, EACH, FOR, GIFTS, PER, WHOLE
 from passby.node.parsing.numbers import DIGITS, parse_number
 from passby.node.parsing.prices import UnclearCurrency, parse_price
+from passby.node.parsing.unit_table import (
+    SYMBOLS,
+    code_of,
+    is_unit,
+    join_unit_phrases,
+)
 from passby.node.parsing.word_table_loader import words
+from passby.protocol.customary_units import CUSTOMARY_CODES, size_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
@@ -119,7 +131,7 @@ def _number(low: str) -> Fraction | None:
 
 def _plain(value: Fraction) -> int | float:
     """Convert a fraction to an int if it is whole, or else to a float with four decimals."""
-    return int(value) if value.denominator == 1 else round(float(value), 4)
+    return int(value) if value.denominator == 1 else round(float(value), _DECIMALS_MAX)
 
 
 # --- money ---------------------------------------------------------------------------------
@@ -179,7 +191,7 @@ def per(text: str) -> SaidMeaning | None:
     The `per` field is a number or "all". A measured unit, as in "per hour", goes into `per_unit`.
     Returns None if the text is not such a quantity.
     """
-    tokens = [word.low for word in words_of(text)]
+    tokens = [word.low for word in words_of(join_unit_phrases(text))]
     normalised = " ".join(tokens)
     if not tokens:
         return None
@@ -194,7 +206,7 @@ def per(text: str) -> SaidMeaning | None:
     joining, *rest = tokens if tokens[0] in _PER | FOR else ["per", *tokens]
     parsed = _parse_amount_words(rest) if rest else None
     if parsed is None and len(rest) == 1 and joining in _PER:
-        is_named = joining not in _THE or rest[0] in UNITS or rest[0] in CONTAINERS
+        is_named = joining not in _THE or is_unit(rest[0]) or rest[0] in CONTAINERS
         parsed = _one_unit(rest[0]) if is_named else None
     if parsed is None or parsed.doubt:
         return parsed
@@ -217,7 +229,7 @@ def _one_unit(word: str) -> SaidMeaning | None:
         return SaidMeaning({"amount": count, "unit": unit})
     if word in OTHER_MEASURES or length in ("months", "years"):
         return None
-    if word in UNITS:
+    if is_unit(word):
         return _parse_measure(f"1 {word}", word)
     is_thing = word.isalpha() and len(word) > 2 and word not in NUMBERS
     return SaidMeaning({"amount": 1}) if is_thing else None
@@ -262,31 +274,60 @@ def _as_euro(word: str) -> str:
 # --- amounts -------------------------------------------------------------------------------
 
 
-_MEASURED: Final = {Unit.GRAM: "g", Unit.MILLILITRE: "ml", Unit.METRE: "m"}
-_JOINED: Final = re.compile(rf"({DIGITS})(ml|cl|dl|l|gr?|kg|m|km|h|min)")
+_UNIT_NAMES: Final = {Unit.GRAM: "g", Unit.MILLILITRE: "ml", Unit.METRE: "m", Unit.SEAT: "seat"}
+_JOINED: Final = re.compile(rf"({DIGITS}|[0-9]*[½⅓⅔¼¾⅛⅜⅝⅞]|[0-9]/[0-9])(\D+)")
+_DECIMALS_MAX: Final = 4
+"""Number of decimals in a field's value, enough for an ounce in pounds (0.0625)."""
+
+
+def typed_amount(value: float, unit: str | None, measure: Measure | None = None) -> TypedAmount:
+    """Convert the fields `amount` and `unit`, or `per` and `per_unit`, to base units.
+
+    Raises:
+        AmbiguousMeasure: the unit is pints or a similar unit, and `measure` is None.
+        UsageError: the unit is unknown, or the amount is out of range.
+    """
+    return amount_in(Fraction(str(value)), unit or "piece", measure)
+
+
+def _split_units(tokens: Sequence[str]) -> list[str]:
+    """Separate units from their numbers ("500g"), and spell out "in" after a number."""
+    result: list[str] = []
+    for token in tokens:
+        joined = _JOINED.fullmatch(token)
+        is_joined = (
+            joined
+            and joined[2] not in ("x", "st", "d", "t")
+            and (is_unit(joined[2]) or joined[2] == "in")
+        )
+        result += joined.groups() if joined and is_joined else [token]
+    if result[-1].rstrip(".") == "in" and result[1:] and _is_number(result[-2]):
+        result[-1] = "inch"
+    return result
 
 
 def _parse_amount_words(tokens: Sequence[str]) -> SaidMeaning | None:
     """Parse words that consist of an amount: "2 kg", "half a dozen", "three jars", "12", "x4"."""
     if count := re.fullmatch(r"[x×]?([0-9]{1,4})[x×]?", " ".join(tokens)):
         return SaidMeaning({"amount": int(count[1])})
-    if len(tokens) == 1 and (joined := _JOINED.fullmatch(tokens[0])):
-        tokens = joined.groups()
+    tokens = _split_units(tokens)
     *numbers, last = tokens
-    if last in CONTAINERS or UNITS.get(last) == "PR":
+    if last in CONTAINERS or code_of(last) == "PR":
         number = 1 if len(numbers) == 1 and numbers[0] in ONES else _parse_number_words(numbers)
         return None if number is None else SaidMeaning({"amount": number, "container": last})
-    unit = next((word for word in tokens if word in UNITS), None)
+    unit = next((word for word in tokens if is_unit(word)), None)
     if unit is None:
         number = _parse_number_words(tokens)
         return None if number is None else SaidMeaning({"amount": number})
-    is_complete = all(_is_number(word) or word in AND | OF or word == unit for word in tokens)
-    is_complete = is_complete and (last == unit or last in PARTS)  # unlike "een stuk of acht"
+    is_complete = all(_is_number(word) or word in AND | OF or is_unit(word) for word in tokens)
+    is_complete = is_complete and (is_unit(last) or last in PARTS)  # unlike "een stuk of acht"
     return _parse_measure(" ".join(tokens), unit) if is_complete else None
 
 
 def _is_number(low: str) -> bool:
-    is_written = re.fullmatch(rf"{DIGITS}|[0-9]+/[0-9]+", low) is not None
+    is_written = (
+        re.fullmatch(rf"{DIGITS}|(?:[0-9]+-)?[0-9]+/[0-9]+|[0-9]+[½⅓⅔¼¾⅛⅜⅝⅞]", low) is not None
+    )
     return is_written or low in NUMBERS or low in PARTS
 
 
@@ -306,28 +347,48 @@ def _parse_number_words(tokens: Sequence[str]) -> int | float | None:
 def _parse_measure(text: str, name: str) -> SaidMeaning | None:
     """Parse an amount with a unit, where `name` is the unit as typed.
 
-    Weights are converted to grams and volumes to millilitres. A duration is in days if it was given
-    in days, and otherwise in hours.
+    Metric amounts are converted to grams, millilitres or metres. US and imperial amounts keep their
+    unit, because prices are exact in it and the size of a pint depends on the user's settings. A
+    duration is in days if it was given in days, and otherwise in hours.
     """
     try:
-        value, unit = parse_amount(text)
-    except (AmbiguousMeasure, AmbiguousInput) as error:
+        parsed = parse_amount(text, "us")
+    except AmbiguousInput as error:
         return SaidMeaning({"amount": 0}, error.message)
     except UsageError:
         return None
+    value, unit = parsed
     if unit is Unit.MINUTE:
         name, minutes = ("day", 1440) if LENGTHS.get(name) == "days" else ("hour", 60)
         return SaidMeaning({"amount": _plain(Fraction(value, minutes)), "unit": name})
-    has_fraction = re.search(r"\d[.,]\d?[1-9]0?\b", text) or PARTS.keys() & set(text.split())
-    if UNITS[name] == "MTR" and has_fraction:
-        return SaidMeaning({"amount": 0}, _("Lengths are counted in whole metres. How many?"))
-    name = _MEASURED.get(unit, "seat" if unit is Unit.SEAT else "piece")
-    return SaidMeaning({"amount": value, "unit": name})
+    if isinstance(parsed, Measured) and parsed.code in CUSTOMARY_CODES:
+        return _customary_fields(parsed, text.split())
+    if unit is Unit.MILLIMETRE:
+        return SaidMeaning({"amount": _plain(Fraction(value, 1000)), "unit": "m"})
+    return SaidMeaning({"amount": value, "unit": _UNIT_NAMES.get(unit, "piece")})
+
+
+def _customary_fields(parsed: Measured, tokens: Sequence[str]) -> SaidMeaning:
+    """Express an amount in its first unit ("1.25 lb"), or in its last if only that is exact."""
+    code, count = parsed.code, parsed.exact / size_of(parsed.code)
+    last = code_of(tokens[-1]) or code
+    if last == "ONZ" and parsed.unit is Unit.MILLILITRE:
+        last = "OZA"
+    # A pint has 16 fluid ounces in the US and 20 in Britain, so such a sum needs the user's measure.
+    if last == "OZA" and code != last:
+        return SaidMeaning({"amount": 0}, _("Give the amount in one unit, such as fl oz."))
+    if (count * 10**_DECIMALS_MAX).denominator != 1 and last in CUSTOMARY_CODES:
+        code, count = last, parsed.exact / size_of(last)
+    return SaidMeaning({"amount": _plain(count), "unit": _SPELLED_OUT.get(code, SYMBOLS[code])})
+
+
+_SPELLED_OUT: Final = {"INH": "inch", "STI": "stone", "PT": "pint"}
+"""Names for the units whose symbols also have other meanings in a sentence."""
 
 
 def amount(text: str) -> SaidMeaning | None:
     """Parse an amount such as "three jars", "2 kg", "half a dozen" or "both", or return None."""
-    tokens = [word.low for word in words_of(text)]
+    tokens = [word.low for word in words_of(join_unit_phrases(text))]
     if tokens and tokens[0] in ("both", "beide", "allebei"):
         return SaidMeaning({"amount": 2})
     while tokens and tokens[0] in _AMOUNT_FILLER:

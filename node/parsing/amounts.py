@@ -9,8 +9,9 @@ The CLI uses this module to parse its arguments, so it must be quick to import.
 from __future__ import annotations
 
 import re
+import unicodedata
 from fractions import Fraction
-from typing import Final, Literal, NamedTuple, assert_never
+from typing import Final, NamedTuple, assert_never
 
 from passby.node.parsing.ambiguity import Mark
 from passby.node.parsing.amount_words import (
@@ -23,17 +24,31 @@ from passby.node.parsing.amount_words import (
     OTHER_MEASURES,
     PART_WORDS,
     PARTS,
-    UNITS,
 )
 from passby.node.parsing.limits import TYPED_MAX
-from passby.node.parsing.numbers import DIGITS, parse_number, shown
+from passby.node.parsing.numbers import DIGITS, ascii_digits, parse_number, shown
+from passby.node.parsing.unit_table import (
+    REGIONAL_UNITS,
+    UNITS,
+    DisplayQuantity,
+    display_quantity,
+    is_unit,
+    join_unit_phrases,
+)
+from passby.node.parsing.unit_table import Measure as Measure  # noqa: PLC0414 - public re-export
+from passby.protocol.customary_units import CUSTOMARY_CODES, nearest, size_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
-from passby.protocol.units import SYMBOL, TO_BASE, Unit, to_base
-
-Measure = Literal["us", "imperial"]
-"""The system of measurement that sets the size of a quart, pint, gallon and fluid ounce."""
+from passby.protocol.units import (
+    LENGTH_UNITS,
+    MM_PER_METRE,
+    SYMBOL,
+    TO_BASE,
+    Unit,
+    rescale,
+    to_base,
+)
 
 
 class TypedAmount(NamedTuple):
@@ -59,6 +74,24 @@ class Counted(TypedAmount):
         return amount
 
 
+class Measured(TypedAmount):
+    """A weight, volume or length that remembers its typed unit and its size before rounding.
+
+    It compares equal to the plain `TypedAmount`. `code` is the UN/CEFACT code of the (first) typed
+    unit, and `exact` is in base units.
+    """
+
+    code: str = ""
+    exact: Fraction = Fraction(0)
+
+    @classmethod
+    def of(cls, exact: Fraction, unit: Unit, code: str) -> Measured:
+        """Return `exact` base units, rounded to the nearest one."""
+        amount = cls(nearest(exact), unit)
+        amount.code, amount.exact = code, exact
+        return amount
+
+
 class AmbiguousMeasure(UsageError):  # noqa: N818 - more a question to the user than an error
     """Raised for a unit such as "pint" whose size differs between the US and Britain."""
 
@@ -76,40 +109,27 @@ class AmbiguousMeasure(UsageError):  # noqa: N818 - more a question to the user 
         self.sizes: dict[Measure, int] = {"us": us_ml, "imperial": imperial_ml}
 
 
-_KILO_SYMBOLS: Final = {Unit.MILLILITRE: "l", Unit.GRAM: "kg", Unit.METRE: "km"}
 UNDERSTOOD: Final = (
-    "ml, cl, dl, l, g, kg, piece, dozen, pair, min, hour, day, seat, m, km, "
-    "quart, pint, gallon, fl oz or lb"
+    "ml, cl, dl, l, g, kg, piece, dozen, pair, min, hour, day, seat, mm, cm, m, km, "
+    "oz, lb, fl oz, pint, quart, gallon, in, ft or yd"
 )
 """The list of supported units that is shown in the error hint for an unknown unit."""
 
-_US_AND_IMPERIAL_CODES: Final = {
-    word: codes
-    for codes, names in {
-        ("QT", "QTI"): "quart quarts qt qts",
-        ("PT", "PTI"): "pint pints pt pts",
-        ("GLL", "GLI"): "gallon gallons gal gals",
-        ("OZA", "OZI"): "fluidounce",
-    }.items()
-    for word in names.split()
-}
-_OUNCES: Final = frozenset({"oz", "ounce", "ounces"})
 _MULTIPLICATION_SIGNS: Final = frozenset("x×*")
+_VULGAR_FRACTIONS: Final = "½⅓⅔¼¾⅛⅜⅝⅞"
 _TOKEN: Final = re.compile(
-    rf"[\s,]*({DIGITS}|[½⅓⅔¼¾/⁄×*]|m[3³](?![0-9])|[A-Z][0-9]{{2}}(?![0-9A-Za-z])|[^\W\d_]+)"
-    r"['’.]?"
+    rf"[\s,]*({DIGITS}|[{_VULGAR_FRACTIONS}/⁄×*]|m[3³](?![0-9])|[A-Z][0-9]{{2}}(?![0-9A-Za-z])"
+    r"|[^\W\d_]+)['’.]?"
 )
+_WIDE_LETTERS: Final = re.compile("[\uff21-\uff5a\u3300-\u33ff]")
+"""Matches full-width Latin letters and the CJK signs for units, such as the one for kg."""
 _PHRASES: Final = (
-    (
-        re.compile(r"(?<![a-z])(?:fluid|fl)\.?\s*(?:ounces?|oz)(?![a-z])\.?", re.IGNORECASE),
-        " fluidounce ",
-    ),
-    (
-        re.compile(r"(?<![a-z])(?:oz|ounces?)\.?\s*(?:wt|by weight)(?![a-z])\.?", re.IGNORECASE),
-        " weightounce ",
-    ),
     (re.compile(r"(?<![^\W_])d['’]", re.IGNORECASE), " de "),
     (re.compile(r"(?<![a-z])quarts? (?=\s*de )", re.IGNORECASE), "quarter "),
+    (re.compile(r"(?<=[0-9])-(?=[0-9]/[0-9])"), " "),  # "1-1/2"
+    (re.compile(r"(?<=[0-9])['’′]\s?([0-9]{1,2})(?:[\"”″]|''|$)"), r" ft \1 inch"),
+    (re.compile(rf"(?<=[0-9{_VULGAR_FRACTIONS}])(?:[\"”″]|\s?in\.?\s*$)"), " inch"),
+    (re.compile(r"(?<=[0-9])\s?st\.?(?=\s?[0-9]+\s?(?:lbs?|pounds?)\b)"), " stone "),
 )
 _FORMAT_HINT: Final = 'write it like "473 ml", "half a litre" or "3 pieces"'
 
@@ -119,9 +139,11 @@ def parse_amount(
 ) -> TypedAmount:
     """Parse a quantity such as "half a litre" into a whole number of base units.
 
-    Accepts forms such as "473 ml", "1/2 l", "half a quart", "a dozen eggs", "2 h 30 min", "2x6", "3
-    jars", "zwei Gläser" and "2 LTR". A bare number means pieces, and named pieces are returned as
-    `Counted`. Metres and minutes are rounded down, and other units to the nearest base unit.
+    Accepts forms such as "473 ml", "1/2 l", "half a quart", "a dozen eggs", "1 lb 4 oz", "2x6", "3
+    jars", "zwei Gläser" and "2 LTR". A bare number means pieces. Named pieces are returned as
+    `Counted`, and weights, volumes and lengths as `Measured`. Minutes are rounded down, and other
+    units to the nearest base unit. A metric length of whole metres is in metres, and any other
+    length is in millimetres. "oz" is a weight (see `converted`).
 
     `measure` selects US or imperial volumes, and `mark` is the decimal separator.
 
@@ -131,6 +153,7 @@ def parse_amount(
     """
     tokens = _tokens(text)
     total: TypedAmount | None = None
+    terms: list[tuple[Fraction, str]] = []
     pos = 0
     while pos < len(tokens):
         start = pos
@@ -145,20 +168,12 @@ def parse_amount(
             extra, end = _parse_simple_number(tokens, pos + 1, mark)
             if extra == Fraction(1, 2) and end == len(tokens):  # "a litre and a half"
                 number, pos = number + extra, end
-        unit, value = _base(code, number)
-        if total is not None and total.unit is not unit:
-            raise UsageError(
-                _(
-                    '"{text}" adds {unit} to {unit_2}',
-                    text=shown(text),
-                    unit=SYMBOL[unit],
-                    unit_2=SYMBOL[total.unit],
-                ),
-                "give one amount, in units of one kind",
-            )
-        total = TypedAmount(value + (total.value if total else 0), unit)
+        if code == "ONZ" and isinstance(total, Measured) and total.unit is Unit.MILLILITRE:
+            code = _fluid_ounce(total.code)  # "1 pint 4 oz"
+        terms.append((number, code))
+        total = _sum_of(terms, text)
         noun_words = [word for word in tokens[pos:] if word.casefold() not in OF]
-        if unit is Unit.PIECE and noun_words and all(word.isalpha() for word in tokens[pos:]):
+        if total.unit is Unit.PIECE and noun_words and all(word.isalpha() for word in tokens[pos:]):
             total = Counted.of(total.value, f"{total.value} {' '.join(noun_words)}")
             break
     if total is None:
@@ -189,7 +204,7 @@ def _named_pieces(tokens: list[str], start: int, pos: int, number: Fraction) -> 
         return None
     end = pos + 1 if word in CONTAINERS else len(tokens)
     if number.denominator != 1:
-        return Counted.of(1, re.sub(r"(?<=[0-9]) (?=[½⅓⅔¼¾])", "", " ".join(tokens[start:end])))
+        return Counted.of(1, re.sub(r"(?<=[0-9]) (?=[½⅓⅔¼¾⅛⅜⅝⅞])", "", " ".join(tokens[start:end])))
     return Counted.of(int(number), f"{number} {' '.join(tokens[pos:end])}")
 
 
@@ -198,19 +213,10 @@ def _is_noun(tokens: list[str], pos: int) -> bool:
     word = _word(tokens, pos)
     if len(word) < _NOUN_LENGTH_MIN or not all(token.isalpha() for token in tokens[pos:]):
         return False
-    vocabularies = (
-        UNITS,
-        _US_AND_IMPERIAL_CODES,
-        OTHER_MEASURES,
-        _OUNCES,
-        NUMBERS,
-        PARTS,
-        AND,
-        OF,
-        JOINING,
-    )
+    vocabularies = (OTHER_MEASURES, NUMBERS, PARTS, AND, OF, JOINING)
     if (
-        any(word in table for table in vocabularies)
+        is_unit(word)
+        or any(word in table for table in vocabularies)
         or tokens[pos].isupper()
         or word.upper() in TO_BASE
     ):
@@ -221,10 +227,12 @@ def _is_noun(tokens: list[str], pos: int) -> bool:
         abs(len(unit) - len(word)) <= 1
         and SequenceMatcher(None, unit, word).ratio() > _TYPO_SIMILARITY
         for unit, code in UNITS.items()
-        if code not in ("H87", "PR", "IE") and len(unit) > _NOUN_LENGTH_MIN
+        if code not in _EVERYDAY_WORD_CODES and len(unit) > _NOUN_LENGTH_MIN
     )
 
 
+_EVERYDAY_WORD_CODES: Final = frozenset({"H87", "PR", "IE", "STI", "ONZ", "INH", "FOT", "YRD"})
+"""Units whose names resemble too many nouns to detect typos in them: "finches", "boot"."""
 _NOUN_LENGTH_MIN: Final = 3
 """Minimum length of a noun after a number. A shorter word is more likely an unknown unit."""
 _TYPO_SIMILARITY: Final = 0.8
@@ -237,14 +245,60 @@ def amount_in(number: Fraction, code: str, measure: Measure | None = None) -> Ty
     Raises:
         UsageError: the unit is unknown or ambiguous, or the amount is out of range.
     """
-    unit_code = code if code in TO_BASE else _unit_code(code.strip(), measure)
-    unit, value = _base(unit_code, number)
+    word = code.strip()
+    unit_code = "INH" if word.casefold() == "in" else _unit_code(word, measure)
+    amount = _sum_of([(number, unit_code)], code)
+    value, unit = amount
     if not 1 <= value <= AMOUNT_MAX:
         raise UsageError(
             _("the amount comes to {value} {unit}", value=value, unit=SYMBOL[unit]),
             f"give at least 1 {SYMBOL[unit]}" if value < 1 else "give less",
         )
-    return TypedAmount(value, unit)
+    return amount
+
+
+def converted(amount: TypedAmount, unit: Unit, code: str | None = None) -> TypedAmount | None:
+    """Return `amount` in the base unit `unit`, or None if it cannot be expressed in it.
+
+    Metres and millimetres convert if the result is whole. For goods that are measured by volume,
+    ounces are fluid ounces: imperial ones if the goods' own unit `code` is, and otherwise US ones.
+    """
+    if amount.unit is unit:
+        return amount
+    if isinstance(amount, Measured) and amount.code == "ONZ" and unit is Unit.MILLILITRE:
+        fluid = _fluid_ounce(code)
+        return Measured.of(amount.exact / size_of("ONZ") * size_of(fluid), unit, fluid)
+    value = rescale(amount.value, amount.unit, unit)
+    return None if value is None else TypedAmount(value, unit)
+
+
+def _fluid_ounce(code: str | None) -> str:
+    """Return the code of the fluid ounce in the same system as `code`, by default the US one."""
+    return "OZI" if any(code == imperial for __, imperial in REGIONAL_UNITS.values()) else "OZA"
+
+
+def value_in(amount: TypedAmount, unit: Unit, code: str | None = None) -> int:
+    """Return `amount` as a number of `unit`, like `converted`, or raise `UsageError`."""
+    if (result := converted(amount, unit, code)) is not None:
+        return result.value
+    if amount.unit in LENGTH_UNITS and unit in LENGTH_UNITS:
+        raise UsageError(
+            _(
+                "This is listed in whole metres, so {amount} won't work.",
+                amount=show_amount(amount),
+            ),
+            _("Use a whole number, such as {metres} m.", metres=-(-amount.value // MM_PER_METRE)),
+        )
+    raise UsageError(
+        _("{amount} is not counted in {symbol}.", amount=show_amount(amount), symbol=SYMBOL[unit]),
+        _("Give it in {symbol}.", symbol=SYMBOL[unit]),
+    )
+
+
+def show_quantity(quantity: DisplayQuantity) -> str:
+    """Format a quantity with a decimal point and its symbol, such as "1.25 lb"."""
+    whole, rest = divmod(int(quantity.value * 10_000), 10_000)
+    return f"{whole}{f'.{rest:04}'.rstrip('0').rstrip('.')} {quantity.symbol}"
 
 
 def show_amount(amount: TypedAmount) -> str:
@@ -265,12 +319,8 @@ def show_amount(amount: TypedAmount) -> str:
             return f"{value} seat" if value == 1 else f"{value} seats"
         case Unit.PIECE:
             return f"{value} pc"
-        case Unit.MILLILITRE | Unit.GRAM | Unit.METRE:
-            whole, rest = divmod(value, 1000)
-            if not whole:
-                return f"{value} {SYMBOL[unit]}"
-            decimals = f".{rest:03}".rstrip("0").rstrip(".")
-            return f"{whole}{decimals} {_KILO_SYMBOLS[unit]}"
+        case Unit.MILLILITRE | Unit.GRAM | Unit.METRE | Unit.MILLIMETRE:
+            return show_quantity(display_quantity(value, unit))
         case _:
             assert_never(unit)
 
@@ -280,7 +330,8 @@ def _tokens(text: str) -> list[str]:
         raise UsageError(
             _("an amount of {length} characters", length=len(text)), 'write it like "473 ml"'
         )
-    normalised = text
+    narrow = _WIDE_LETTERS.sub(lambda match: unicodedata.normalize("NFKC", match[0]), text)
+    normalised = join_unit_phrases(ascii_digits(narrow))
     for phrase, word in _PHRASES:
         normalised = phrase.sub(word, normalised)
     normalised = normalised.rstrip()
@@ -303,7 +354,7 @@ def _tokens(text: str) -> list[str]:
 
 
 _GROUPED_THOUSANDS: Final = re.compile("[1-9][0-9]{0,2}[.,][0-9]{3}")
-_BASE_CODES: Final = frozenset({"MLT", "GRM", "H87", "MIN"})
+_BASE_CODES: Final = frozenset({"MLT", "GRM", "H87", "MIN", "MMT"})
 
 
 def _word(tokens: list[str], at: int) -> str:
@@ -372,22 +423,47 @@ def _parse_simple_number(
     return value, pos
 
 
-_ROUNDED_DOWN: Final = (Unit.METRE, Unit.MINUTE)
-"""Base units that are rounded down, because rounding up would noticeably overstate an amount."""
+def _sum_of(terms: list[tuple[Fraction, str]], text: str) -> TypedAmount:
+    """Add up (number, unit code) pairs exactly, and round the sum once.
 
-
-def _base(code: str, number: Fraction) -> tuple[Unit, int]:
-    multiplier, __, unit_code = code.rpartition(" ")
-    number *= int(multiplier or 1)
-    unit, value = to_base(unit_code, number.numerator, number.denominator)
-    if unit in _ROUNDED_DOWN:
-        value = int(number * Fraction(*TO_BASE[unit_code][1:]))  # round down
-    if unit in (Unit.PIECE, Unit.SEAT) and number * to_base(unit_code, 1, 1)[1] != value:
+    Raises:
+        UsageError: the units measure different things, or pieces or seats are not whole.
+    """
+    parts = [_in_base_unit(number, code) for number, code in terms]
+    unit, code = parts[0][1], terms[0][1].split()[-1]
+    if other := next((other for __, other in parts if other is not unit), None):
+        raise UsageError(
+            _(
+                '"{text}" adds {unit} to {unit_2}',
+                text=shown(text),
+                unit=SYMBOL[other],
+                unit_2=SYMBOL[unit],
+            ),
+            "give one amount, in units of one kind",
+        )
+    exact = sum((quantity for quantity, __ in parts), Fraction(0))
+    if unit in (Unit.PIECE, Unit.SEAT) and exact.denominator != 1:
         name = "pieces" if unit is Unit.PIECE else "seats"
         raise UsageError(
             _("{name} are counted whole", name=name), "give a whole number, or another unit"
         )
-    return unit, value
+    if unit in (Unit.PIECE, Unit.SEAT, Unit.MINUTE):
+        return TypedAmount(int(exact), unit)  # rounding minutes up would overstate the amount
+    if (
+        unit is Unit.MILLIMETRE
+        and exact
+        and code not in CUSTOMARY_CODES
+        and not exact % MM_PER_METRE
+    ):
+        return Measured.of(exact / MM_PER_METRE, Unit.METRE, code)
+    return Measured.of(exact, unit, code)
+
+
+def _in_base_unit(number: Fraction, code: str) -> tuple[Fraction, Unit]:
+    """Return the exact quantity and its base unit, with every length in millimetres."""
+    multiplier, __, unit_code = code.rpartition(" ")
+    exact, unit = number * int(multiplier or 1) * size_of(unit_code), TO_BASE[unit_code][0]
+    return (exact * MM_PER_METRE, Unit.MILLIMETRE) if unit is Unit.METRE else (exact, unit)
 
 
 def _unit_code(word: str, measure: Measure | None) -> str:
@@ -397,24 +473,19 @@ def _unit_code(word: str, measure: Measure | None) -> str:
     """
     if word in TO_BASE:
         return word
-    folded = word.casefold()
+    folded = join_unit_phrases(word).casefold()
     if folded in UNITS:
         return UNITS[folded]
-    if folded in _US_AND_IMPERIAL_CODES:
-        us, imperial = _US_AND_IMPERIAL_CODES[folded]
+    if folded in REGIONAL_UNITS:
+        us, imperial = REGIONAL_UNITS[folded]
         match measure:
             case "us":
                 return us
             case "imperial":
                 return imperial
             case None:
-                name = "fl oz" if folded == "fluidounce" else folded
+                name = "fl oz" if us == "OZA" else folded
                 raise AmbiguousMeasure(name, to_base(us, 1, 1)[1], to_base(imperial, 1, 1)[1])
-    if folded in _OUNCES:
-        raise UsageError(
-            _('"{word}" may be a fluid ounce or one by weight', word=word),
-            'write "fl oz" for what is poured, "oz wt" for what is weighed',
-        )
     if word.upper() in TO_BASE:
         return word.upper()
     raise UsageError(

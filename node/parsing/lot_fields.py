@@ -71,9 +71,12 @@ MOMENTS: Final = tuple(field.name for field in FIELDS if field.kind == "moment")
 
 def terms_json(price: Price) -> dict[str, Any]:
     """Return a `Price` in the JSON form that the local API uses."""
+    from passby.protocol.price import sold_in  # lazy: the CLI imports `FIELDS` at start-up
+
     return {
         "minor": price.minor,
         "per_amount": price.per_amount,
         "currency": price.currency,
         **({"knots": [list(knot) for knot in price.knots]} if price.knots else {}),
+        **({"sold_in": code} if (code := sold_in(price)) else {}),
     }

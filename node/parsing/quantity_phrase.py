@@ -20,10 +20,16 @@ from passby.node.parsing.amount_words import (
     OF,
     ONES,
     PARTS,
-    UNITS,
     WITH,
 )
-from passby.node.parsing.amounts import AmbiguousMeasure, Measure, TypedAmount, parse_amount
+from passby.node.parsing.amounts import (
+    AmbiguousMeasure,
+    Measure,
+    Measured,
+    TypedAmount,
+    converted,
+    parse_amount,
+)
 from passby.node.parsing.calendar_words import LENGTHS
 from passby.node.parsing.sentence_parts import GAP, SaidWord, cut, words_in
 from passby.node.parsing.sentence_words import (
@@ -38,12 +44,16 @@ from passby.node.parsing.sentence_words import (
     TITLES,
     WORN,
 )
+from passby.node.parsing.unit_table import FLUID_OUNCE, base_unit_of, code_of, is_unit
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.units import Unit
+from passby.protocol.units import LENGTH_UNITS, Unit
 
-_DIGITS: Final = re.compile(r"[0-9]+(?:[.,][0-9]+)?|[0-9]*[½⅓⅔¼¾]|[0-9]+/[0-9]+")
-_NUMBER_WITH_UNIT: Final = re.compile(r"([0-9]+(?:[.,][0-9]+)?)([^\W\d_]+)")
+_DIGITS: Final = re.compile(r"[0-9]+(?:[.,][0-9]+)?|[0-9]*[½⅓⅔¼¾⅛⅜⅝⅞]|(?:[0-9]+-)?[0-9]+/[0-9]+")
+_NUMBER_WITH_UNIT: Final = re.compile(
+    rf"([0-9]+(?:[.,][0-9]+)?|[0-9]*[½⅓⅔¼¾]|[0-9]/[0-9])({FLUID_OUNCE}\.?|[^\W\d_]+\.?|[㎏㎖㎝㎜])",
+    re.IGNORECASE,
+)
 _MULTIPLICATION: Final = re.compile(r"([0-9]{1,2})\s?[x×]\s?([0-9]{1,2})")
 _SMALL_COUNT_MAX: Final = 12
 """Largest number that is assumed to be a count rather than a size.
@@ -76,25 +86,27 @@ def take_amount(
     """Extract the quantity from a product phrase and return it with the remaining text.
 
     The amount is None if no number in the text is a quantity. `priced_in` is the unit of the price.
-    If it is metres, a length counts as the quantity rather than as a size, as in "fabric 3 m, 2
+    If it is a length, a length counts as the quantity rather than as a size, as in "fabric 3 m, 2
     euro a metre".
 
     Raises:
         AmbiguousMeasure: the unit is quarts or a similar unit, and `measure` is None.
         UsageError: the amount is zero or too large.
     """
-    words = words_in(text)
+    words = _with_unit_phrases(words_in(text), text)
     if not words:
         return ExtractedAmount(None, text)
     if (share := take_container_share(text, measure, mark)) is not None:
         return ExtractedAmount(share.amount, share.text)
     clauses = _parts(words)
-    if priced_in is Unit.METRE:
-        length = re.search(r"\b([0-9]+(?:[.,][0-9]+)?) ?(?:m|metres?|meters?)\b", text)
-        if length:
-            return ExtractedAmount(
-                parse_amount(length[0], measure, mark), cut(text, *length.span())
-            )
+    if priced_in in LENGTH_UNITS and (length := _find_length(clauses)):
+        start, end = length[0].start, length[-1].end
+        amount = parse_amount(text[start:end], measure, mark)
+        if priced_in is Unit.MILLIMETRE:
+            amount = converted(amount, priced_in) or amount
+        if start == words[0].start:
+            return ExtractedAmount(amount, text[:start] + _LEADING_OF.sub("", text[end:]).lstrip())
+        return ExtractedAmount(amount, cut(text, start, end))
     bracket = re.search(r"\(([1-9][0-9]{0,3})\)", text)
     if bracket and is_plural(clauses[0]):  # "moving boxes (30)"
         return ExtractedAmount(TypedAmount(int(bracket[1]), Unit.PIECE), cut(text, *bracket.span()))
@@ -122,6 +134,51 @@ def take_amount(
     return ExtractedAmount(None, text)
 
 
+def _with_unit_phrases(words: list[SaidWord], text: str) -> list[SaidWord]:
+    """Join the words of a unit such as "fl oz", and spell out the "in" of "5 ft 6 in"."""
+    joined: list[SaidWord] = []
+    for word in words:
+        phrase = text[joined[-1].start : word.end] if joined else ""
+        if " " in phrase and is_unit(phrase.lstrip("0123456789.,")):
+            joined[-1] = SaidWord(joined[-1].start, word.end, phrase, word.is_last)
+        elif _INCHES.fullmatch(word.text) and _AFTER_FEET.search(text[: word.start]):
+            joined.append(word._replace(text=word.text.rstrip(".") + "ch"))
+        else:
+            joined.append(word)
+    return joined
+
+
+_INCHES: Final = re.compile(r"[0-9]*in\.?")
+_AFTER_FEET: Final = re.compile(r"(?<![^\W\d_])(?:ft\.?|feet|foot) (?:[0-9]{1,2} )?$")
+_LEADING_OF: Final = re.compile(rf"^\s+(?:{'|'.join(sorted(OF))})\s", re.IGNORECASE)
+
+
+def _find_length(clauses: list[list[SaidWord]]) -> list[SaidWord] | None:
+    """Return the words of the longest length, so "4 mm rope, 20 m" gives 20 m and not 4 mm."""
+    lengths: list[tuple[int, list[SaidWord]]] = []
+    for clause in clauses:
+        for end, last in enumerate(clause, 1):
+            if _base_unit(last) not in LENGTH_UNITS:
+                continue
+            for start in range(max(end - _AMOUNT_WORDS_MAX, 0), end):
+                words = clause[start:end]
+                if _is_amount(words) and (millimetres := _millimetres(words)):
+                    lengths.append((millimetres, words))
+                    break
+    return max(lengths, key=lambda length: length[0])[1] if lengths else None
+
+
+def _millimetres(words: list[SaidWord]) -> int:
+    """Return the length that `words` give, or 0 if they are not a length."""
+    try:
+        length = converted(
+            parse_amount(" ".join(word.text for word in words), None, "."), Unit.MILLIMETRE
+        )
+    except UsageError:
+        return 0
+    return length.value if length else 0
+
+
 class ContainerShare(NamedTuple):
     """The result of `take_container_share`: the share, the container's size and the other text."""
 
@@ -137,7 +194,8 @@ def _any_of(words: Iterable[str]) -> str:
 _FRACTION: Final = (
     rf"(?:(?P<ratio>[1-9]/[1-9])|(?:(?P<count>[^\W_]+)[\s-])?(?P<part>{_any_of(PARTS)}))"
 )
-_SIZE: Final = r"(?P<number>[0-9]+(?:[.,][0-9]+)?)[\s-]?(?P<unit>[^\W\d_]+)"
+_UNIT: Final = rf"{FLUID_OUNCE}|[^\W\d_]+"
+_SIZE: Final = rf"(?P<number>[0-9]+(?:[.,][0-9]+)?)[\s-]?(?P<unit>{_UNIT})"
 _OF: Final = rf"(?:{_any_of(OF)})\b"
 _ARTICLE: Final = rf"(?:(?:{_any_of(_ARTICLES | {'the', 'my'})})\s)?"
 _CONTAINER: Final = rf"(?:{_any_of(CONTAINERS)}|kanister)(?![\w-])"
@@ -177,13 +235,13 @@ _CONTAINER_SIZE: Final = re.compile(
 _REMAINDER: Final = (
     r"(?<![\w.,/-])(?:(?:about|around|only|still|just|etwa|nur|noch|ca\.?)\s){0,3}"
     r"(?P<rest>[0-9]+(?:[.,][0-9]+)?)"
-    rf"(?:\s?(?!{_LEFT}|out\b|{_OF})(?P<rest_unit>[^\W\d_]+))?"
+    rf"(?:\s?(?!{_LEFT}|out\b|{_OF})(?P<rest_unit>{_UNIT}))?"
 )
 _REMAINDER_OF_SIZE: Final = re.compile(
     rf"{_REMAINDER}(?:(?:\s{_OF}\s(?P<name>[^,;\n]{{1,80}}?))??\s(?P<left>{_LEFT}))?"
     rf"\s(?:(?P<out>out\s)?{_OF}|from|in)\s{_ARTICLE}"
     r"(?:original\s)?(?P<number>[0-9]+(?:[.,][0-9]+)?)"
-    rf"(?:[\s-]?(?!{_LEFT}|{_OF})(?P<unit>[^\W\d_]+))?(?![\w/])"
+    rf"(?:[\s-]?(?!{_LEFT}|{_OF})(?P<unit>{_UNIT}))?(?![\w/])"
     rf"(?:[\s-](?P<container>{_CONTAINER}))?(?:\s(?P<left_after>{_LEFT}))?(?:\s{_OF})?",
     re.IGNORECASE,
 )
@@ -214,6 +272,8 @@ def take_container_share(
         return None
     size = parse_amount(f"{size_match['number']} {size_match['unit']}", measure, mark)
     amount = TypedAmount(max(round(size.value * numerator * part), 1), size.unit)
+    if isinstance(size, Measured) and size.exact * numerator * part >= 1:
+        amount = Measured.of(size.exact * numerator * part, size.unit, size.code)
     return ContainerShare(amount, TypedAmount(size.value, size.unit), _without(text, found))
 
 
@@ -264,8 +324,7 @@ def _find_share(text: str) -> tuple[re.Match[str], re.Match[str]] | None:
     """Return the matches of a share's fraction and of its container's size, which may be one."""
     match = _LEADING_SHARE.search(text)
     if match and _is_container(match["container"].casefold()):
-        is_unit = match["unit"].casefold() in UNITS.keys() | _LIQUID_UNITS
-        return (match, match) if is_unit else None
+        return (match, match) if is_unit(match["unit"]) else None
     if (match := _SHARE_OF_SIZE.search(text)) and _is_weight_or_volume(match["unit"]):
         return match, match
     fill_level = _FILL_LEVEL.search(text)
@@ -286,10 +345,7 @@ def _find_share(text: str) -> tuple[re.Match[str], re.Match[str]] | None:
 
 
 def _is_weight_or_volume(unit: str) -> bool:
-    try:
-        return parse_amount(f"1 {unit}", "us").unit in (Unit.GRAM, Unit.MILLILITRE)
-    except UsageError:
-        return False
+    return base_unit_of(unit) in (Unit.GRAM, Unit.MILLILITRE)
 
 
 def has_container_share(text: str) -> bool:
@@ -339,19 +395,47 @@ def _is_number(word: SaidWord) -> bool:
 
 def _unit_code(word: SaidWord) -> str | None:
     """Return the unit code of a word, "" for a container such as "jar", or None otherwise."""
+    name = _unit_name(word)
+    return "" if name in CONTAINERS else code_of(name)
+
+
+def _unit_name(word: SaidWord) -> str:
+    """Return a word in lower case, without the number in a form such as "500g"."""
     attached = _NUMBER_WITH_UNIT.fullmatch(word.text)
-    folded = attached[2].casefold() if attached else word.low
-    return (
-        ""
-        if folded in CONTAINERS
-        else UNITS.get(folded) or ("QT" if folded in _LIQUID_UNITS else None)
-    )
+    return attached[2].casefold() if attached else word.low
 
 
-_LIQUID_UNITS: Final = frozenset(["quart", "quarts", "pint", "pints", "gallon", "gallons"])
+def _base_unit(word: SaidWord) -> Unit | None:
+    """Return the base unit of a unit word, with millimetres for every length."""
+    unit = base_unit_of(_unit_name(word))
+    return Unit.MILLIMETRE if unit is Unit.METRE else unit
 
 
 def _is_amount(words: list[SaidWord]) -> bool:
+    """Return whether `words` are a simple amount, or a compound one such as "1 lb 4 oz"."""
+    if _is_simple_amount(words):
+        return True
+    unit, code = _base_unit(words[-1]), _unit_code(words[-1])
+    if unit in (None, Unit.PIECE, Unit.SEAT):
+        return False
+    for split, word in enumerate(words[:-1], 1):
+        larger = _unit_code(word)
+        if larger and code and (larger, code) in _COMPOUND_UNITS:
+            rest = words[split + (words[split].low in AND) :]
+            return _is_simple_amount(words[:split]) and _is_simple_amount(rest)
+    return False
+
+
+_COMPOUND_UNITS: Final = frozenset({
+    ("TNE", "KGM"), ("KGM", "GRM"), ("STI", "LBR"), ("LBR", "ONZ"), ("LTR", "MLT"), ("LTR", "CLT"),
+    ("GLL", "QT"), ("GLL", "PT"), ("QT", "PT"), ("QT", "OZA"), ("PT", "OZA"), ("PT", "ONZ"),
+    ("KMT", "MTR"), ("MTR", "CMT"), ("YRD", "FOT"), ("YRD", "INH"), ("FOT", "INH"),
+    ("DAY", "HUR"), ("HUR", "MIN"),
+})  # fmt: skip
+"""Pairs of units that are added up. Others are two facts, as in "20 m 4 mm rope"."""
+
+
+def _is_simple_amount(words: list[SaidWord]) -> bool:
     """Return whether `words` consist only of a number followed by one unit or container."""
     *numbers, last = words
     if _unit_code(last) is None or last.low == "x":
@@ -379,6 +463,10 @@ _UNINFLECTED_CONTAINERS: Final = frozenset({"loaf", "Sack"})
 """Container words that are treated like plurals, as in "half a loaf" and "2 Sack Zement"."""
 
 
+_RARELY_QUANTITIES: Final = frozenset({"cc", "ccm", "pt", "pts", "stone"})
+"""Units that are a quantity only before "of": "50 cc scooter", "12 pt type", "a stone bench"."""
+
+
 def _is_size(unit: SaidWord, words: list[SaidWord]) -> bool:
     """Return whether `unit` gives the product's size rather than the quantity on offer.
 
@@ -387,8 +475,9 @@ def _is_size(unit: SaidWord, words: list[SaidWord]) -> bool:
     other_words = {word.low for word in words if word is not unit}
     code = _unit_code(unit)
     return (
-        code in ("PR", "MTR", "KMT")
-        or unit.low in ("cc", "ccm")
+        code == "PR"
+        or _base_unit(unit) is Unit.MILLIMETRE
+        or _unit_name(unit) in _RARELY_QUANTITIES
         or (code == "H87" and not IN_PIECES.isdisjoint(other_words))
         or (code not in ("", "H87", "DZN", "IE") and not HOLDERS.isdisjoint(other_words))
     )
@@ -475,7 +564,9 @@ def _quantifies(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
         is_foreign = first.low in _ARTICLES - {"a", "an"} or last.low not in ENGLISH_CONTAINERS
         is_foreign |= last.text == "Sack"
         return is_foreign or first.low in PARTS or (is_plural and not is_one)
-    if not rest or code in ("PR", "MTR", "KMT", "IE", "DAY"):
+    if _base_unit(last) is Unit.MILLIMETRE or _unit_name(last) in _RARELY_QUANTITIES:
+        return False
+    if not rest or code in ("PR", "IE", "DAY"):
         return code == "IE" and last.low in _SEATS
     if code == "DZN":
         return True
@@ -486,6 +577,8 @@ def _quantifies(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
         )
     if code in ("HUR", "MIN"):
         return last.low in ("hours", "minutes", "stunden", "minuten", "uren", "heures", "horas")
+    if code in ("ONZ", "OZA") and (is_plural(rest) or not CONTAINERS.isdisjoint(rest_words)):
+        return False  # "12 oz mug", "10 oz boxing gloves"
     is_adjective = last.low in ("litre", "liter", "gram", "pound", "gallon", "pint") and not is_one
     return not HOLDERS.intersection(rest_words) and not (is_adjective and first.text.isdecimal())
 
@@ -571,7 +664,7 @@ def count_things(name: str) -> int:
         if not words or len(words) > _AMOUNT_WORDS_MAX:
             return 1
         number = NUMBERS.get(words[0].low)
-        if words[1:] and words[1].low in UNITS and (number or words[0].text.isdecimal()):
+        if words[1:] and is_unit(words[1].low) and (number or words[0].text.isdecimal()):
             total += 1  # "500 g honey"
         elif words[0].text.isdecimal() and len(words) > 1:
             total += int(words[0].text[:3])

@@ -27,10 +27,12 @@ REGIONAL_UNITS: Final = {
 """Maps a word such as "pint" to its US code and its imperial code."""
 SYMBOLS: Final = lines_of(_TABLES["symbols"])
 
+FLUID_OUNCE: Final = r"(?:fluid|fl)\.?[\s-]*(?:ounces?|oz)"
+"""Regex fragment for the spellings of "fl oz"."""
 _PHRASES: Final = tuple(
     (re.compile(rf"(?<![^\W\d_]){pattern}(?![^\W\d_])\.?", re.IGNORECASE), word)
     for pattern, word in (
-        (r"(?:fluid|fl)\.?[\s-]*(?:ounces?|oz)", "floz"),
+        (FLUID_OUNCE, "floz"),
         (r"(?:oz|ounces?)\.?\s*(?:wt|by weight)", "weightounce"),
         (r"metric\s+(?:tons?|tonnes?)", "tonne"),
         (r"(?:cubic\s+met(?:re|er)s?|kubikmeter)", "m³"),
@@ -105,6 +107,10 @@ _CUSTOMARY_SCALES: Final = {
     ("imperial", Unit.MILLIMETRE): ("FOT", "INH"),
 }
 """The display units of each system and base unit, largest first."""
+_SMALLER_UNITS: Final = {
+    "STI": "LBR", "LBR": "ONZ", "YRD": "INH", "FOT": "INH",
+    "GLL": "OZA", "QT": "OZA", "PT": "OZA", "GLI": "OZI", "QTI": "OZI", "PTI": "OZI",
+}  # fmt: skip
 _MM_PER_CM: Final = 10
 _CENTIMETRES_FROM_MM: Final = 100
 """Shortest length that is displayed with a decimal in centimetres ("12.5 cm", but "35 mm")."""
@@ -123,16 +129,31 @@ def display_quantity(
     if unit is Unit.METRE:
         small_amount, small_unit = amount * MM_PER_METRE, Unit.MILLIMETRE
     scale = _CUSTOMARY_SCALES.get((measure or "metric", small_unit), ())
-    quantities = [in_customary_unit(small_amount, code) for code in scale]
+    quantities = [_in_unit(small_amount, code) for code in scale]
     fitting = [quantity for quantity in quantities if quantity.value >= 1]
     if not fitting:
         return _metric_quantity(amount, unit)
-    short = (q for q in fitting if q.is_exact and (q.value * 100).denominator == 1)
-    return next(short, fitting[0])
+    return next(filter(_is_short, fitting), fitting[0])
 
 
 def in_customary_unit(amount: int, code: str) -> DisplayQuantity:
-    """Express `amount` base units in the US or imperial unit `code`, such as a price's `sold_in`."""
+    """Express `amount` base units in the US or imperial unit `code`, such as a price's `sold_in`.
+
+    Uses ounces or inches instead where that is the usual way to say it: "3 oz", not "0.1875 lb".
+    """
+    quantity = _in_unit(amount, code)
+    if _is_short(quantity) and quantity.value >= 1:
+        return quantity
+    small = _in_unit(amount, _SMALLER_UNITS.get(code, code))
+    is_better = small.is_exact and (small.value.denominator == 1 or not _is_short(quantity))
+    return small if is_better or not quantity.value else quantity
+
+
+def _is_short(quantity: DisplayQuantity) -> bool:
+    return quantity.is_exact and (quantity.value * 100).denominator == 1
+
+
+def _in_unit(amount: int, code: str) -> DisplayQuantity:
     value = exact_amount(amount, code) / size_of(code)
     if (value * 10_000).denominator == 1:
         return DisplayQuantity(value, code)

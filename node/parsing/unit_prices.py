@@ -1,0 +1,95 @@
+"""Apply a price to an amount that may be in another unit, and name the quantity that it is for."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import Any, Final, Literal
+
+from passby.node.parsing.amounts import (
+    Measured,
+    TypedAmount,
+    converted,
+    show_amount,
+    show_quantity,
+)
+from passby.node.parsing.unit_table import in_customary_unit
+from passby.protocol.customary_units import CUSTOMARY_CODES
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.price import Price, price_in_unit, sold_in
+from passby.protocol.units import LENGTH_UNITS, MM_PER_METRE, Unit
+
+
+def unit_price(
+    terms: Price, per: TypedAmount | Literal["all"] | None, amount: TypedAmount
+) -> Price:
+    """Return the sum in `terms` as the price of `per`, in a listing of `amount`.
+
+    If `per` is None, pieces and seats are priced individually and measured goods as a whole. The
+    price is a `CustomaryPrice` if the priced quantity was typed in a US or imperial unit.
+
+    Raises:
+        UsageError: `per` and `amount` measure different things.
+    """
+    if per is None and amount.unit in (Unit.PIECE, Unit.SEAT):
+        per = TypedAmount(1, amount.unit)
+    elif per is None or per == "all":
+        per = amount
+    priced = converted(per, amount.unit, amount.code if isinstance(amount, Measured) else None)
+    if priced is not None:
+        code = priced.code if isinstance(priced, Measured) else None
+        price = Price(terms.minor, priced.value, terms.currency, terms.knots)
+        return price_in_unit(price, code if code in CUSTOMARY_CODES else None)
+    if {per.unit, amount.unit} != LENGTH_UNITS:
+        raise UsageError(
+            _(
+                "the price is per {per}, the amount is {amount}",
+                per=show_amount(per),
+                amount=show_amount(amount),
+            ),
+            "give the price for an amount of the same kind, or for all of it: 4EUR in all",
+        )
+    # A listing in whole metres at 1.00 per 40 cm costs 5.00 per 2 m.
+    per_mm = per.exact if isinstance(per, Measured) else Fraction(per.value)
+    metres, times = (per_mm / MM_PER_METRE).as_integer_ratio()
+    knots = tuple((at_ms, minor * times) for at_ms, minor in terms.knots)
+    try:
+        return Price(terms.minor * times, metres, terms.currency, knots)
+    except ValueError as error:
+        raise UsageError(_("This price does not fit: {error}.", error=error)) from None
+
+
+def show_in_sold_unit(amount: int, unit: Unit, price: Price) -> str:
+    """Format an amount of a listing in the unit of its price: "100 lb", "3 oz" or "1.5 kg"."""
+    code = sold_in(price)
+    if code is None:
+        return show_amount(TypedAmount(amount, unit))
+    return show_quantity(in_customary_unit(amount, code))
+
+
+def show_per(price: Price, unit: Unit) -> str:
+    """Format the quantity that a price is for, as it follows "per": "lb", "kg" or "12 fl oz"."""
+    return show_in_sold_unit(price.per_amount, unit, price).removeprefix("1 ")
+
+
+_LENGTH_FIELDS: Final = ("amount", "minimum", "per_person", "per_day")
+
+
+def cut_to_length(lot: dict[str, Any]) -> dict[str, Any]:
+    """Convert a new offer that is sold by the metre to millimetres, so that 4.5 m can be bought.
+
+    `lot` is a listing in the local API's format. Other listings are returned unchanged, as is an
+    offer with a step size or an inventory item. They stay in metres, which older nodes can read.
+    """
+    price = lot.get("price")
+    if lot["side"] != "offer" or lot["unit"] != Unit.METRE or not price:
+        return lot
+    if price["per_amount"] >= lot["amount"] or any(map(lot.get, ("step", "thing", "lent_s"))):
+        return lot
+    lengths = {name: lot[name] * MM_PER_METRE for name in _LENGTH_FIELDS if lot.get(name)}
+    prices = {
+        name: lot[name] | {"per_amount": lot[name]["per_amount"] * MM_PER_METRE}
+        for name in ("price", "lowest")
+        if lot.get(name)
+    }
+    return lot | lengths | prices | {"unit": Unit.MILLIMETRE.value}
