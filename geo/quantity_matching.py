@@ -58,8 +58,8 @@ Amounts = NDArray[np.float64]
 def can_compare(offer: BookLot, request: BookLot) -> bool:
     """Return whether the units of an offer and a request are compatible.
 
-    Lengths always are. Other different units are compatible only if both names have been classified,
-    and the units either have the same dimension or one of them is a count.
+    Lengths always are. Other different units are compatible only if both names have been
+    classified, and the units either have the same dimension or one of them is a count.
     """
     if offer.unit == request.unit or _is_mixed_length(offer, request):
         return True

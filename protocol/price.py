@@ -77,8 +77,8 @@ class Price(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=
 class CustomaryPrice(Price, frozen=True):
     """A price per pound, gallon, foot or similar unit, with totals that are exact in that unit.
 
-    `sold_in` is the unit's code. On the wire it is a key of the listing's payload and not an element
-    of the price, so older nodes read a plain `Price` (see `payloads.to_value`).
+    `sold_in` is the unit's code. On the wire it is a key of the listing's payload and not an
+    element of the price, so older nodes read a plain `Price`.
     """
 
     sold_in: str = "LBR"
@@ -101,7 +101,7 @@ def price_in_unit(price: Price, code: str | None) -> Price:
 
 
 def price_from(terms: Mapping[str, Any]) -> Price:
-    """Build a `Price` from JSON with minor, per_amount, currency, and optional knots and sold_in."""
+    """Build a `Price` from its JSON form, in which knots and sold_in are optional."""
     knots = tuple((at_ms, minor) for at_ms, minor in terms.get("knots") or ())
     price = Price(terms["minor"], terms["per_amount"], terms["currency"], knots)
     return price_in_unit(price, terms["sold_in"]) if terms.get("sold_in") else price

@@ -105,3 +105,10 @@ def rescale(amount: int, source: Unit, target: Unit) -> int | None:
     if target is Unit.MILLIMETRE:
         return amount * MM_PER_METRE
     return None if amount % MM_PER_METRE else amount // MM_PER_METRE
+
+
+def covering_amount(amount: int, source: Unit, target: Unit) -> int | None:
+    """Convert `amount` like `rescale`, but round millimetres up to whole metres."""
+    if (source, target) == (Unit.MILLIMETRE, Unit.METRE):
+        return -(-amount // MM_PER_METRE)
+    return rescale(amount, source, target)

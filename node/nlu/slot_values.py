@@ -374,7 +374,7 @@ def _customary_fields(parsed: Measured, tokens: Sequence[str]) -> SaidMeaning:
     last = code_of(tokens[-1]) or code
     if last == "ONZ" and parsed.unit is Unit.MILLILITRE:
         last = "OZA"
-    # A pint has 16 fluid ounces in the US and 20 in Britain, so such a sum needs the user's measure.
+    # A pint has 16 fluid ounces in the US and 20 in Britain, so this sum is ambiguous.
     if last == "OZA" and code != last:
         return SaidMeaning({"amount": 0}, _("Give the amount in one unit, such as fl oz."))
     if (count * 10**_DECIMALS_MAX).denominator != 1 and last in CUSTOMARY_CODES:

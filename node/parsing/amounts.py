@@ -36,7 +36,7 @@ from passby.node.parsing.unit_table import (
     join_unit_phrases,
 )
 from passby.node.parsing.unit_table import Measure as Measure  # noqa: PLC0414 - public re-export
-from passby.protocol.customary_units import CUSTOMARY_CODES, nearest, size_of
+from passby.protocol.customary_units import nearest, size_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
@@ -127,8 +127,8 @@ _PHRASES: Final = (
     (re.compile(r"(?<![^\W_])d['’]", re.IGNORECASE), " de "),
     (re.compile(r"(?<![a-z])quarts? (?=\s*de )", re.IGNORECASE), "quarter "),
     (re.compile(r"(?<=[0-9])-(?=[0-9]/[0-9])"), " "),  # "1-1/2"
-    (re.compile(r"(?<=[0-9])['’′]\s?([0-9]{1,2})(?:[\"”″]|''|$)"), r" ft \1 inch"),
-    (re.compile(rf"(?<=[0-9{_VULGAR_FRACTIONS}])(?:[\"”″]|\s?in\.?\s*$)"), " inch"),
+    (re.compile(r"(?<=[0-9])['’\u2032]\s?([0-9]{1,2})(?:[\"”\u2033]|''|$)"), r" ft \1 inch"),
+    (re.compile(rf"(?<=[0-9{_VULGAR_FRACTIONS}])(?:[\"”\u2033]|\s?in\.?\s*$)"), " inch"),
     (re.compile(r"(?<=[0-9])\s?st\.?(?=\s?[0-9]+\s?(?:lbs?|pounds?)\b)"), " stone "),
 )
 _FORMAT_HINT: Final = 'write it like "473 ml", "half a litre" or "3 pieces"'
@@ -142,8 +142,8 @@ def parse_amount(
     Accepts forms such as "473 ml", "1/2 l", "half a quart", "a dozen eggs", "1 lb 4 oz", "2x6", "3
     jars", "zwei Gläser" and "2 LTR". A bare number means pieces. Named pieces are returned as
     `Counted`, and weights, volumes and lengths as `Measured`. Minutes are rounded down, and other
-    units to the nearest base unit. A metric length of whole metres is in metres, and any other
-    length is in millimetres. "oz" is a weight (see `converted`).
+    units to the nearest base unit. Whole metres that were typed as m or km are in metres, and any
+    other length is in millimetres. "oz" is a weight (see `converted`).
 
     `measure` selects US or imperial volumes, and `mark` is the decimal separator.
 
@@ -449,12 +449,7 @@ def _sum_of(terms: list[tuple[Fraction, str]], text: str) -> TypedAmount:
         )
     if unit in (Unit.PIECE, Unit.SEAT, Unit.MINUTE):
         return TypedAmount(int(exact), unit)  # rounding minutes up would overstate the amount
-    if (
-        unit is Unit.MILLIMETRE
-        and exact
-        and code not in CUSTOMARY_CODES
-        and not exact % MM_PER_METRE
-    ):
+    if TO_BASE[code][0] is Unit.METRE and not exact % MM_PER_METRE:
         return Measured.of(exact / MM_PER_METRE, Unit.METRE, code)
     return Measured.of(exact, unit, code)
 

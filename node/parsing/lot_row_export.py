@@ -11,8 +11,9 @@ from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import FIELDS, LotField
 from passby.node.parsing.prices import show_price
 from passby.node.parsing.times import from_ms
+from passby.node.parsing.unit_prices import coded_per
 from passby.protocol.errors import UsageError
-from passby.protocol.price import price_from
+from passby.protocol.price import Price, price_from, sold_in
 from passby.protocol.units import SYMBOL, Unit
 
 
@@ -73,9 +74,18 @@ def utc_time(at_ms: int | None) -> str | None:
 
 def _format_price(lot: Json, now_ms: int) -> str:
     try:
-        return show_price(price_from(lot["price"]), Unit(lot["unit"]), now_ms)
+        price, unit = price_from(lot["price"]), Unit(lot["unit"])
+        if sold_in(price) and (minor := price.minor_at(now_ms)):
+            return f"{decimal(minor, price.currency)} {price.currency} per {_per(price, unit)}"
+        return show_price(price, unit, now_ms)
     except (UsageError, ValueError):
         return ""
+
+
+def _per(price: Price, unit: Unit) -> str:
+    """Format the quantity that a price is for. A gallon is written as its code, GLL or GLI."""
+    count, code = coded_per(price, unit)
+    return f"{count} {SYMBOL[unit] if code == unit else code}"
 
 
 def moving_price(lot: Json) -> str:
@@ -91,13 +101,13 @@ def moving_price(lot: Json) -> str:
         return ""
     (start, first), *later = knots
     try:
-        unit = SYMBOL[Unit(lot["unit"])]
+        per = _per(price, Unit(lot["unit"]))
     except ValueError:
         return ""
     steps = ", then ".join(
         f"{price_text} {price.currency} by {time_text}" for time_text, price_text in later
     )
-    return f"{first} {price.currency} per {price.per_amount} {unit} falling from {start} to {steps}"
+    return f"{first} {price.currency} per {per} falling from {start} to {steps}"
 
 
 def _format_swap(wanted: Sequence[Json]) -> str:

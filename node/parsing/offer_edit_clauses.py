@@ -6,9 +6,18 @@ import re
 from datetime import datetime, time
 from typing import Any, Final, NamedTuple
 
+from msgspec.structs import replace
+
 from passby.node.parsing.ambiguity import AmbiguousInput, LocaleConventions
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS
-from passby.node.parsing.amounts import Counted, Measure, TypedAmount, parse_amount, show_amount
+from passby.node.parsing.amounts import (
+    Counted,
+    Measure,
+    TypedAmount,
+    converted,
+    parse_amount,
+    show_amount,
+)
 from passby.node.parsing.datetime_grammar import (
     Now,
     Span,
@@ -193,6 +202,7 @@ def _left(clause: str, context: BeforeChange) -> dict[str, Any] | None:
         return None  # "half price" is not a quantity
     if is_number and amount.unit is Unit.PIECE:
         amount = TypedAmount(amount.value, current.unit)
+    amount = converted(amount, current.unit) or amount
     if amount.unit is not current.unit:
         if amount.unit is Unit.MINUTE and not is_left:
             return None  # "3 days" is a duration, not a quantity
@@ -268,7 +278,9 @@ class NewPrice(NamedTuple):
         one.
         """
         if self.said.per is None and self.before is not None:
-            return Price(self.said.minor, self.before.per_amount, self.said.currency)
+            return replace(
+                self.before, minor=self.said.minor, currency=self.said.currency, knots=()
+            )
         return self.said.price(amount)
 
 

@@ -100,13 +100,7 @@ def take_amount(
         return ExtractedAmount(share.amount, share.text)
     clauses = _parts(words)
     if priced_in in LENGTH_UNITS and (length := _find_length(clauses)):
-        start, end = length[0].start, length[-1].end
-        amount = parse_amount(text[start:end], measure, mark)
-        if priced_in is Unit.MILLIMETRE:
-            amount = converted(amount, priced_in) or amount
-        if start == words[0].start:
-            return ExtractedAmount(amount, text[:start] + _LEADING_OF.sub("", text[end:]).lstrip())
-        return ExtractedAmount(amount, cut(text, start, end))
+        return _take_length(text, length, mark, priced_in)
     bracket = re.search(r"\(([1-9][0-9]{0,3})\)", text)
     if bracket and is_plural(clauses[0]):  # "moving boxes (30)"
         return ExtractedAmount(TypedAmount(int(bracket[1]), Unit.PIECE), cut(text, *bracket.span()))
@@ -139,7 +133,7 @@ def _with_unit_phrases(words: list[SaidWord], text: str) -> list[SaidWord]:
     joined: list[SaidWord] = []
     for word in words:
         phrase = text[joined[-1].start : word.end] if joined else ""
-        if " " in phrase and is_unit(phrase.lstrip("0123456789.,")):
+        if " " in (name := phrase.lstrip("0123456789., ")) and is_unit(name):
             joined[-1] = SaidWord(joined[-1].start, word.end, phrase, word.is_last)
         elif _INCHES.fullmatch(word.text) and _AFTER_FEET.search(text[: word.start]):
             joined.append(word._replace(text=word.text.rstrip(".") + "ch"))
@@ -151,6 +145,18 @@ def _with_unit_phrases(words: list[SaidWord], text: str) -> list[SaidWord]:
 _INCHES: Final = re.compile(r"[0-9]*in\.?")
 _AFTER_FEET: Final = re.compile(r"(?<![^\W\d_])(?:ft\.?|feet|foot) (?:[0-9]{1,2} )?$")
 _LEADING_OF: Final = re.compile(rf"^\s+(?:{'|'.join(sorted(OF))})\s", re.IGNORECASE)
+
+
+def _take_length(
+    text: str, length: list[SaidWord], mark: Mark | None, priced_in: Unit | None
+) -> ExtractedAmount:
+    start, end = length[0].start, length[-1].end
+    amount = parse_amount(text[start:end], None, mark)
+    if priced_in is Unit.MILLIMETRE:
+        amount = converted(amount, priced_in) or amount
+    if text[:start].strip():
+        return ExtractedAmount(amount, cut(text, start, end))
+    return ExtractedAmount(amount, _LEADING_OF.sub("", text[end:]).lstrip())
 
 
 def _find_length(clauses: list[list[SaidWord]]) -> list[SaidWord] | None:

@@ -20,6 +20,11 @@ from passby.protocol.price import Price, price_in_unit, sold_in
 from passby.protocol.units import LENGTH_UNITS, MM_PER_METRE, Unit
 
 
+def is_convertible(per: TypedAmount, unit: Unit) -> bool:
+    """Return whether a price for the quantity `per` can apply to goods measured in `unit`."""
+    return {per.unit, unit} == LENGTH_UNITS or converted(per, unit) is not None
+
+
 def unit_price(
     terms: Price, per: TypedAmount | Literal["all"] | None, amount: TypedAmount
 ) -> Price:
@@ -40,7 +45,7 @@ def unit_price(
         code = priced.code if isinstance(priced, Measured) else None
         price = Price(terms.minor, priced.value, terms.currency, terms.knots)
         return price_in_unit(price, code if code in CUSTOMARY_CODES else None)
-    if {per.unit, amount.unit} != LENGTH_UNITS:
+    if not is_convertible(per, amount.unit):
         raise UsageError(
             _(
                 "the price is per {per}, the amount is {amount}",
@@ -70,6 +75,16 @@ def show_in_sold_unit(amount: int, unit: Unit, price: Price) -> str:
 def show_per(price: Price, unit: Unit) -> str:
     """Format the quantity that a price is for, as it follows "per": "lb", "kg" or "12 fl oz"."""
     return show_in_sold_unit(price.per_amount, unit, price).removeprefix("1 ")
+
+
+def coded_per(price: Price, unit: Unit) -> tuple[int | float, str]:
+    """Return the quantity that a price is for as a number and a UN/CEFACT code, for exports."""
+    code = sold_in(price)
+    quantity = None if code is None else in_customary_unit(price.per_amount, code)
+    if quantity is None or not quantity.is_exact:
+        return price.per_amount, unit.value
+    value = quantity.value
+    return int(value) if value.denominator == 1 else float(value), quantity.code
 
 
 _LENGTH_FIELDS: Final = ("amount", "minimum", "per_person", "per_day")

@@ -28,7 +28,7 @@ from passby.node.storage.trade_queries import fold_of
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.trade import Trade, TradeState
 from passby.protocol.trade_model import uint_fact
-from passby.protocol.units import Unit
+from passby.protocol.units import Unit, covering_amount
 
 FULFILLED_MAX: Final = 1000
 """Maximum number of trade-to-request links to store.
@@ -180,11 +180,10 @@ class FulfilledRequests:
                     for leg in unreturned_legs:
                         entry = leg.goods_receipt or leg.handover
                         amount = 0 if entry is None else uint_fact(entry, 1)
-                        if amount and not self._has_unit(leg.lot, request.unit):
-                            amount = request.remaining
-                        received += amount
+                        converted = self._in_unit(amount, leg.lot, request.unit) if amount else 0
+                        received += request.remaining if converted is None else converted
         return received
 
-    def _has_unit(self, lot: bytes, unit: Unit) -> bool:
+    def _in_unit(self, amount: int, lot: bytes, unit: Unit) -> int | None:
         listing = said_in(self._chains.reader.record(lot))
-        return listing is None or listing.unit is unit
+        return amount if listing is None else covering_amount(amount, listing.unit, unit)

@@ -35,6 +35,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.payloads import Request, Window, plain_text
 from passby.protocol.trade import Leg, Trade
+from passby.protocol.units import covering_amount
 
 log = logging.getLogger(__name__)
 
@@ -103,9 +104,10 @@ class Quotes:
                     "This is not a request of somebody else.",
                     "`passby book --wanted` lists what others want.",
                 )
-            if request.unit is not offer.unit:
+            wanted = covering_amount(request.amount, request.unit, offer.unit)
+            if wanted is None:
                 raise RefusedError("The request and the offer are counted in different units.")
-            max_amount = min(request.amount, max_amount)
+            max_amount = min(wanted, max_amount)
         quoted_amount = share_of(offer, max_amount) if amount is None else amount
         check_amount(offer, quoted_amount, stock.remaining)
         if not 0 <= total_minor <= AMOUNT_MAX:

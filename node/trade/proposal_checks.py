@@ -15,21 +15,27 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from collections.abc import Set as AbstractSet
+from fractions import Fraction
 from functools import partial
 from typing import Final
+
+from msgspec.structs import replace
 
 from passby.ledger.device_chain_status import certificate_in
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import show_amount
+from passby.node.parsing.unit_prices import show_in_sold_unit
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, offer_of, terms_in
 from passby.node.trade.limits import HANDOVER_GRACE_S, PROPOSE_SKEW_MAX_S
 from passby.node.trade.swaps import exchanged, swap_totals
+from passby.protocol.customary_units import exact_amount
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer, Terms, at_quoted, terms_of
+from passby.protocol.price import price_in_unit, sold_in
 from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_model import brought_to
 from passby.protocol.trade_next_steps import Step
@@ -72,13 +78,14 @@ def check_amount(offer: Offer, amount: int, remaining: int) -> None:
             ),
             "Take less, or all that is left.",
         )
-    if amount < min(offer.minimum, remaining) or amount < 1:
+    exact, minimum = _exact(amount, offer), _exact(offer.minimum, offer)
+    if (amount < min(offer.minimum, remaining) and exact < minimum) or amount < 1:
         raise RefusedError(
             _("At least {shown} must be taken.", shown=_format_amount(offer.minimum, offer)),
             "Take more.",
         )
     personal_limit = min(offer.per_person or amount, offer.per_day or amount)
-    if amount > personal_limit:
+    if exact > _exact(personal_limit, offer):
         raise RefusedError(
             _(
                 "One person gets at most {shown} of this.",
@@ -86,7 +93,8 @@ def check_amount(offer: Offer, amount: int, remaining: int) -> None:
             ),
             "Take less.",
         )
-    if (amount - offer.minimum) % offer.step and amount != remaining:
+    is_off_step = (amount - offer.minimum) % offer.step
+    if is_off_step and (exact - minimum) % _exact(offer.step, offer) and amount != remaining:
         raise RefusedError(
             _(
                 "This is handed out from {least} on in steps of {step}.",
@@ -97,7 +105,15 @@ def check_amount(offer: Offer, amount: int, remaining: int) -> None:
         )
 
 
+def _exact(amount: int, offer: Offer) -> Fraction | int:
+    """Return the quantity that `amount` stands for, so that 10 lb is ten steps of 1 lb."""
+    code = sold_in(offer.price)
+    return amount if code is None else exact_amount(amount, code)
+
+
 def _format_amount(value: int, offer: Offer) -> str:
+    if sold_in(offer.price):
+        return show_in_sold_unit(value, offer.unit, offer.price)
     return show_amount(TypedAmount(value, offer.unit))
 
 
@@ -139,8 +155,16 @@ def check_terms(
         for leg in trade.legs
     ]
     totals = {**swap_totals(chains, trade), **promised}
-    expected = at_quoted(terms_of(offers, trade.propose.at_ms, None), totals)
-    if not _terms_match(trade, chains.author, terms, expected):
+    # An older node ignores `sold_in`, and computes its totals from the rounded amounts.
+    plain_offers = [
+        (lot, replace(offer, price=price_in_unit(offer.price, None)), amount)
+        for lot, offer, amount in offers
+    ]
+    acceptable = (
+        at_quoted(terms_of(priced, trade.propose.at_ms, None), totals)
+        for priced in (offers, plain_offers)
+    )
+    if not any(_terms_match(trade, chains.author, terms, expected) for expected in acceptable):
         raise RefusedError(
             "The terms differ from what the offer says.",
             "Decline with `passby cancel`, and offer anew if the price has changed.",
@@ -281,14 +305,15 @@ def check_shares(chains: Chains, trade: Trade, now_ms: int) -> None:
             (offer.per_person, 0, "to one person"),
             (offer.per_day, now_ms - _DAY_MS, "to one person in a day"),
         ):
-            total = leg.amount + sum(amount for at_ms, amount in earlier if at_ms >= since_ms)
-            if limit is not None and total > limit:
+            amounts = [leg.amount, *(amount for at_ms, amount in earlier if at_ms >= since_ms)]
+            total = sum(_exact(amount, offer) for amount in amounts)
+            if limit is not None and total > _exact(limit, offer):
                 raise RefusedError(
                     _(
                         "At most {most} of this goes {to_whom}; with this it would be {taken}.",
                         most=_format_amount(limit, offer),
                         to_whom=scope_text,
-                        taken=_format_amount(total, offer),
+                        taken=_format_amount(round(total), offer),
                     ),
                     "Decline with `passby cancel`; others may still take it.",
                 )

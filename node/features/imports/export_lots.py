@@ -13,7 +13,9 @@ from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import COLUMNS as LOT_COLUMNS
 from passby.node.parsing.lot_fields import FIELDS
 from passby.node.parsing.lot_row_export import cells_of, format_field, moving_price, utc_time
+from passby.node.parsing.unit_prices import coded_per
 from passby.protocol.price import price_from
+from passby.protocol.units import Unit
 
 _EXTRA_COLUMNS: Final = ("lat", "lon", "who", "id", "cell")
 COLUMNS: Final = ("side", "name", "amount", "unit", "price", *LOT_COLUMNS, *_EXTRA_COLUMNS)
@@ -97,14 +99,15 @@ def _schemaorg_entry(lot: Json, now_ms: int) -> Json:
 
 def _price_specification(lot: Json, now_ms: int) -> Json:
     price = price_from(lot["price"])
+    count, code = coded_per(price, Unit(lot["unit"]))
     return {
         "@type": "UnitPriceSpecification",
         "price": decimal(price.minor_at(now_ms), price.currency),
         "priceCurrency": price.currency,
         "referenceQuantity": {
             "@type": "QuantitativeValue",
-            "value": price.per_amount,
-            "unitCode": lot["unit"],
+            "value": count,
+            "unitCode": code,
         },
     }
 

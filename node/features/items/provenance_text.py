@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
+from passby.node.parsing.unit_table import SYMBOLS
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
@@ -149,6 +150,7 @@ def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
 
 
 _UNIT_SYMBOLS: Final = {
+    **{code: symbol for code, symbol in SYMBOLS.items() if code not in ("H87", "IE")},
     "CEL": "°C",
     "FAH": "°F",
     "KEL": "K",
@@ -156,19 +158,12 @@ _UNIT_SYMBOLS: Final = {
     "A93": "g/m³",
     "LUX": "lx",
     "BAR": "bar",
-    "GRM": "g",
-    "KGM": "kg",
-    "MLT": "ml",
-    "LTR": "l",
-    "MTR": "m",
-    "KMT": "km",
     "KMH": "km/h",
     "MTS": "m/s",
     "VLT": "V",
     "WTT": "W",
     "KWH": "kWh",
     "SEC": "s",
-    "MIN": "min",
     "HUR": "h",
 }
 """Symbols for the unit codes of UN/ECE Recommendation 20, which imported documents use."""

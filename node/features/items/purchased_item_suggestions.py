@@ -12,7 +12,7 @@ from passby.node.participant import Participant
 from passby.node.storage.trade_queries import lent_s
 from passby.protocol.payloads import Offer
 from passby.protocol.trade import TAKER, Leg, Trade
-from passby.protocol.units import Unit
+from passby.protocol.units import LENGTH_UNITS, Unit
 
 KEEP_TOLD_S: Final = 7 * 86_400
 """Seconds after receiving goods during which the buyer is prompted to add them to the inventory."""
@@ -22,7 +22,7 @@ NEW_GOODS_MAX: Final = 20
 
 # Recently purchased goods: where to find their history, or how to start one.
 
-_GOODS_UNITS: Final = frozenset({Unit.PIECE, Unit.MILLILITRE, Unit.GRAM, Unit.METRE})
+_GOODS_UNITS: Final = frozenset({Unit.PIECE, Unit.MILLILITRE, Unit.GRAM, *LENGTH_UNITS})
 _UNTRACKED_CATEGORIES: Final = frozenset(
     {"food", "services", "rides", "carriage", "plants", "party"}
 )

@@ -12,8 +12,11 @@ from fractions import Fraction
 from typing import Final, NamedTuple
 
 from passby.node.features.sensors.data_limits import AHEAD_MAX_S
+from passby.node.parsing.unit_table import REGIONAL_UNITS, UNITS, code_of
 from passby.node.parsing.word_table_loader import meanings_of, tables
+from passby.protocol.customary_units import size_of
 from passby.protocol.i18n import gettext as _
+from passby.protocol.units import SYMBOL, TO_BASE, Unit
 
 
 class Quantity(NamedTuple):
@@ -69,10 +72,29 @@ class _Conversion(NamedTuple):
     offset: float = 0.0
 
 
-_CONVERSIONS: Final = {
-    unit: _Conversion(said.split()[0], *(float(Fraction(part)) for part in said.split()[1:]))
-    for unit, said in meanings_of(tables(__file__)["units"]).items()
-} | {"": _Conversion("1")}
+def _weights_and_volumes() -> dict[str, _Conversion]:
+    """Return the conversions for the words and codes in the unit table. Gallons are US gallons."""
+    codes = {word: code_of(word) or "" for word in (*UNITS, *REGIONAL_UNITS, "fl oz", "fl. oz.")}
+    codes |= {code.casefold(): code for code in TO_BASE}
+    return {
+        word: _Conversion(SYMBOL[TO_BASE[code][0]], float(size_of(code)))
+        for word, code in codes.items()
+        if code in TO_BASE
+        and TO_BASE[code][0] in (Unit.GRAM, Unit.MILLILITRE)
+        and word not in _OTHER_MEANINGS
+    }
+
+
+_OTHER_MEANINGS: Final = frozenset({"t", "pt", "pts"})
+"""Symbols that a sensor is more likely to use for teslas, temperatures or points."""
+_CONVERSIONS: Final = (
+    _weights_and_volumes()
+    | {
+        unit: _Conversion(said.split()[0], *(float(Fraction(part)) for part in said.split()[1:]))
+        for unit, said in meanings_of(tables(__file__)["units"]).items()
+    }
+    | {"": _Conversion("1")}
+)
 
 
 def converted(value: float, unit: str, quantity: str) -> float | None:

@@ -18,6 +18,7 @@ from passby.node.features.imports.readers.lot_draft import FIELDS
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.money_words import CENTS, CURRENCIES, GIFTS, UNSURE, WHOLE
 from passby.node.parsing.prices import DECIMALS, decimals_of
+from passby.node.parsing.unit_table import REGIONAL_UNITS
 from passby.node.parsing.word_table_loader import folded, folded_words, tables
 from passby.protocol.errors import UsageError
 
@@ -255,7 +256,8 @@ def _is_cost_header(header: str, words: list[str]) -> bool:
 
 _SYMBOLS: Final = frozenset("/%$€£¥₹₺")
 _UNITS: Final = {
-    " ".join(folded(unit)): unit for unit in (*sorted(CONTAINERS), *reversed(UNITS.keys()))
+    " ".join(folded(unit)): unit
+    for unit in (*sorted(CONTAINERS), *reversed((*UNITS, *REGIONAL_UNITS)))
 }
 _AMOUNT_UNITS: Final = _UNITS.keys() - {"min", "mins", "x", "h", "t", "m", "day", "days"}
 """Units recognised in an amount header. Omits ambiguous words: "min" means "minimum" there."""

@@ -37,6 +37,7 @@ from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.numbers import shown
 from passby.node.parsing.prices import DECIMALS
+from passby.node.parsing.unit_table import FLUID_OUNCE, REGIONAL_UNITS, is_unit
 from passby.node.parsing.word_table_loader import folded
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -401,7 +402,7 @@ def _is_status(cell: str) -> bool:
 def _is_unit(cell: str) -> bool:
     """Return whether a cell names a unit or a container, such as "kg" or "Bottle 1 l"."""
     words = [word.casefold() for word in re.findall(r"[^\W\d_]+[³3]?", cell)]
-    return cell in TO_BASE or any(word in UNITS or word in CONTAINERS for word in words)
+    return cell in TO_BASE or any(is_unit(word) or word in CONTAINERS for word in words)
 
 
 def _has_digits(cell: str) -> bool:
@@ -530,9 +531,13 @@ _MONEY: Final = re.compile(
 )
 """Matches a cell that looks like money because it has a currency or cents, such as "2 €/kg"."""
 _COUNTED_CODES: Final = frozenset({"H87", "DZN", "PR", "IE"})
-_MEASURES: Final = "|".join(unit for unit, code in UNITS.items() if code not in _COUNTED_CODES)
+_MEASURES: Final = "|".join(
+    (*(unit for unit, code in UNITS.items() if code not in _COUNTED_CODES), *REGIONAL_UNITS)
+)
 MEASURED: Final = re.compile(rf"(?<![^\W\d_])(?:{_MEASURES})\.?$", re.IGNORECASE)
 """Matches text that ends in a unit of weight, volume, length or time."""
-_UNIT: Final = "|".join(map(re.escape, sorted(UNITS.keys() | CONTAINERS, key=len, reverse=True)))
+_UNIT: Final = "|".join(
+    (FLUID_OUNCE, *sorted({*UNITS, *REGIONAL_UNITS, *CONTAINERS}, key=len, reverse=True))
+)
 _AMOUNT: Final = re.compile(rf"[0-9]+(?:[.,][0-9]+)?\s*(?:{_UNIT})\.?", re.IGNORECASE)
 """Matches a cell that looks like an amount: a number followed by a unit or container."""

@@ -18,11 +18,12 @@ from typing import Final, NamedTuple
 
 from passby.node.features.imports.readers.column_headers import HAGGLING
 from passby.node.parsing.ambiguity import LocaleConventions, Mark
-from passby.node.parsing.amount_words import CONTAINERS, UNITS
+from passby.node.parsing.amount_words import CONTAINERS
 from passby.node.parsing.calendar_words import MONTHS
 from passby.node.parsing.day_phrases import month_first_of
 from passby.node.parsing.money_words import CURRENCIES, EACH, GIFTS, WHOLE
 from passby.node.parsing.numbers import mark_of
+from passby.node.parsing.unit_table import FLUID_OUNCE, code_of
 from passby.node.parsing.word_table_loader import folded, meanings_of
 from passby.node.parsing.word_table_loader import folded_words as words
 from passby.protocol.units import TO_BASE, Unit
@@ -110,7 +111,7 @@ def is_bare(text: str) -> bool:
 
 
 def _is_unit(word: str) -> bool:
-    return word in CONTAINERS or (word in UNITS and UNITS[word] != "LBR")
+    return word in CONTAINERS or code_of(word) not in (None, "LBR") or word in ("lb", "lbs")
 
 
 def joined(text: str) -> str:
@@ -133,9 +134,23 @@ def rent_in(text: str) -> tuple[str, str] | None:
     return None if period is None else (match[1], period)
 
 
-_PRICING_UNITS: Final = {"GRM": "kg", "MLT": "l", "CLT": "l", "DLT": "l", "MIN": "h"}
-"""Maps units that are too small to price individually to the larger unit used in prices."""
-_UNIT: Final = re.compile(r"([^\W\d_]+[³3]?)\s*\.?$")
+_PRICING_UNITS: Final = {
+    "GRM": "kg",
+    "MLT": "l",
+    "CLT": "l",
+    "DLT": "l",
+    "MIN": "h",
+    "ONZ": "lb",
+    "OZA": "",
+    "MMT": "m",
+    "CMT": "m",
+    "INH": "ft",
+}
+"""Maps units that are too small to price individually to the larger unit used in prices.
+
+A price next to fluid ounces is for the whole bottle.
+"""
+_UNIT: Final = re.compile(rf"({FLUID_OUNCE}|[^\W\d_]+[³3]?)\s*\.?$", re.IGNORECASE)
 DOLLARS: Final = CURRENCIES["$"]
 _DOLLAR_WORDS: Final = frozenset(word for word, codes in CURRENCIES.items() if codes == DOLLARS)
 _MONEY_WORD: Final = re.compile(r"[^\W\d_]*\$|[^\W\d_]+")
@@ -165,7 +180,7 @@ def unit_code(text: str) -> str:
     if match is None:
         return ""
     word = match[1]
-    return word if word in TO_BASE else UNITS.get(word.casefold(), "")
+    return word if word in TO_BASE else code_of(word) or ""
 
 
 def priced_unit(text: str, unit: Unit, prices: BarePrices) -> str:

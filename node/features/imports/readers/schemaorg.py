@@ -90,7 +90,7 @@ from passby.node.features.imports.readers.schemaorg_offer_terms import (
 )
 from passby.node.features.imports.readers.table_cells import IMPORT_PAY_MAX, CellParsers
 from passby.node.parsing.ambiguity import UNKNOWN
-from passby.node.parsing.amounts import TypedAmount, amount_in
+from passby.node.parsing.amounts import TypedAmount, amount_in, converted
 from passby.node.parsing.charset import encoding_of
 from passby.node.parsing.gtin import parse_gtin
 from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean
@@ -381,6 +381,9 @@ def _quantity(
         amount = measured(quantity, ("value", "maxValue")) or minimum
         if amount is None:
             amount = priced if isinstance(priced, TypedAmount) else TypedAmount(1, Unit.PIECE)
+        if minimum is not None:
+            minimum = converted(minimum, amount.unit) or minimum
+            amount = converted(amount, minimum.unit) or amount
         if minimum is not None and minimum.unit is not amount.unit:
             raise UsageError("minValue is in another kind of unit", "use one unit for both")
     return amount, minimum.value if minimum else 1

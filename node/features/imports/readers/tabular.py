@@ -74,6 +74,7 @@ from passby.node.features.imports.readers.row_to_listing import RowReader
 from passby.node.features.imports.readers.table_cells import is_mistyped
 from passby.node.features.imports.readers.unrelated_tables import not_goods_warning
 from passby.node.parsing.numbers import shown
+from passby.protocol.customary_units import CUSTOMARY_CODES
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -414,7 +415,7 @@ def _is_measured(layout: Layout, cells: Mapping[str, set[str]]) -> bool:
     return any(MEASURED.search(unit) or unit in _MEASURED_CODES for unit in units)
 
 
-_MEASURED_CODES: Final = frozenset({"KGM", "GRM", "LTR", "MLT", "MTR"})
+_MEASURED_CODES: Final = frozenset({"KGM", "GRM", "LTR", "MLT", "MTR", "MMT", *CUSTOMARY_CODES})
 """UN/CEFACT codes of units of measure that commonly appear in tables."""
 
 
