@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.nlu import reply_words as known
 from passby.node.nlu import slot_values
-from passby.node.nlu.dialogue_context import STEPS_OF_LOTS
 from passby.node.nlu.deferral import line_for_then
+from passby.node.nlu.dialogue_context import STEPS_OF_LOTS
 from passby.node.nlu.parse_result import Question
 from passby.node.nlu.parser import PUBLISHED, read
 from passby.node.nlu.phrase_matcher import plain, words_along

@@ -132,6 +132,7 @@ def meant(
 _CONDITIONAL: Final = listed("when whenever if once wenn sobald falls zodra quand cuando")
 """Words that can make a sentence a rule, as in "sell the milk when it expires in two days"."""
 _OFFER_INTENTS: Final = listed("sell give lend")
+_WANTED_INTENTS: Final = listed("request borrow")
 
 
 def _resolve_listing(
@@ -140,8 +141,10 @@ def _resolve_listing(
     """Resolve a sentence, and parse its listings if it publishes any."""
     rest, verb = take_verb(text)
     label = None if is_question(text.split()) or _is_spoken(text) else take_label(rest)[1]
-    bare = _without_side_terms(text, now) if _CONDITIONAL.isdisjoint(_plain_words(text)) else text
+    bare = _without_side_terms(text, now, known.currency) if _CONDITIONAL.isdisjoint(_plain_words(text)) else text
     resolved = _resolve(bare.split(), commands, now, known)
+    if resolved.line[:1] == ("book",) and resolved.question and says_one_of(bare, _WANTED_INTENTS):
+        resolved = ResolvedAction(("request", "--if-none"))
     command = as_listing_command(resolved.line[0] if resolved.line else None)
     is_other = bool(resolved.line) and command is None
     if is_other and not (label and resolved.line[0] in ("book", "buy", "bid", "edit", "ask")):
@@ -152,7 +155,7 @@ def _resolve_listing(
     if verb or label:
         command = verb or label
         resolved = resolved._replace(line=(str(command), *rest.split()), is_sure=True)
-    elif command and bare != text:
+    elif command:
         resolved = resolved._replace(line=(command, *options, *without_verb(text).split()))
     elif not resolved.line and _is_listing(bare, resolved):
         command = as_listing_command(LISTING_INTENTS[likely_deed(bare)])
@@ -179,11 +182,11 @@ def _plain_words(text: str) -> list[str]:
     return [plain(word) for word in text.split()]
 
 
-def _without_side_terms(text: str, now: Now) -> str:
+def _without_side_terms(text: str, now: Now, currency: str) -> str:
     """Remove the terms that mislead the intent classifier, such as a best-before date."""
     rest, verb = take_verb(text)
     try:
-        terms = take_side_terms(rest, now, is_request=verb == "request")
+        terms = take_side_terms(rest, now, currency, is_request=verb == "request")
     except UsageError:
         return text
     return text if terms.rest == rest or not terms.rest else text.removesuffix(rest) + terms.rest
@@ -204,7 +207,7 @@ def _is_listing(text: str, resolved: ResolvedAction) -> bool:
     intent, question = likely_deed(text), resolved.question
     if question is None or intent not in LISTING_INTENTS or intent == "ride":
         return False
-    group = _OFFER_INTENTS if intent in _OFFER_INTENTS else ("request", "borrow")
+    group = _OFFER_INTENTS if intent in _OFFER_INTENTS else _WANTED_INTENTS
     is_chat = _is_spoken(text) or is_question(text.split())
     return says_one_of(text, group) and not (question.is_left and is_chat)
 

@@ -10,13 +10,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.nlu.listing_core import read_core
-from passby.node.nlu.listing_values import iso_time
+from passby.node.nlu.listing_values import iso_time, values_of
 from passby.node.nlu.parse_result import ReadSentence
 from passby.node.nlu.parser import KnownHere, says_one_of
 from passby.node.nlu.phrase_commands import is_question
 from passby.node.parsing.am_pm import with_clear_hour
 from passby.node.parsing.journey_phrases import on_the_way_note
-from passby.node.parsing.leftovers import check_leftovers
+from passby.node.parsing.leftovers import check_leftovers, check_opening
 from passby.node.parsing.listing_cues import take_label
 from passby.node.parsing.listing_terms import SideTerms, take_side_terms
 from passby.node.parsing.offer_sentence import (
@@ -26,7 +26,6 @@ from passby.node.parsing.offer_sentence import (
 )
 from passby.node.parsing.prices import TypedPrice, parse_price, show_money
 from passby.node.parsing.sentence_audience import check_trust
-from passby.node.parsing.sentence_money import says_free
 from passby.node.parsing.sentence_to_lot import with_hour
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -81,14 +80,17 @@ def read_listing(
     unlabelled, label = take_label(text)
     if label and not is_question(text.split()) and (label == "request") is (command == "request"):
         text, command = unlabelled, label if command == "offer" else command
-    terms = take_side_terms(text, now, is_request=command == "request", is_dated=is_dated)
+    terms = take_side_terms(
+        text, now, known.currency, is_request=command == "request", is_dated=is_dated
+    )
     rest = with_clear_hour(with_hour(terms.rest))
-    intent = _likely_intent(rest, command)
+    intent = _likely_intent(text, command)
     if command == "lend" or (lend is None and intent in ("lend", "borrow")):
         lend = True
-    parts, reading = read_core(rest, intent, now, known, lend=lend)
-    check_trust(" ".join(reading.because), text)
-    check_leftovers(parts.open_name, reading.because, now, known.currency)
+    parts, remarks, words = read_core(rest, intent, now, known, lend=lend)
+    check_opening(text)
+    check_trust(" ".join(remarks), text)
+    check_leftovers(parts.open_name, remarks, now, known.currency)
     price = parts.stated.price
     if command == "give" and price is None:
         parts = parts._replace(stated=parts.stated._replace(price=TypedPrice(0, known.currency)))
@@ -97,6 +99,9 @@ def read_listing(
             _("A gift has no price, but {price} is named.", price=show_money(*price[:2])),
             _("To sell it, use `passby offer`. To give it away, leave the price out."),
         )
+    values = values_of(parts, now)
+    words = {field: phrase for field, phrase in words.items() if field in values}
+    reading = ReadSentence(intent, values, words, because=remarks)
     sentence = complete_sentence(parts, now)
     sentence = with_shelf_life(
         sentence, terms.shelf_life, now, known.currency, known.measure, known.habits
@@ -110,12 +115,12 @@ def _with_side_terms(listing: Listing, terms: SideTerms, now: Now, known: KnownH
     if sentence.price is not None and terms.shelf_life.price_phrase:
         remarks.append(terms.shelf_life.price_phrase)
     if terms.deposit:
-        deposit = parse_price(terms.deposit, known.currency, known.measure, known.habits.mark)
+        currency = sentence.price.currency if sentence.price else known.currency
+        deposit = parse_price(terms.deposit, currency, known.measure, known.habits.mark)
         values["deposit"] = deposit.minor
         remarks.append(_("Deposit: {money}", money=show_money(deposit.minor, deposit.currency)))
-    elif "deposit" in values:
-        money = show_money(values["deposit"], values.get("currency", "EUR"))
-        remarks.append(_("Deposit: {money}", money=money))
+    if sentence.to is not None:
+        values["place"] = sentence.to
     if sentence.best_before_ms is not None:
         values["best_before"] = iso_time(sentence.best_before_ms, now)
     notes = (*sentence.notes, *([on_the_way_note(terms.on_the_way)] if terms.on_the_way else ()))
@@ -128,7 +133,8 @@ def _with_side_terms(listing: Listing, terms: SideTerms, now: Now, known: KnownH
 def _intent(listing: Listing) -> str:
     sentence = listing.sentence
     if listing.command == "request":
-        return "ride" if sentence.to else "borrow" if sentence.is_lent else "request"
+        is_ride = sentence.to is not None or listing.reading.do == "ride"
+        return "ride" if is_ride else "borrow" if sentence.is_lent else "request"
     return "lend" if sentence.is_lent else "give" if sentence.is_free else "sell"
 
 

@@ -1,57 +1,48 @@
 """Reads the name, amount, price and times of a listing from the user's words.
 
-The grammar in `offer_sentence` is exact but knows only fixed forms. The tagger copes with any
-wording but may take part of a name for a value, as in "Sunday Times". So a value that the grammar
-finds stands, and the tagger adds one only where the grammar has none. The tagger also separates
-the name from the words around it, such as "I'm getting rid of my" and "hardly used".
+The grammar in `offer_sentence` is exact, but knows only fixed forms. The tagger copes with any
+wording, but may take part of a name for a value, as in "Sunday Times". So a value that the grammar
+finds stands, and the tagger adds one only where the grammar has none.
 """
 
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from passby.node.nlu.listing_values import parts_of, values_of
-from passby.node.nlu.parse_result import Question, ReadSentence
-from passby.node.nlu.parser import is_filler, read
-from passby.node.nlu.tagger import TOKEN, Tagged, network
-from passby.node.nlu.tokenizer import words_of
+from passby.node.nlu.listing_title import split_title, without_opening
+from passby.node.nlu.listing_values import parts_of
+from passby.node.nlu.parse_result import ReadSentence
+from passby.node.nlu.parser import labelled_values, read
 from passby.node.parsing.calendar_words import NEXT
-from passby.node.parsing.leftovers import NEGATIONS, LeftoverError
-from passby.node.parsing.offer_sentence import ListingParts, read_parts
-from passby.node.parsing.sentence_money import says_free
-from passby.node.parsing.sentence_parts import words_in
-from passby.node.parsing.sentence_words import DENIED, DONE, PERSONS
+from passby.node.parsing.money_words import FOR
+from passby.node.parsing.offer_sentence import (
+    ListingParts,
+    check_price_scope,
+    inferred_amount,
+    read_parts,
+)
+from passby.node.parsing.prices import UnclearCurrency
+from passby.node.parsing.quantity_phrase import tidy_name
+from passby.node.parsing.sentence_parts import GAP, cut, words_in
+from passby.node.parsing.sentence_times import Times
+from passby.node.parsing.sentence_words import COLOURS, DENIED, DONE, PERSONS
 from passby.protocol.errors import UsageError
+from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
-
-    from passby.node.nlu.parser import KnownHere
+    from passby.node.nlu.parser import KnownHere, Labelled
     from passby.node.parsing.datetime_grammar import Now
+
+_TIME_FIELDS: Final = ("at", "from", "until", "every", "lasts")
 
 
 class Core(NamedTuple):
-    """The parts of a listing, and the same values as a `ReadSentence` with the remarks."""
+    """The parts of a listing, the remarks for its description, and the typed words of each value."""
 
     parts: ListingParts
-    reading: ReadSentence
-
-
-_FIELD_GROUPS: Final = {
-    "price": ("price", "currency"),
-    "per": ("per",),
-    "amount": ("amount",),
-    "at_most": ("at_most",),
-    "time": ("at", "from", "until", "every", "lasts"),
-}
-_FLAGS: Final = {
-    "price": "--price",
-    "per": "--per",
-    "amount": "--amount",
-    "at_most": "--per-person",
-    "time": "--window",
-}
+    remarks: tuple[str, ...]
+    words: dict[str, str]
 
 
 def read_core(text: str, intent: str, now: Now, known: KnownHere, *, lend: bool | None) -> Core:
@@ -65,146 +56,171 @@ def read_core(text: str, intent: str, now: Now, known: KnownHere, *, lend: bool 
         lend: whether the listing is a loan, or None to infer that from the text.
 
     Raises:
-        UsageError: the text has no name, or a value is invalid, ambiguous or unaccounted for.
+        UsageError: the text has no name, or a value is invalid or ambiguous.
     """
-    spans = network().labelled(text)[1] if TOKEN.search(text) else []
-    reading = read(text, now, known, do=intent)
-    if isinstance(reading, Question) and _is_about_which_week(reading, text):
-        raise UsageError(reading.question)
-    is_tagged = isinstance(reading, ReadSentence) and not re.search('["“„«]', text)
-    try:
-        parts = read_parts(
-            _without_opening(text, spans), now, known.currency, known.measure, known.habits, lend=lend
-        )
-    except UsageError:
-        if isinstance(reading, Question) or not is_tagged or "price" not in reading.values:
-            raise
-        return Core(parts_of(reading, now, lend=lend), reading)
-    values = values_of(parts, now)
-    if isinstance(reading, Question) or not is_tagged:
-        return _by_grammar(parts, values, intent, text, spans)
-    missed = [group for group in _only_in(reading.values, values) if _is_value(group, reading, parts, text)]
-    try:
-        tagged = parts_of(reading, now, lend=parts.lend)
-    except UsageError:
-        tagged = parts
-    differing = set(_differences(values_of(tagged, now), values))
-    if differing <= set(missed) and not _has_grammar_only_terms(parts):
-        if missed:
-            return Core(tagged, reading)
-        stated = parts.stated._replace(name=tagged.stated.name, place=None)
-        if parts.has_amount and not getattr(stated.amount, "words", ""):
-            stated = stated._replace(amount=_with_container(tagged, parts))
-        return Core(parts._replace(stated=stated, open_name=tagged.open_name), reading)
-    for group in missed:
-        words = next(reading.words[key] for key in _FIELD_GROUPS[group] if key in reading.words)
-        if words in parts.open_name:
-            raise LeftoverError(words, _FLAGS[group])
-    return _by_grammar(parts, values, intent, text, spans)
-
-
-def _with_container(tagged: ListingParts, parsed: ListingParts) -> Any:
-    """Return the grammar's amount, or the tagger's if that also names the container."""
-    return tagged.stated.amount if getattr(tagged.stated.amount, "words", "") else parsed.stated.amount
-
-
-def _is_about_which_week(question: Question, text: str) -> bool:
-    """Return whether the question is about "next friday", which the grammar would guess."""
-    asked = " ".join(question.words).casefold().split()
-    return not question.is_left and not NEXT.isdisjoint(asked) and '"' not in text
-
-
-def _has_grammar_only_terms(parts: ListingParts) -> bool:
-    stated = parts.stated
-    is_falling = stated.price is not None and bool(stated.price.knots)
-    return is_falling or bool(stated.trusted_until_ms or stated.container or parts.times.other_days)
-
-
-def _without_opening(text: str, spans: list[Tagged]) -> str:
-    """Remove the filler words before the first value, unless they may change its meaning."""
-    if len(spans) < 2 or spans[0].label:
-        return text
-    opening = words_of(text[: spans[0].end])
-    is_plain = all(is_filler(word) and word.low not in NEGATIONS for word in opening)
-    is_free = says_free(text) and not says_free(text[spans[1].start :])
-    is_name = opening and all(word.text[0].isupper() for word in opening) and not opening[1:]
-    if not opening or not is_plain or (is_name and spans[1].label == "thing"):
-        return text
-    if spans[1].label not in ("thing", "amount"):
-        return text  # the last word may be the "for" of a price, or the "to" of a ride
-    return ("free, " if is_free else "") + text[spans[1].start :]
-
-
-def _only_in(tagged: dict[str, Any], parsed: dict[str, Any]) -> Iterator[str]:
-    for group, keys in _FIELD_GROUPS.items():
-        if not tagged.keys().isdisjoint(keys) and parsed.keys().isdisjoint(keys):
-            yield group
-
-
-def _differences(tagged: dict[str, Any], parsed: dict[str, Any]) -> Iterator[str]:
-    for group in _FIELD_GROUPS:
-        if _comparable(group, tagged) != _comparable(group, parsed):
-            yield group
-
-
-def _comparable(group: str, values: dict[str, Any]) -> object:
-    amount = (values.get("amount", 1), values.get("unit", "piece") if "amount" in values else "piece")
-    if group == "amount":
-        return amount
-    if group == "per":
-        per = (values.get("per", "all"), values.get("per_unit", "piece"))
-        return None if "price" not in values or per[0] == "all" or per == amount else per
-    return tuple(values.get(key) for key in _FIELD_GROUPS[group])
-
-
-def _is_value(group: str, reading: ReadSentence, parts: ListingParts, text: str) -> bool:
-    """Return whether words that only the tagger takes for a value are one, and not part of a name."""
-    words = next((reading.words[key] for key in _FIELD_GROUPS[group] if key in reading.words), "")
-    match = re.search(rf"(?<!\w){re.escape(words)}(?!\w)", text)
-    if not words or match is None:
-        return False
-    before, after = text[: match.start()], text[match.end() :]
-    previous = {word.low for word in words_in(before)[-2:] if not word.is_last or before[-2:] != ", "}
-    name = reading.words.get("thing", "\n")
-    if group == "price":
-        return parts.stated.per_person is None
-    if group == "at_most":
-        return not PERSONS.isdisjoint(word.low for word in words_in(text)) or "max" in text
-    if group == "time":
-        is_attribute = after.startswith(f" {name}") and not reading.values.keys() & {"every", "until"}
-        is_denied = not DENIED.isdisjoint({*previous, *words.casefold().split()})
-        return not (is_attribute or is_denied or DONE & previous)
-    if group == "amount":
-        is_in_name = parts.open_name.startswith(words) or before.endswith(f"{name} ")
-        return reading.values.get("unit", "piece") in ("piece", "seat") and not is_in_name
-    return True
-
-
-_REMARK_LABELS: Final = frozenset({"why", "left", "old", ""})
+    if intent == "ride" and isinstance(ride := read(text, now, known, do=intent), ReadSentence):
+        return _ride_request(ride, now)
+    labelled = labelled_values(text, intent, now, known)
+    for doubt in labelled.doubts:
+        if not NEXT.isdisjoint(" ".join(doubt.words).casefold().split()) and '"' not in text:
+            raise UsageError(doubt.question)  # the grammar would guess which "next friday" it is
+    parts = _by_grammar(without_opening(text, labelled.spans), labelled, now, known, lend=lend)
+    parts = _with_tagged_values(parts, labelled.reading, text, now)
+    name, remarks = split_title(parts.stated.name, parts.open_name, text, labelled.spans)
+    open_name = name if parts.open_name == parts.stated.name else parts.open_name
+    parts = parts._replace(stated=parts.stated._replace(name=name), open_name=open_name)
+    return Core(parts, remarks, labelled.reading.words)
 
 
 def _by_grammar(
-    parts: ListingParts, values: dict[str, Any], intent: str, text: str, spans: list[Tagged]
-) -> Core:
-    """Return the grammar's result, with the clauses that the tagger calls remarks as such."""
-    name, *clauses = parts.stated.name.split(", ")
-    remarks = [
-        clause
-        for clause in clauses
-        if clause in parts.open_name and _is_labelled(clause, _REMARK_LABELS, text, spans)
-    ]
+    text: str, labelled: Labelled, now: Now, known: KnownHere, *, lend: bool | None
+) -> ListingParts:
+    """Run the grammar, with the conventions that the sentence's language implies."""
+    habits = known.habits
+    if habits.mark is None and re.search(r"\d[.,]\d{3}\b", text) and "price" in labelled.reading.values:
+        habits = habits._replace(mark="." if re.search(r"\d,\d{3}\b", text) else ",")
+    try:
+        return read_parts(text, now, known.currency, known.measure, habits, lend=lend)
+    except UnclearCurrency as error:
+        if error.code != "USD":
+            raise
+        # Outside the countries that have their own dollar, "$" means the US dollar.
+        return read_parts(text, now, error.code, known.measure, habits, lend=lend)
 
-    def without_remarks(title: str) -> str:
-        return ", ".join(clause for clause in title.split(", ") if clause not in remarks)
 
-    name = without_remarks(parts.stated.name)
-    parts = parts._replace(
-        stated=parts.stated._replace(name=name), open_name=without_remarks(parts.open_name)
+def _ride_request(reading: ReadSentence, now: Now) -> Core:
+    """Return a request for a lift, which is named after its destination."""
+    place = reading.values.get("place")
+    name = f"ride to {place}" if place else "ride"
+    values = {key: value for key, value in reading.values.items() if key != "thing"}
+    seats = {"unit": "seat"} if "amount" in values else {}
+    parts = parts_of(reading._replace(values=values | seats), now, lend=False)
+    parts = parts._replace(stated=parts.stated._replace(name=name), open_name=name)
+    return Core(parts, reading.because, reading.words)
+
+
+def _with_tagged_values(
+    parts: ListingParts, reading: ReadSentence, text: str, now: Now
+) -> ListingParts:
+    """Add the values that the tagger found in what the grammar left over for the name."""
+    try:
+        tagged = parts_of(reading, now, lend=parts.lend)
+    except UsageError:
+        return parts
+    stated, name = parts.stated, parts.open_name
+    if name != stated.name and tagged.stated.name not in name:
+        return parts  # the user has put the name in quotes
+
+    def take(*fields: str) -> bool:
+        """Cut the words of the fields out of the name, and return whether they were there."""
+        nonlocal name
+        phrases = {reading.words[field] for field in fields if field in reading.words}
+        matches = [match for phrase in phrases if (match := _find(phrase, name))]
+        for match in sorted(matches, key=lambda match: -match.start()):
+            name = cut(name, *match.span())
+        return bool(matches)
+
+    price = tagged.stated.price
+    is_price = stated.per_person is None and not _may_be_in_name(reading, text)
+    if price and stated.price is None and is_price and take("price"):
+        take("per")
+        stated = stated._replace(price=price if "per" in reading.values else price._replace(per=None))
+    elif price and stated.price and stated.price.per is None and take("per"):
+        stated = stated._replace(price=stated.price._replace(per=price.per))
+    has_amount = parts.has_amount
+    if not has_amount and _is_count(reading, tagged, name) and take("amount"):
+        stated, has_amount = stated._replace(amount=tagged.stated.amount), True
+    is_limit = "max" in text.casefold() or not PERSONS.isdisjoint(w.low for w in words_in(text))
+    if stated.per_person is None and tagged.stated.per_person and is_limit and take("at_most"):
+        stated = stated._replace(per_person=tagged.stated.per_person)
+    times = parts.times
+    if _has_more_times(tagged.times, times) and _is_time(reading, text) and _take_time(reading, name):
+        name, times = _take_time(reading, name), tagged.times
+    if name == parts.open_name:
+        return parts
+    if not has_amount:
+        stated = stated._replace(amount=inferred_amount(stated.price, stated.per_person))
+    name = tidy_name(name)
+    if not name:
+        return parts
+    price_words = reading.words.get("price", "")
+    if stated.price and stated.price.per is None and re.search(rf"(?i)\b(?:{'|'.join(FOR)}) {re.escape(price_words)}", text):
+        stated = stated._replace(price=stated.price._replace(per="all"))
+    if price_words:
+        check_price_scope(stated, price_words, has_amount=has_amount)
+    full_name = name if parts.open_name == parts.stated.name else parts.stated.name
+    return parts._replace(
+        stated=stated._replace(name=full_name), times=times, has_amount=has_amount, open_name=name
     )
-    return Core(parts, ReadSentence(intent, values | {"thing": name}, {}, because=tuple(remarks)))
 
 
-def _is_labelled(clause: str, labels: Collection[str], text: str, spans: list[Tagged]) -> bool:
-    start = text.rfind(clause)
-    inside = [span for span in spans if span.start < start + len(clause) and span.end > start]
-    return start > 0 and bool(inside) and all(span.label in labels for span in inside)
+def _may_be_in_name(reading: ReadSentence, text: str) -> bool:
+    """Return whether the tagger's price is a bare number right after the name, as in "eggs 30"."""
+    number = reading.words.get("price", "")
+    is_bare = number.isdecimal() and "per" not in reading.values
+    return is_bare and f"{reading.words.get('thing')} {number}" in text
+
+
+def _find(phrase: str, text: str) -> re.Match[str] | None:
+    matches = list(re.finditer(rf"(?<![\w./-]){re.escape(phrase)}(?![\w/%-]|\.\d)", text))
+    return matches[-1] if matches else None
+
+
+def _is_count(reading: ReadSentence, tagged: ListingParts, name: str) -> bool:
+    """Return whether the tagger's amount is one, and not a size or a part of the name.
+
+    The grammar has already judged a number that starts the name, or that directly follows it.
+    """
+    words = reading.words.get("amount", "")
+    match = _find(words, name) if tagged.has_amount and words else None
+    if match is None:
+        return False
+    before = name[: match.start()]
+    follows_name = before.rstrip(" ").endswith(reading.words.get("thing", GAP))
+    is_clause = before.endswith(", ") and name[match.end() : match.end() + 1] in ("", ",")
+    is_pieces = tagged.stated.amount.unit is Unit.PIECE
+    is_sold_by_measure = reading.values.get("per_unit") == reading.values.get("unit", "")
+    if not before or follows_name or before.casefold().endswith((" of ", " de ")):
+        return is_sold_by_measure
+    return is_sold_by_measure or (is_pieces and not (is_clause and " " in words))
+
+
+def _has_more_times(tagged: Times, parsed: Times) -> bool:
+    return any((tagged.span, tagged.until_ms, tagged.every_s, tagged.lent_s)) and tagged != parsed
+
+
+def _time_words(reading: ReadSentence) -> str:
+    return next((reading.words[field] for field in _TIME_FIELDS if field in reading.words), "")
+
+
+def _take_time(reading: ReadSentence, name: str) -> str:
+    """Return `name` without what it has of the tagger's time, or "" if it has none of it.
+
+    The grammar may have read the other part, as in "tomorrow between 3 and 5".
+    """
+    words = _time_words(reading).split()
+    for size in range(len(words), 0, -1):
+        for start in range(len(words) - size + 1):
+            phrase = " ".join(words[start : start + size]).strip(",")
+            if (size > 1 or len(words) == 1 or len(phrase) > 3) and (match := _find(phrase, name)):
+                return cut(name, *match.span())
+    return ""
+
+
+def _is_time(reading: ReadSentence, text: str) -> bool:
+    """Return whether the tagger's time is that of the listing.
+
+    It is not in "Sunday Times", "iPhone, midnight", "baked today" and "not on Sundays".
+    """
+    words = _time_words(reading)
+    match = _find(words, text)
+    if match is None:
+        return False
+    before, after = text[: match.start()], text[match.end() :]
+    previous = {word.low for word in words_in(re.split(r"[,;]", before)[-1])[-2:]}
+    name = reading.words.get("thing", GAP)
+    is_deadline = not reading.values.keys().isdisjoint(("every", "until"))
+    is_attribute = after.startswith(f" {name}") and not (is_deadline and before)
+    is_colour = words.casefold() in COLOURS
+    is_denied = not DENIED.isdisjoint({*previous, *words.casefold().split()})
+    return not (is_attribute or is_colour or is_denied or DONE & previous)

@@ -67,17 +67,16 @@ def quantity(value: float, unit_name: str | None) -> TypedAmount:
 
 
 def parts_of(reading: ReadSentence, now: Now, *, lend: bool | None) -> ListingParts:
-    """Build the parts of a listing from a tagged sentence that has a `thing` or a `place`.
+    """Build the parts of a listing from a tagged sentence.
 
     Raises:
         UsageError: the per-person limit and the amount are in different units.
     """
     values = reading.values
-    unit = values.get("unit", "seat" if "place" in values and "amount" in values else None)
+    unit = values.get("unit")
     amount = quantity(values["amount"], unit) if "amount" in values else None
-    if "place" in values:
-        name = f"ride to {values['place']}"
-    else:
+    name = ""
+    if values.get("thing"):
         container, name = counted(str(values["thing"]))
         if container and (amount or ONE).unit is Unit.PIECE:
             count = (amount or ONE).value

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 from datetime import timedelta
-from functools import cache
+from functools import cache, partial
 from typing import Any, Final, NamedTuple
 
 from passby.node.nlu import slot_values
@@ -114,6 +114,33 @@ def read(
         return _read(text, now, known or KnownHere(), do)
     except UnclearError as unclear:
         return unclear.question
+
+
+class Labelled(NamedTuple):
+    """What `labelled_values` found: the labelled spans, their values, and the ambiguous ones."""
+
+    spans: list[Tagged]
+    reading: ReadSentence
+    doubts: list[Question]
+
+
+def labelled_values(text: str, intent: str, now: Now, known: KnownHere) -> Labelled:
+    """Label the description of a listing, and parse each span that has a clear value.
+
+    Unlike `read`, this skips a span that cannot be parsed. The caller must account for its words.
+    """
+    tagged = network().labelled(text)[1] if TOKEN.search(text) else []
+    spans = relabelled(tagged, text, is_edit=False, is_published=True) if tagged else []
+    collector = _CollectedValues(intent, text, now, writing_of(text, known))
+    doubts = []
+    for step in (*(partial(collector.take, span) for span in spans), collector.values_together):
+        try:
+            step()
+        except UnclearError as unclear:
+            if not unclear.question.is_left:
+                doubts.append(unclear.question)
+    reading = ReadSentence(intent, collector.values, collector.said, (), tuple(collector.because))
+    return Labelled(spans, reading, doubts)
 
 
 def is_for_all(text: str) -> bool:

@@ -54,7 +54,14 @@ _PRICE_CONDITION: Final = re.compile(
     r"|(?<![\w.,])\d+ (?:for|für|voor|pour|por) (?:\d+(?:[.,]\d\d)?$|[€$£])"
 )
 _LONE_NUMBER: Final = re.compile(r"(?:about |ca\.? |~)?(?!(?:19|20)\d\d$)\d+(?:[.,]\d+)*")
-_ALTERNATIVES: Final = re.compile(r"(?i)^\d\S* (?:or|oder) \d\S*|^(?:or|oder)\b.*")
+_ALTERNATIVES: Final = re.compile(r"(?i)^\d\S* (?:or|oder) \d\S*")
+
+
+def check_opening(text: str) -> None:
+    """Raise `LeftoverError` if a description starts like "or lend" or "not", after the verb."""
+    first = text.partition(" ")[0]
+    if first in ("or", "oder", "not", "nicht", "niet", "whether", "unless"):
+        raise LeftoverError(first, "--title")
 
 
 def check_leftovers(title: str, remarks: tuple[str, ...], now: Now, currency: str) -> None:

@@ -13,7 +13,7 @@ from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.former_price import split_former_prices
 from passby.node.parsing.journey_phrases import check_no_route, take_on_the_way
 from passby.node.parsing.numbers import DIGITS
-from passby.node.parsing.sentence_money import money_in
+from passby.node.parsing.sentence_money import is_side_price, money_in
 from passby.node.parsing.sentence_parts import GAP, cut
 from passby.node.parsing.sentence_per_person_limits import take_haggling
 from passby.node.parsing.sentence_words import PLEDGES
@@ -42,7 +42,9 @@ class SideTerms(NamedTuple):
     on_the_way: str = ""
 
 
-def take_side_terms(text: str, now: Now, *, is_request: bool, is_dated: bool = False) -> SideTerms:
+def take_side_terms(
+    text: str, now: Now, currency: str, *, is_request: bool, is_dated: bool = False
+) -> SideTerms:
     """Cut the side terms out of a description.
 
     `is_dated` means that the goods have a best-before date even if the text has none. In a request,
@@ -61,9 +63,37 @@ def take_side_terms(text: str, now: Now, *, is_request: bool, is_dated: bool = F
     rest, deposit = _take_deposit(shelf_life.rest)
     rest, former_prices = split_former_prices(rest)
     rest, haggling, __ = take_haggling(rest)
+    rest = _with_currency(rest, currency, is_request=is_request)
     rest = _without_price_range(_rejoined(rest), is_request=is_request)
-    remarks = tuple(filter(None, (*former_prices, haggling)))
+    pickup = _PICKUP_TERMS.search(quotes_masked(rest))
+    if pickup and pickup["cash"]:  # the grammar removes the others, and infers a sale from them
+        rest = _rejoined(cut(rest, *pickup.span()))
+    remarks = tuple(filter(None, (*former_prices, pickup and pickup[0], haggling)))
     return SideTerms(rest, shelf_life, deposit, remarks, on_the_way)
+
+
+_PICKUP_TERMS: Final = re.compile(
+    r"\b(?:(?P<cash>cash (?:only )?(?:on|at|upon) (?:collection|pick[ -]?up))"
+    r"|(?:collection|pick ?up) only|buyer (?:to collect|collects)|nur abholung"
+    r"|nur (?:an )?selbstabholer|alleen (?:ophalen|afhalen))\b",
+    re.IGNORECASE,
+)
+_NUMBER: Final = rf"{DIGITS}(?:\s?[-–]\s?{DIGITS})?"
+_CLAUSE_END: Final = r"(?=\s*(?:$|[,;\n]|\.\s|\.$)|\s(?:each|per|for)\b)"
+_ASKING: Final = r"asking(?: price)?|price|preis|prijs|vraagprijs|prix|precio"
+_LIMIT: Final = r"budget(?: is| of)?|pay(?: up to)?"
+
+
+def _with_currency(text: str, currency: str, *, is_request: bool) -> str:
+    """Mark a bare number as the price after a word such as "asking", or before a cut "ono"."""
+    if any(not is_side_price(clause) and money_in(clause) for clause in text.split(", ")):
+        return text
+    cue = rf"\b(?:{_LIMIT if is_request else _ASKING}):?\s(?P<cued>{_NUMBER}){_CLAUSE_END}"
+    match = re.search(rf"{cue}|(?<=\s)(?P<haggled>{DIGITS})(?={GAP})", text, re.IGNORECASE)
+    if match is None:
+        return text
+    number = match["cued"] or match["haggled"]
+    return f"{text[: match.start()].rstrip(' ,')}, {number} {currency}{text[match.end() :]}"
 
 
 def _rejoined(text: str) -> str:
@@ -72,6 +102,7 @@ def _rejoined(text: str) -> str:
     return ", ".join(filter(None, (part.strip(" ,;.") for part in text.split(GAP))))
 
 
+_BARE_NUMBER: Final = re.compile(rf"(?<![\w.,]){DIGITS}(?![\w%])")
 _PLEDGE: Final = "|".join(sorted(PLEDGES))
 _BEFORE_DEPOSIT: Final = re.compile(
     r"(?:\b(?:with|plus|and|against|mit|und|gegen|met|en|avec|con)\s|\+\s?)?(?:\b(?:an?|une)\s)?"
@@ -87,7 +118,8 @@ _AFTER_DEPOSIT: Final = re.compile(
 def _take_deposit(text: str) -> tuple[str, str]:
     """Cut out "20 euro deposit" or "deposit 20 euro", and return the rest and the sum."""
     masked = quotes_masked(text)
-    for money in reversed(money_in(masked)):  # the last sum of "5 euro deposit 20 euro"
+    # The deposit is the last sum of "5 euro deposit 20 euro".
+    for money in (*reversed(money_in(masked)), *_BARE_NUMBER.finditer(masked)):
         before = _BEFORE_DEPOSIT.search(masked, 0, money.start())
         assert before is not None
         after = _AFTER_DEPOSIT.match(masked, money.end())

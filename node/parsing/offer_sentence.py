@@ -31,7 +31,6 @@ from passby.node.parsing.quantity_phrase import (
 from passby.node.parsing.sentence_audience import TrustedFirst, check_trust, take_trust
 from passby.node.parsing.sentence_money import (
     Falling,
-    Priced,
     falling_price,
     take_bare_price,
     take_falling,
@@ -201,10 +200,10 @@ def read_parts(
         if priced.is_for_all and per_person is not None and extracted.amount is None:
             # "for 3 euro, six a person"
             sentence = sentence._replace(price=price._replace(per=per_person))
-        elif not is_for_all:
-            _check_price_scope(priced, price, sentence, is_guess=extracted.amount is None)
-        else:
+        elif is_for_all:
             sentence = sentence._replace(price=price._replace(per="all"))
+        else:
+            check_price_scope(sentence, priced.said, has_amount=extracted.amount is not None)
     return ListingParts(
         sentence,
         times,
@@ -333,24 +332,25 @@ def _take_valid_times(text: str, now: Now) -> Times:
         return Times(text)
 
 
-def _check_price_scope(
-    priced: Priced, price: TypedPrice, sentence: Sentence, *, is_guess: bool
-) -> None:
+def check_price_scope(sentence: Sentence, said: str, *, has_amount: bool) -> None:
     """Reject a price for several units that does not say whether it is for each or for all.
 
-    A price for a weight, volume or number of seats is accepted, unless the total amount was guessed
-    from a per-person limit.
+    `said` is the sum as typed. A price for a weight, volume or number of seats is accepted, unless
+    the total amount was guessed from a per-person limit.
 
     Raises:
         AmbiguousInput: the price could be either.
     """
-    money = f"{priced.said} {price.currency}" if priced.said[-1:].isdecimal() else priced.said
+    price, is_guess = sentence.price, not has_amount
+    if price is None or not price.minor or price.per is not None or sentence.amount.value == 1:
+        return
+    money = f"{said} {price.currency}" if re.fullmatch(r"[\d.,]+", said) else said
     is_shared = sentence.per_person is not None and is_guess
     if sentence.amount.unit is Unit.PIECE or (sentence.amount.unit is Unit.SEAT and is_shared):
-        raise AmbiguousInput(priced.said, (f"{money} each", f"{money} for all"))
+        raise AmbiguousInput(said, (f"{money} each", f"{money} for all"))
     if sentence.per_person is not None and is_guess:  # "2 kilo per person, 5 euro"
         share = show_amount(sentence.per_person)
-        raise AmbiguousInput(priced.said, (f"{money} per {share}", f"{money} in all"))
+        raise AmbiguousInput(said, (f"{money} per {share}", f"{money} in all"))
 
 
 def _unit_of(amount: TypedAmount | None) -> Unit | None:
@@ -366,7 +366,11 @@ def _extract_amount(
     """
     priced_in = per.unit if isinstance(per, TypedAmount) else None
     extracted = take_amount(text, measure, habits.mark, priced_in)
-    if per != ONE or extracted.amount is None or extracted.amount.unit in (Unit.PIECE, Unit.SEAT):
+    if extracted.amount is None or extracted.amount.unit in (Unit.PIECE, Unit.SEAT):
+        return extracted
+    if priced_in is Unit.MINUTE and extracted.amount.unit is not Unit.MINUTE:
+        return ExtractedAmount(None, text)  # "trailer 750 kg, 15 euro a day"
+    if per != ONE:
         return extracted
     first, comma, rest = text.partition(",")  # "5 jars of honey, 500 g, 6 euro each"
     counted = take_amount(first, measure, habits.mark)

@@ -49,11 +49,12 @@ from passby.node.parsing.day_phrases import normalise_day_phrases
 from passby.node.parsing.money_words import FOR
 from passby.node.parsing.month_arithmetic import MONTH_S, months_said
 from passby.node.parsing.sentence_parts import GAP, SaidWord, cut, words_in
-from passby.node.parsing.sentence_words import DENIED, DONE, LOOSE, RESERVED
+from passby.node.parsing.sentence_words import COLOURS, DENIED, DONE, LOOSE, RESERVED
 
 _DAY_S: Final = 86_400
 _TIME_WORDS_MAX: Final = 9
 """Maximum number of words in a time, as in "from Thursday 24 December 18:00 to 20:00"."""
+_ARTICLES: Final = frozenset({"ein", "eine", "einen", "een", "un", "une", "una"})
 _TIMES_MAX: Final = 4
 """Maximum number of times in one sentence: pickup, expiry, duration and repeat interval."""
 _HOUR: Final = re.compile(r"([01]?[0-9]|2[0-4])(?:[:.]([0-5][0-9]))?([ap]\.?m\.?|h[0-5][0-9]|uhr)?")
@@ -153,6 +154,10 @@ def _next(so_far: Times, now: Now) -> Times | None:
             if run[-1].is_last and word.is_last and word.text.isdecimal():
                 break  # the 2 in "14 February, 2, 80 euro each" is not part of the date
             run.append(word)
+        if run[1:] and run[-1].low in _ARTICLES and run[-2].low not in AT and not run[-1].is_last:
+            run.pop()  # "bis morgen Abend eine Leiter" is not at one o'clock
+        if not run[1:] and first.low in COLOURS and index and not words[index - 1].is_last:
+            continue  # "iPhone 13 midnight"
         for size in range(len(run), 0, -1):
             next_word = words[index + size] if index + size < len(words) else None
             if next_word is not None and GAP in text[run[size - 1].end : next_word.start]:
