@@ -13,7 +13,7 @@ from typing import Final, Literal, NamedTuple
 
 from passby.node.parsing.ambiguity import AmbiguousInput, Mark
 from passby.node.parsing.amount_words import NUMBERS, PARTS
-from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount, show_amount
+from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
 from passby.node.parsing.currency_words import currencies_named, is_currency_word, word_key
 from passby.node.parsing.limits import TYPED_MAX
 from passby.node.parsing.money_words import (
@@ -29,6 +29,7 @@ from passby.node.parsing.money_words import (
 )
 from passby.node.parsing.numbers import DIGITS, ascii_digits, meanings, parse_number, shown
 from passby.node.parsing.times import parse_moment
+from passby.node.parsing.unit_prices import show_per, unit_price
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
@@ -86,21 +87,7 @@ class TypedPrice(NamedTuple):
         Raises:
             UsageError: the price is per a different unit from that of `amount`.
         """
-        if self.per is None:
-            is_per_piece = amount.unit in (Unit.PIECE, Unit.SEAT)
-            return Price(self.minor, 1 if is_per_piece else amount.value, self.currency, self.knots)
-        if self.per == "all":
-            return Price(self.minor, amount.value, self.currency, self.knots)
-        if self.per.unit is not amount.unit:
-            raise UsageError(
-                _(
-                    "the price is per {per}, the amount is {amount}",
-                    per=show_amount(self.per),
-                    amount=show_amount(amount),
-                ),
-                "give the price for an amount of the same kind, or for all of it: 4EUR in all",
-            )
-        return Price(self.minor, self.per.value, self.currency, self.knots)
+        return unit_price(Price(self.minor, 1, self.currency, self.knots), self.per, amount)
 
 
 def parse_price(
@@ -341,8 +328,7 @@ def parse_terms(
         raise UsageError(
             _("a price moves at most {value} times", value=KNOTS_MAX - 1), "name fewer times"
         )
-    base = first.price(amount)
-    return Price(base.minor, base.per_amount, base.currency, tuple(knots))
+    return first._replace(knots=tuple(knots)).price(amount)
 
 
 def _later(text: str, first: TypedPrice, measure: Measure | None, mark: Mark | None) -> int:
@@ -426,7 +412,7 @@ def show_price(price: Price, unit: Unit, at_ms: int) -> str:
         return money
     if price.per_amount == 1 and unit is Unit.PIECE:
         return f"{money} each"
-    return f"{money} per {show_amount(TypedAmount(price.per_amount, unit)).removeprefix('1 ')}"
+    return f"{money} per {show_per(price, unit)}"
 
 
 # Locating a sum of money in text: a number next to a currency symbol, code or word.

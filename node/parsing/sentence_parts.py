@@ -153,7 +153,7 @@ def cut(text: str, start: int, end: int) -> str:
 
 _SINGLE_QUANTITY: Final = {
     Unit.PIECE: 1, Unit.SEAT: 1, Unit.MINUTE: 60,
-    Unit.GRAM: 1000, Unit.MILLILITRE: 1000, Unit.METRE: 1,
+    Unit.GRAM: 1000, Unit.MILLILITRE: 1000, Unit.METRE: 1, Unit.MILLIMETRE: 1000,
 }  # fmt: skip
 """The quantity of each unit that counts as one: a piece, an hour, a kilogram and so on.
 

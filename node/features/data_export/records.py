@@ -23,6 +23,7 @@ from passby.node.home.config import KEYS
 from passby.node.home.data_directory import Home
 from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
 from passby.node.parsing.json_value import Json, to_jsonable
+from passby.node.parsing.lot_fields import terms_json
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import PLACED_TYPES, EntryType
@@ -188,9 +189,7 @@ class ExportRecords:
 def _payload_json(listing: Offer | Request) -> Json:
     """Return a listing's payload as JSON, in the same form as the API uses."""
     payload: Json = to_jsonable(msgspec.to_builtins(listing, builtin_types=(bytes,)))
-    payload["price"] = dict(
-        zip(("minor", "per_amount", "currency", "knots"), payload["price"], strict=True)
-    )
+    payload["price"] = {"knots": [], **terms_json(listing.price)}
     if listing.window is not None:
         payload["window"] = shown_window(listing.window)
     if isinstance(listing, Offer) and listing.pictures:
