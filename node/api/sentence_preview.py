@@ -8,6 +8,7 @@ others from being parsed.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Annotated, Any, Final, Literal, TypeVar
 
 import msgspec
@@ -22,7 +23,8 @@ from passby.node.feature import route
 from passby.node.home.config import Config
 from passby.node.home.named_places import OwnPlaces
 from passby.node.nlu.action_ranking import Situation
-from passby.node.nlu.canonical_sentence import CARRIED, offer_text
+from passby.node.nlu.listing import Listing, read_listing
+from passby.node.parsing.listing_cues import take_verb
 from passby.node.nlu.clause_splitting import steps_in
 from passby.node.nlu.dialogue_context import Subject
 from passby.node.nlu.dispatch import as_json, meant
@@ -47,6 +49,8 @@ from passby.node.parsing.sentence_to_lot import (
     changed_fields,
     loan_notes,
     lot_facts,
+    lot_of_sentence,
+    price_of_sentence,
     name_for_all,
     said_besides,
     with_hour,
@@ -132,16 +136,12 @@ class ParsePreviewApi(RunningApiComponent):
     def _parse_listing(self, body: UnderstandBody) -> tuple[Json, SuggestPriceBody | None]:
         """Return the response, and the goods to price if the offer needs a suggestion."""
         parser = _InputParser(self._running.config(), self._node.clock(), body.measure)
-        words = with_hour(" ".join(body.words.split()))
-        rest, on_the_way = take_on_the_way(words) if body.side == "request" else (words, "")
-        check_no_route(rest)
+        words = " ".join(body.words.split())
         try:
-            sentence = parser.listing(with_clear_hour(rest), body)
+            sentence = parser.listing(words, body)
         except (AmbiguousInput, AmbiguousMeasure) as error:
             empty_result: Json = {"lot": None, "every_s": None, "notes": [], "understood": []}
-            return empty_result | _ambiguity_json(error, words), None
-        if on_the_way:
-            sentence = sentence._replace(notes=(*sentence.notes, on_the_way_note(on_the_way)))
+            return empty_result | _ambiguity_json(error, with_hour(words)), None
         field_errors: dict[str, Json] = {}
 
         def parse_field(field: str, parse: Callable[[str], T], default: T) -> T:
@@ -156,21 +156,13 @@ class ParsePreviewApi(RunningApiComponent):
                 return default
 
         amount = parse_field("amount", parser.amount, sentence.amount)
-        lot: dict[str, Any] = {
-            "side": body.side,
-            "name": name_for_all(sentence, amount),
-            "unit": amount.unit.value,
-            "amount": amount.value,
-            "price": parse_field(
-                "price",
-                lambda text: parser.terms(text, amount),
-                self._price_json(sentence, amount, parser.currency, body),
-            ),
-            **self._extra_fields(sentence, body, field_errors),
-        }
-        if body.side == "offer" and (body.lend or sentence.is_lent):
-            lot["lent_s"] = lot["lent_s"] or LENT_FOR_S
-        lot["until_ms"] = parse_field("until", parser.until, lot["until_ms"])
+        lot = self._fields(sentence, amount, body, field_errors)
+        lot["price"] = parse_field(
+            "price",
+            lambda text: parser.terms(text, amount),
+            _price_json(body.side, sentence, amount, parser.currency),
+        )
+        lot["until_ms"] = parse_field("until", parser.until, lot.get("until_ms"))
         lot["window"] = parse_field("window", parser.window, lot.get("window"))
         lot["cell"] = parse_field("place", self._find_cell, lot.get("cell"))
         unpriced = None
@@ -202,39 +194,27 @@ class ParsePreviewApi(RunningApiComponent):
             **({"faults": field_errors} if field_errors else {}),
         }, unpriced
 
-    def _extra_fields(
-        self, sentence: Sentence, body: UnderstandBody, field_errors: dict[str, Json]
+    def _fields(
+        self,
+        sentence: Sentence,
+        amount: TypedAmount,
+        body: UnderstandBody,
+        field_errors: dict[str, Json],
     ) -> Json:
-        """Return the listing fields for the times, places and limits in a sentence.
-
-        An unknown place is recorded in `field_errors` instead of raising an error.
-        """
+        """Return the listing without its price, and record an unknown place in `field_errors`."""
+        build = partial(lot_of_sentence, body.side, sentence, self._find_cell, amount=amount)
         has_place = bool(body.place.strip())
         try:
-            return said_besides(body.side, sentence, self._find_cell, has_place=has_place)
+            return build(has_place=has_place)
         except UsageError as error:
             if sentence.place is None or has_place:
                 raise
             field_errors["place"] = {"message": error.message, "hint": error.hint}
-            return said_besides(body.side, sentence, self._find_cell, has_place=True)
+            return build(has_place=True)
 
-    def _price_json(
-        self, sentence: Sentence, amount: TypedAmount, currency: str, body: UnderstandBody
-    ) -> Json | None:
-        """Return the price in a sentence as JSON, or the default price if the sentence has none.
-
-        The default is no limit for a request, free for a loan, and None for any other offer.
-        """
-        if sentence.price is not None:
-            per = sentence.price.per
-            if isinstance(per, TypedAmount) and per.unit is not amount.unit:
-                return terms_json(sentence.price._replace(per="all").price(amount))
-            return terms_json(sentence.price.price(amount))
-        if body.side == "request":
-            return {"minor": ANY_PRICE_MINOR, "per_amount": amount.value, "currency": currency}
-        if sentence.is_lent or body.lend:
-            return {"minor": 0, "per_amount": amount.value, "currency": currency}
-        return None
+    def listing_json(self, listing: Listing) -> Json:
+        """Return a parsed listing as `Listing.as_json` does, with the user's named places."""
+        return listing.as_json(self._find_cell, self._running.config().currency)
 
     def _parse_edit(self, lot: Json, words: str) -> Json:
         parser = _InputParser(self._running.config(), self._node.clock(), None)
@@ -264,6 +244,14 @@ class ParsePreviewApi(RunningApiComponent):
         return self._places.find(text).cell
 
 
+def _price_json(side: str, sentence: Sentence, amount: TypedAmount, currency: str) -> Json | None:
+    """Return the sentence's price. It is for all, if the form has an amount in another unit."""
+    price = sentence.price
+    if price and isinstance(price.per, TypedAmount) and price.per.unit is not amount.unit:
+        sentence = sentence._replace(price=price._replace(per="all"))
+    return price_of_sentence(side, sentence, amount, currency)
+
+
 class _InputParser:
     """Parses user input with the node's currency, language conventions, time zone and clock."""
 
@@ -274,38 +262,14 @@ class _InputParser:
         self.habits: LocaleConventions = habits_of(config.language, config.currency)
         self.measure: Measure | None = measure or _configured_measure(config)
 
-    def clear(self, words: str, side: str) -> str:
-        """Rewrite a free-form sentence as an unambiguous listing description.
-
-        Returns `words` unchanged if the sentence is unclear, does not fit `side`, or would lose
-        information.
-        """
-        if '"' in words:
-            return words  # keep quoted names as typed
-        if has_container_share(words):
-            return words  # a rewritten sentence would lose the container's size
-        if split_former_prices(words)[1]:
-            return words  # the tagger would take the former price for the asking price
-        context = KnownHere(self.currency, self.habits)
-        parsed = read(words, self._now(), context)
-        if (
-            isinstance(parsed, Question)
-            or parsed.because
-            or parsed.is_ad
-            or parsed.values.keys() - CARRIED
-        ):
-            return words
-        return offer_text(parsed) if parsed.do in _INTENTS_BY_SIDE[side] else words
-
     def listing(self, words: str, body: UnderstandBody) -> Sentence:
-        context = (self.now_ms, self.zone, self.currency, self.measure, self.habits)
-        if body.side == "request":
-            return read_sentence(self.clear(words, body.side), *context, lend=body.lend)
+        known = KnownHere(self.currency, self.habits, measure=self.measure)
+        text, verb = take_verb(words)
+        command = verb if verb and (verb == "request") is (body.side == "request") else body.side
         is_dated = bool(body.best_before.strip())
-        words = without_unknown_price(words)
-        rest, phrases = split_shelf_life(words, self._now(), is_dated=is_dated)
-        text = self.clear(rest, body.side) + phrases if rest else words
-        return read_offer(text, *context, lend=body.lend, is_dated=is_dated)
+        return read_listing(
+            text, command, self._now(), known, lend=body.lend, is_dated=is_dated
+        ).sentence
 
     def best_before(self, text: str) -> int:
         if (at_ms := parse_best_before(text, self._now())) <= self.now_ms:
@@ -333,13 +297,6 @@ class _InputParser:
         return {"from_ms": window.from_ms, "until_ms": window.until_ms}
 
 
-_INTENTS_BY_SIDE: Final = {
-    "offer": frozenset({"sell", "give", "lend"}),
-    "request": frozenset({"request", "borrow", "ride"}),
-}
-"""The parser's intents that describe an offer, and those that describe a request."""
-
-
 def _configured_measure(config: Config) -> Measure | None:
     return "us" if config.measure == "us" else "imperial" if config.measure else None
 
@@ -358,10 +315,6 @@ def _ambiguity_json(error: AmbiguousInput | AmbiguousMeasure, words: str) -> Jso
             for reading in error.readings
         ]
     return {"question": error.message, "readings": readings}
-
-
-_PUBLISHING_COMMANDS: Final = frozenset({"offer", "give", "lend", "request"})
-"""CLI commands that publish a listing described by a sentence."""
 
 
 class SentenceApi(RunningApiComponent):
@@ -411,26 +364,20 @@ class SentenceApi(RunningApiComponent):
         """
         config, (people, lot_names) = self._running.config(), self._names()
         habits = habits_of(config.language, config.currency)
-        context = KnownHere(config.currency, habits, frozenset(people), frozenset(lot_names))
+        measure = _configured_measure(config)
+        context = KnownHere(
+            config.currency, habits, frozenset(people), frozenset(lot_names), measure
+        )
         now = Now(self._node.clock(), local_zone(), habits.month_first)
         parsed = await trio.to_thread.run_sync(
             meant, words.split(), frozenset(commands), now, context
         )
-        response = as_json(parsed)
+        response = await trio.to_thread.run_sync(as_json, parsed, self._preview_api.listing_json)
         if steps:
             situation = Situation(self._subjects(), self._node.market.meanings.same, now, context)
             parts = await trio.to_thread.run_sync(steps_in, " ".join(words.split()), situation)
             response["steps"] = [part.as_json() for part in beside(parsed, parts, commands)]
             response["besides"] = [phrase for part in parts for phrase in part.said.besides]
-        if parsed.reading is None or not parsed.line or parsed.line[0] not in _PUBLISHING_COMMANDS:
-            return response
-        command = parsed.line[0]
-        if "--text" in parsed.line:
-            return response  # a preview from the sentence alone would omit this text
-        text = offer_text(parsed.reading)
-        side: Literal["offer", "request"] = "request" if command == "request" else "offer"
-        result = await self._preview_api.lot(
-            UnderstandBody(text, side, lend=True if command == "lend" else None)
-        )
-        preview = {key: result[key] for key in ("lot", "every_s", "notes", "understood")}
-        return response | preview | {"has_borrowed": self._has_borrowed()}
+        if "lot" in response:
+            response["has_borrowed"] = self._has_borrowed()
+        return response

@@ -20,6 +20,7 @@ from passby.node.cli.option_parsers import (
     ask_measure,
     best_before_option,
     in_unit,
+    interval_option,
     measure_of,
     moment_option,
     published_place,
@@ -44,6 +45,8 @@ if TYPE_CHECKING:
     from passby.node.cli.framework import Session
     from passby.node.market.expiry_price import Goods
     from passby.node.parsing.amounts import Measure, TypedAmount
+    from passby.node.parsing.leftovers import LeftoverError
+    from passby.node.parsing.listing_cues import ListingCommand
     from passby.node.parsing.lot_fields import Kind
     from passby.node.parsing.offer_edits import TypedChange
     from passby.node.parsing.offer_sentence import Sentence
@@ -109,13 +112,20 @@ def read_lot(
             and goods with a best-before date get a suggestion.
         lend: whether the listing is a loan, or None to infer that from the sentence.
     """
-    from passby.node.parsing.sentence_to_lot import loan_notes, name_for_all, said_besides
+    from passby.node.parsing.sentence_to_lot import joined_text, loan_notes, lot_of_sentence
 
     sentence = _sentence_of(session, side, price or otherwise, given, lend=lend)
     amount = sentence.amount
     if given["amount"]:
         amount = amount_option(session, given["amount"], given["measure"])
-    name = name_for_all(sentence, amount)
+    lot = lot_of_sentence(
+        side,
+        sentence,
+        partial(published_place, session),
+        amount=amount,
+        has_place=bool(given["place"]),
+        has_way=bool(given.get("carry")),
+    )
 
     def parse_price(text: str) -> dict[str, Any]:
         if given.get("per"):
@@ -125,11 +135,11 @@ def read_lot(
     goods = None
     if price is None and sentence.price is not None:
         terms = terms_json(sentence.price.price(amount))
-    elif price_text := price or otherwise:
+    elif price_text := price or otherwise or ("free" if sentence.is_lent else None):
         terms = parse_price(price_text)
-    elif goods := _expiring_goods(session, name, amount, sentence, given):
+    elif goods := _expiring_goods(session, lot["name"], amount, sentence, given):
         terms = agreed_price(session, goods, given, parse_price)
-        if not _has_conditions(sentence) and not given["text"]:
+        if not _has_conditions(sentence) and not (given["text"] or sentence.description):
             show_first(is_needed=False)  # the price prompt has shown the whole offer
     else:
         _check_can_ask_price(session, given["name"])
@@ -139,23 +149,11 @@ def read_lot(
         from passby.geo.categories import parse_category
 
         category = parse_category(category)
-    lot: dict[str, Any] = {
-        "side": side,
-        "name": name,
+    text = joined_text(sentence.description, _flag_remarks(session, given), given["text"])
+    lot |= {
         "category": category,
-        "unit": amount.unit.value,
-        "amount": amount.value,
         "price": terms,
-        "text": _loan_text(side, sentence),
-        "best_before_ms": sentence.best_before_ms,
-        **said_besides(
-            side,
-            sentence,
-            partial(published_place, session),
-            has_place=bool(given["place"]),
-            has_way=bool(given.get("carry")),
-        ),
-        **typed_fields(session, given, amount),
+        **typed_fields(session, {**given, "text": text}, amount),
         "cell_res": given.get("cell_res"),
     }
     if goods is not None:  # a relative date must not be parsed again, or the curve would miss it
@@ -163,12 +161,24 @@ def read_lot(
     if given.get("lowest"):
         lot["lowest"] = _read_terms(session, given["lowest"], amount, given, terms["currency"])
     every_s = sentence.every_s if side == "offer" else None
+    if given.get("every"):
+        every_s = interval_option(given["every"])
     return TypedLot(
         {key: value for key, value in lot.items() if value is not None},
         every_s,
         (*sentence.notes, *loan_notes(side, sentence)),
-        sentence.is_lent,
+        sentence.is_lent or bool(given.get("borrow")),
     )
+
+
+def _flag_remarks(session: Session, options: dict[str, Any]) -> str:
+    """Return the description for `--borrow` and `--deposit`, which a listing has no fields for."""
+    from passby.node.parsing.prices import parse_price, show_money
+
+    if options.get("deposit"):
+        deposit = parse_price(options["deposit"], session.home.config().currency)
+        return _("Deposit: {money}", money=show_money(deposit.minor, deposit.currency))
+    return _("to borrow") if options.get("borrow") else ""
 
 
 # --- parsing the sentence ----------------------------------------------------------------
@@ -180,25 +190,88 @@ def _sentence_of(
     """Parse the `name` argument as a sentence, unless it is meant as a literal name.
 
     It is a literal name if it is a string, or if it is a single argument and both the category and
-    the price are already known.
+    the price are already known. A single argument beside options for its fields is not split into
+    a title and a description.
     """
     from passby.node.parsing.journey_phrases import check_no_route
     from passby.node.parsing.offer_sentence import Sentence
 
     words = options["name"]
     if isinstance(words, str):
-        return Sentence(words)
+        return Sentence(words, is_lent=bool(lend))
+    is_dated = bool(options.get("best_before") or options.get("item", KnownItem()).best_before_ms)
+    has_fields = any(value for key, value in options.items() if key not in _SENTENCE_OPTIONS)
+    is_title = len(words) == 1 and (has_fields or options.get("has_price"))
+    if not is_title and not options.get("carry"):
+        command = "request" if side == "request" else "give" if options.get("is_gift") else "offer"
+        return _read_listing(session, words, command, options, lend=lend, is_dated=is_dated)
     if side == "request":
         words = _without_on_the_way(session, words)
     has_category = bool(options["category"] or options.get("carry"))
     if len(words) == 1 and has_category and price is not None:
-        return Sentence(words[0])
+        return Sentence(words[0], is_lent=bool(lend))
     if not options.get("carry"):
         check_no_route(" ".join(words))
-    is_dated = bool(options.get("best_before") or options.get("item", KnownItem()).best_before_ms)
     return read_words(
         session, words, options["measure"], lend=lend, is_offer=side == "offer", is_dated=is_dated
     )
+
+
+_SENTENCE_OPTIONS: Final = frozenset({"name", "text", "mine", "not_recalled", "is_gift"})
+
+
+def _read_listing(
+    session: Session,
+    words: Sequence[str],
+    command: ListingCommand,
+    options: dict[str, Any],
+    *,
+    lend: bool | None,
+    is_dated: bool,
+) -> Sentence:
+    """Run `read_listing`, asking the user about an ambiguous phrase or a leftover value."""
+    from passby.node.nlu.listing import read_listing
+    from passby.node.nlu.parser import KnownHere
+    from passby.node.parsing.datetime_grammar import Now
+    from passby.node.parsing.leftovers import LeftoverError
+    from passby.node.parsing.sentence_to_lot import joined_text
+
+    config = session.home.config()
+    habits = habits_of(config.language, config.currency)
+    now = Now(formatting.now_ms(), local_zone(), habits.month_first)
+
+    def read(text: str, measure: Measure | None) -> Sentence:
+        known = KnownHere(config.currency, habits, measure=measure)
+        try:
+            listing = read_listing(text, command, now, known, lend=lend, is_dated=is_dated)
+        except LeftoverError as error:
+            rest = _keep_as_text(session, words, text, error)
+            sentence = read(rest, measure)
+            return sentence._replace(description=joined_text(sentence.description, error.words))
+        return listing.sentence
+
+    if command == "request":
+        words = _without_on_the_way(session, words)
+    return until_clear(session, words, read, options["measure"])
+
+
+def _keep_as_text(session: Session, words: Sequence[str], text: str, error: LeftoverError) -> str:
+    """Ask whether a leftover value goes into the description, and return `text` without it.
+
+    Raises:
+        UsageError: the user declines, or can't be asked. The hint names the option to use.
+    """
+    before, found, after = text.rpartition(error.words)
+    rest = ", ".join(filter(None, (before.strip(" ,"), after.strip(" ,"))))
+    if not found or not rest:
+        raise error
+    if session.can_ask:
+        click.echo(clean(error.message))
+        if click.confirm(_("Add it to the description?"), default=False):
+            return rest
+    line = retyped(session, words, [*rest.split(), f"--text={error.words}"])
+    hint = _("Set it with {flag}, or publish it as part of the description:", flag=error.flag)
+    raise UsageError(error.message, f"{hint}\n{line}") from None
 
 
 def _without_on_the_way(session: Session, words: Sequence[str]) -> Sequence[str]:
@@ -343,26 +416,14 @@ def _check_can_ask_price(session: Session, words: Sequence[str]) -> None:
     if session.can_ask:
         return
     question = _("What does it cost?")
-    priced_line = retyped(session, words, [*words, "for", "5", "euro"])
+    currency = session.home.config().currency
+    if isinstance(words, str):
+        raise UsageError(question, _("Add --price."))
+    *name, last = " ".join(words).split()
+    # In "sell eggs 30", the last number may be the price.
+    priced = [*name, "for", last] if name and last.isdecimal() else [*words, "for", "5"]
+    priced_line = retyped(session, words, [*priced, "euro" if currency == "EUR" else currency])
     raise UsageError(question, f"{priced_line}\n{session.line('give ' + ' '.join(words))}")
-
-
-def _loan_text(side: str, sentence: Sentence) -> str | None:
-    """Return a description like "to borrow for 3 days" for a loan request, or else None.
-
-    Requests have no field for the loan period, so it goes into their text.
-    """
-    if side == "offer" or not sentence.is_lent:
-        return None
-    if sentence.lent_s is None:
-        return _("to borrow")
-    if (
-        sentence.until_ms is not None
-        and sentence.window
-        and sentence.window.until_ms == sentence.until_ms
-    ):
-        return _("to borrow until {day}", day=formatting.hour(sentence.until_ms))
-    return _("to borrow for {span}", span=formatting.span(sentence.lent_s))
 
 
 def _read_terms(

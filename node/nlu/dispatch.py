@@ -42,7 +42,7 @@ from passby.node.parsing.word_table_loader import words as listed
 from passby.protocol.errors import UsageError
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Callable, Collection, Sequence
 
     from passby.node.parsing.datetime_grammar import Now
 
@@ -397,11 +397,24 @@ If the text before a matched phrase has one of these intents, the match would dr
 """
 
 
-def as_json(found: ResolvedAction) -> dict[str, Any]:
-    """Return the interpretation of a typed sentence as JSON, for the API and `--json` output."""
+def as_json(
+    found: ResolvedAction, listing_json: Callable[[Listing], dict[str, Any]] | None = None
+) -> dict[str, Any]:
+    """Return the interpretation of a typed sentence as JSON, for the API and `--json` output.
+
+    `listing_json` adds the fields of a listing, such as `lot`. If a sentence has several listings,
+    those after the first are under `more`.
+    """
     result: dict[str, Any] = {}
+    if found.listings and listing_json is not None:
+        try:
+            result, *more = map(listing_json, found.listings)
+        except UsageError as error:  # such as an unknown place
+            found = found._replace(reading=None, question=Question.of_error(error))
+        else:
+            result |= {"more": more} if more else {}
     if found.reading is not None:
-        result = found.reading.as_json() | ({"is_ad": True} if found.reading.is_ad else {})
+        result |= found.reading.as_json() | ({"is_ad": True} if found.reading.is_ad else {})
     elif found.question is not None:
         result = found.question.as_json()
     if found.line:

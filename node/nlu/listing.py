@@ -7,7 +7,7 @@ that fits no field.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from passby.node.nlu.listing_core import read_core
 from passby.node.nlu.listing_values import iso_time, values_of
@@ -26,7 +26,9 @@ from passby.node.parsing.offer_sentence import (
 )
 from passby.node.parsing.prices import TypedPrice, parse_price, show_money
 from passby.node.parsing.sentence_audience import check_trust
-from passby.node.parsing.sentence_to_lot import with_hour
+from passby.node.parsing.sentence_to_lot import CellOf, joined_text, loan_notes, lot_of_sentence, price_of_sentence, with_hour
+from passby.node.parsing.sentence_parts import until_said
+from passby.node.parsing.times import show_span
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -48,6 +50,27 @@ class Listing(NamedTuple):
     command: ListingCommand
     sentence: Sentence
     reading: ReadSentence
+
+    @property
+    def side(self) -> Literal["offer", "request"]:
+        return "request" if self.command == "request" else "offer"
+
+    def as_json(self, cell_of: CellOf, currency: str) -> dict[str, Any]:
+        """Return the listing as `POST /v1/understand` does. `lot` is the body that publishes it.
+
+        Raises:
+            UsageError: a place is unknown, or the price is for another unit than the amount.
+        """
+        sentence, side = self.sentence, self.side
+        lot = lot_of_sentence(side, sentence, cell_of)
+        if price := price_of_sentence(side, sentence, sentence.amount, currency):
+            lot["price"] = price
+        return {
+            "lot": lot,
+            "every_s": sentence.every_s if side == "offer" else None,
+            "notes": [*sentence.notes, *loan_notes(side, sentence)],
+            "understood": list(sentence.understood),
+        }
 
 
 def read_listing(
@@ -112,6 +135,8 @@ def read_listing(
 def _with_side_terms(listing: Listing, terms: SideTerms, now: Now, known: KnownHere) -> Listing:
     sentence, reading = listing.sentence, listing.reading
     values, remarks = dict(reading.values), [*reading.because, *terms.remarks]
+    if listing.command == "request" and sentence.is_lent:
+        remarks.insert(0, _loan_request_text(sentence, now))
     if sentence.price is not None and terms.shelf_life.price_phrase:
         remarks.append(terms.shelf_life.price_phrase)
     if terms.deposit:
@@ -125,9 +150,18 @@ def _with_side_terms(listing: Listing, terms: SideTerms, now: Now, known: KnownH
         values["best_before"] = iso_time(sentence.best_before_ms, now)
     notes = (*sentence.notes, *([on_the_way_note(terms.on_the_way)] if terms.on_the_way else ()))
     return listing._replace(
-        sentence=sentence._replace(description=". ".join(remarks), notes=notes),
+        sentence=sentence._replace(description=joined_text(*remarks), notes=notes),
         reading=reading._replace(do=_intent(listing), values=values),
     )
+
+
+def _loan_request_text(sentence: Sentence, now: Now) -> str:
+    """Return "to borrow for 3 days" or the like, because a request has no field for a loan."""
+    if sentence.lent_s is None:
+        return _("to borrow")
+    if sentence.window is not None and sentence.window.until_ms == sentence.until_ms:
+        return _("to borrow {until}", until=until_said(sentence.window.until_ms, now.tz))
+    return _("to borrow for {span}", span=show_span(sentence.lent_s * 1000))
 
 
 def _intent(listing: Listing) -> str:

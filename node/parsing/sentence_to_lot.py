@@ -7,6 +7,7 @@ import unicodedata
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
+from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.parsing.amount_words import PACKS
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.compatibility import compatible_models
@@ -79,6 +80,61 @@ def name_for_all(said: Sentence, amount: TypedAmount) -> str:
 
 
 _NUMBER_AND_PACK: Final = 2
+
+
+def lot_of_sentence(
+    side: str,
+    sentence: Sentence,
+    cell_of: CellOf,
+    *,
+    amount: TypedAmount | None = None,
+    has_place: bool = False,
+    has_way: bool = False,
+) -> dict[str, Any]:
+    """Return a parsed listing in the format of `POST /v1/lots`, except for its price.
+
+    `amount` replaces the sentence's amount. The other arguments are those of `said_besides`.
+
+    Raises:
+        UsageError: the name is too long, or a place is unknown.
+    """
+    amount = amount or sentence.amount
+    lot = {
+        "side": side,
+        "name": name_for_all(sentence, amount),
+        "unit": amount.unit.value,
+        "amount": amount.value,
+        "text": sentence.description or None,
+        "best_before_ms": sentence.best_before_ms,
+        **said_besides(side, sentence, cell_of, has_place=has_place, has_way=has_way),
+    }
+    if side == "offer" and sentence.is_lent:
+        lot["lent_s"] = sentence.lent_s or LENT_FOR_S
+    return {key: value for key, value in lot.items() if value is not None}
+
+
+def price_of_sentence(
+    side: str, sentence: Sentence, amount: TypedAmount, currency: str
+) -> dict[str, Any] | None:
+    """Return a listing's price in the API's format, or None for a sale that names no price.
+
+    Without a price, a request accepts any and a loan is free.
+
+    Raises:
+        UsageError: the price is for a quantity in another unit than `amount`.
+    """
+    if sentence.price is not None:
+        return terms_json(sentence.price.price(amount))
+    if side == "offer" and not sentence.is_lent:
+        return None
+    minor = ANY_PRICE_MINOR if side == "request" else 0
+    return {"minor": minor, "per_amount": amount.value, "currency": currency}
+
+
+def joined_text(*parts: str | None) -> str:
+    """Join the parts of a listing's description, skipping empty ones."""
+    *earlier, last = [part for part in parts if part] or [""]
+    return ". ".join([*(part.removesuffix(".") for part in earlier), last])
 
 
 def said_besides(

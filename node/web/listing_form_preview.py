@@ -15,6 +15,7 @@ from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.market.limits import LISTED_FOR_S
 from passby.node.market.listing import UNSAID, default_until_ms
 from passby.node.parsing.amounts import parse_amount
+from passby.node.parsing.sentence_to_lot import joined_text
 from passby.node.web import formatting
 from passby.node.web.lot_view import ListingCard, facts_of, thing_view
 from passby.node.web.price_suggestion import SuggestionView, suggestion_view
@@ -86,7 +87,7 @@ async def preview_form(
     if lot is None:
         return FormPreview(until=default_until, readings=tuple(parsed["readings"]))
     if text := typed.get("text", "").strip():
-        lot["text"] = text
+        lot["text"] = joined_text(lot.get("text"), text)
     if pictures := typed.get("pictures", "").split():
         lot["pictures"] = pictures
     if side == "offer":
