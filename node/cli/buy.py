@@ -10,6 +10,7 @@ import click
 
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
+from passby.node.cli.deposit import deposit_of
 from passby.node.cli.framework import Session, agree, command, run_instead
 from passby.node.cli.option_parsers import (
     TypedDeal,
@@ -20,6 +21,7 @@ from passby.node.cli.option_parsers import (
     text_option,
 )
 from passby.node.cli.quotes import check_price, command_to_take, offer_price, price_line
+from passby.node.cli.recurring_order import has_interval, order_regularly
 from passby.node.cli.render_lots import is_single, listed_by, loan, named, price_of, taking
 from passby.node.cli.resolve_names import can_be_done, which
 from passby.node.cli.search_listings import found_otherwise
@@ -43,11 +45,14 @@ if TYPE_CHECKING:
     "passby buy ladder",
     "passby buy 2 jars of jam",
     "passby buy sofa for 45 euro",
+    "passby buy vegetable box --every 7 --most 15EUR",
     'passby buy brake fluid --amount "half a quart" --yes',
 )
 @click.argument("words", nargs=-1)
 @click.option("--amount", metavar="AMOUNT", help="How much; without it, all.")
 @click.option("--yes", is_flag=True, help="Ask for it at once, if only one thing is called so.")
+@click.option("--every", metavar="DAYS", help='Buy it regularly: 7, "2 weeks", month.')
+@click.option("--most", metavar="PRICE", help="With --every: your limit. Default: today's price.")
 @click.option("--lent", is_flag=True, hidden=True, help="Only what comes back to its owner.")
 @anyway_option
 @text_option
@@ -62,6 +67,8 @@ def buy_command(
     anyway: bool,
     text: str | None,
     measure: str | None,
+    every: str | None = None,
+    most: str | None = None,
 ) -> None:
     """Find something, and ask for it once you have seen the price.
 
@@ -69,6 +76,15 @@ def buy_command(
     has to say yes. Until then you can take it back: passby cancel
     Without words, you take the price that somebody has answered you with.
     """
+    if every is not None or (not lent and has_interval(words) and not _is_title(session, words)):
+        if text or lent:
+            raise UsageError(_("A recurring order cannot be a loan or include a message."))
+        order_regularly(
+            session, words, every=every, price=most, amount=amount, measure=measure, yes=yes
+        )
+        return
+    if most is not None:
+        raise click.UsageError("--most works only with --every.")
     if not words:
         _take_answer(session, text, anyway=anyway)
         return
@@ -109,6 +125,8 @@ def buy_command(
         body = {"quote": quote["id"], **({"text": text} if text else {})}
         price = formatting.money(quote["total_minor"], quote["currency"])
         line = _("{who} lets you have it for {price}.", who=listed_by(lot), price=price)
+    if deposit := deposit_of(lot):
+        line += " " + _("Deposit: {money}", money=deposit) + "."
     if not yes:
         if not session.can_ask:
             propose_line = _asking(session, lot, quantity, quote, text) + " --anyway" * anyway
@@ -125,6 +143,17 @@ def buy_command(
         if deal.price is not None:
             body["seen"] = [{"total_minor": named_minor, "currency": deal.price.currency}]
     ask_for(session, body, acknowledged, anyway=anyway)
+
+
+def _is_title(session: Session, words: tuple[str, ...]) -> bool:
+    """Return whether all of `words` are in an offer's title, as in "weekly planner"."""
+    from passby.node.api.fuzzy_name_matching import telling_words
+
+    if not can_be_done(session, "take", words):
+        return False
+    offers = session.get("/v1/which", **{"for": "take"}, words=" ".join(words))["found"]
+    typed = set(telling_words(" ".join(words)))
+    return any(typed <= set(telling_words(offer["name"])) for offer in offers)
 
 
 def _time_expression(words: tuple[str, ...]) -> str | None:

@@ -197,7 +197,7 @@ ALIASES: Final = {
 
 NO_SENTENCE: Final = frozenset(
     {"mine", "mint", "recall", "ls", "inventory", "belongings", "trades", "scan", "debts"}
-    | {"routes", "commutes", "routen"}
+    | {"routes", "commutes", "routen", "warranties", "garantien"}
 )
 """Aliases whose arguments go straight to their command and are never parsed as a sentence."""
 

@@ -82,6 +82,7 @@ FURTHER: Final = {
         "say": "messages",
         "answer": "reply",
         "bid": "quotes",
+        "counter": "counter",
         "quote": "quotes",
         "quotes": "quotes",
     },

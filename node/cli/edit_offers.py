@@ -38,6 +38,7 @@ from passby.node.cli.option_parsers import (
     span_option,
 )
 from passby.node.cli.render_lots import is_single, named, price_of
+from passby.node.cli.reprice import is_increase, names_all, percent_of, reprice_all, scaled_price
 from passby.node.cli.resolve_names import can_be_done, chosen_line, is_named, thing_in, which
 from passby.node.cli.sentence_confirmation import of_all_offers, show_first
 from passby.node.cli.sentence_parsing import heard
@@ -61,11 +62,15 @@ from passby.protocol.units import Unit
     "passby edit ladder to 3 euro",
     "passby edit jam only 4 jars left, and one week longer",
     "passby edit ab12cd34 --price 3EUR",
+    "passby edit --all --percent 10",
     'passby edit ab12cd34 --name "Plum jam" --amount "4 pieces" --until "2 weeks"',
 )
 @click.argument("lot", nargs=-1, metavar="[LOT] [WHAT IS NEW]")
 @click.option("--name", metavar="NAME", help="What it is called.")
 @click.option("--price", metavar="PRICE", help='Like "4EUR", "4EUR per l" or "free".')
+@click.option("--percent", metavar="N", help="Raise the price by N percent, or lower it with -N.")
+@click.option("--all", "every", is_flag=True, help="With --percent: all of your offers.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--amount", metavar="AMOUNT", help="How much others can still have.")
 @click.option("--category", metavar="PATH", help="Like fluids/brake-fluid.")
 @click.option("--text", metavar="TEXT", help="Anything else a neighbour should know.")
@@ -84,6 +89,9 @@ def edit_command(
     photo: tuple[Path, ...],
     said: bool,
     moved: bool,
+    percent: str | None = None,
+    every: bool = False,
+    yes: bool = False,
     **given: Any,
 ) -> None:
     """Change an offer or a request of yours. What is agreed already stays as it was agreed.
@@ -91,6 +99,11 @@ def edit_command(
     Say behind its name what is new, or with options. It gets another name only if you say so:
     passby edit jam call it plum jam
     """
+    if every or names_all(lot):
+        if photo or any(given.values()):
+            raise UsageError(_("Only --percent can be applied to all offers."))
+        reprice_all(session, percent_of(lot, percent), yes=yes)
+        return
     if moved and _ends_with_time(lot) and is_named(session, "later", lot):
         from passby.node.cli.trade_steps import later_command
 
@@ -102,11 +115,17 @@ def edit_command(
         return
     target = thing_in(session, "own", lot)
     listing = session.get(f"/v1/lots/{target.id}")
+    new_price = {}
+    if percent is not None or is_increase(target.rest):
+        if given["price"]:
+            raise UsageError(_("Give either --price or --percent."))
+        new_price = {"price": scaled_price(listing["price"], percent_of(target.rest, percent))}
+        target = target._replace(rest=[])
     update = read_news(session, target, listing)
     if update is None:
         close_if_sure(session, str(listing["id"]))
         return
-    changes = {**update.changes, **_changes(session, listing, given)}
+    changes = {**update.changes, **new_price, **_changes(session, listing, given)}
     if photo:
         changes["pictures"] = taken_photos(session, photo)
     if not changes and not update.every_s:

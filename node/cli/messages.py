@@ -32,6 +32,11 @@ _DELIVERY_LABELS: Final = {
 }
 
 
+about_option = click.option(
+    "--about", metavar="LISTING", help="The neighbour's offer or request that the message is about."
+)
+
+
 @command("ask", "passby ask ladder is it still there, how wide is it?")
 @click.argument("words", nargs=-1, required=True, metavar="THING TEXT")
 def ask_command(session: Session, *, words: tuple[str, ...]) -> None:
@@ -67,13 +72,16 @@ def messages_command(session: Session, *, about: tuple[str, ...]) -> None:
     "say", 'passby say bo "thanks"', "passby say I am at the gate", 'passby say 5c77aa01 "At six"'
 )
 @click.argument("words", nargs=-1, required=True, metavar="[TO] TEXT")
-def say_command(session: Session, *, words: tuple[str, ...]) -> None:
+@about_option
+def say_command(session: Session, *, words: tuple[str, ...], about: str | None = None) -> None:
     """Write to somebody with whom you speak or trade. Only they can read it.
 
     TO is their name, the thing, or the id of a trade. If their node is off, the message waits until
     it is back. `passby ask` begins about something new.
     """
-    if _try_send_as_bid(session, words):
+    if (about is None and _try_send_as_bid(session, words)) or say_about_listing(
+        session, words, about
+    ):
         return
     recipient, text = addressed(session, words)
     if len(recipient) == 1 and is_id(recipient[0]):
@@ -84,6 +92,47 @@ def say_command(session: Session, *, words: tuple[str, ...]) -> None:
             session.out(trade, lambda: talk_lines(trade["talk"]))
             return
     say_in(session, thread_named(session, recipient, text), text)
+
+
+def say_about_listing(session: Session, words: tuple[str, ...], about: str | None) -> bool:
+    """Send a message about a neighbour's listing if one is meant, and return whether it was sent.
+
+    A listing is meant if `about` names it. It is also meant if the message starts with its author's
+    name and mentions it more clearly than the subject of any conversation with that person.
+    """
+    from passby.node.api.fuzzy_name_matching import Candidate, mentioned, telling_words
+
+    first, *rest = " ".join(words).split() or [""]
+    person = folded(first.rstrip(",:"))
+    if about is not None:
+        lot = session.get(f"/v1/lots/{which(session, 'ask', about)}")
+        lot_id, is_addressed = lot["id"], rest and folded(lot["author_name"] or "") == person
+        text = " ".join(rest if is_addressed else words)
+    else:
+        text = " ".join(rest)
+        if not text or not can_be_done(session, "ask", ()):
+            return False
+        listings = [
+            Candidate(lot["id"], "listing", lot["name"])
+            for lot in session.get("/v1/which", **{"for": "ask"}, words="")["found"]
+            if folded(lot["who"]) == person
+            # The last word of a name says what the item is: "grill" in "raclette grill".
+            and mentioned(text, [Candidate("", "", " ".join(telling_words(lot["name"])[-1:]))])
+        ]
+        if not listings:
+            return False
+        threads = [
+            Candidate(thread["id"], "thread", thread["name"] or "")
+            for thread in session.get("/v1/threads", text=" ")["threads"]
+            if folded(thread["other_name"] or "") == person
+        ]
+        mentions = mentioned(text, [*listings, *threads])
+        if len(mentions) != 1 or mentions[0].kind != "listing":
+            return False
+        lot_id = mentions[0].id
+    thread = session.post("/v1/questions", {"lot": lot_id, "text": text})
+    session.out(thread, lambda: _thread_lines(thread))
+    return True
 
 
 def _try_send_as_bid(session: Session, words: tuple[str, ...]) -> bool:

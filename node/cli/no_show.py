@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
+import click
+
 from passby.node.cli import formatting
-from passby.node.cli.framework import Session, clean
+from passby.node.cli.framework import Session, agree, clean
 from passby.node.cli.trade_state_text import seen
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
@@ -28,13 +30,16 @@ def says_nobody_came(text: str) -> bool:
     return _NOBODY_CAME.fullmatch(text.replace("’", "'").strip(" ,.;!")) is not None
 
 
-def tell_nobody_came(session: Session, trade_id: str) -> None:
+def tell_nobody_came(
+    session: Session, trade_id: str, *, relist: bool = False, yes: bool = False
+) -> None:
     """Handle the user's report that the other party did not come to a handover.
 
     Neither party is blamed, because nobody can prove who stayed away. After the handover deadline,
     the goods are released automatically, and this relists the user's offer if it has expired.
     Before the deadline, only cancelling could release the goods, so they stay reserved and this
-    sends a message asking for another day.
+    sends a message asking for another day. With `relist`, it cancels the trade instead, after a
+    confirmation unless `yes` is set.
 
     Raises:
         RefusedError: the trade has no pending handover.
@@ -47,11 +52,14 @@ def tell_nobody_came(session: Session, trade_id: str) -> None:
             _relist_if_expired(session, leg["lot"])
         session.out(trade, lambda: [_told(leg, name)])
         return
-    if not trade["can_ask_later"]:
+    if not trade["can_ask_later"] or trade["state"] in {"PROPOSED", "RESERVED"}:
         raise RefusedError(
             _("Nobody is to come for “{thing}”.", thing=name),
             session.line(f"trade show {formatting.short(trade_id)}"),
         )
+    if relist:
+        _cancel_now(session, trade, yes=yes)
+        return
     text = _("Nobody came for “{thing}”. Shall we find another day?", thing=name)
     updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
     until = formatting.hour(trade["put_off_until_ms"] or leg["handover_until_ms"])
@@ -66,11 +74,29 @@ def tell_nobody_came(session: Session, trade_id: str) -> None:
                 thing=name,
             ),
             _(
-                "To free it now, and be seen to have called it off: {command}",
-                command=session.line(f'cancel {short_id} --reason "no time to wait"'),
+                "To relist it now (this shows as your cancellation): {command}"
+                if leg["own"]
+                else "To cancel now (this shows as your cancellation): {command}",
+                command=session.line(f"cancel {short_id} --no-show --relist"),
             ),
         ],
     )
+
+
+def _cancel_now(session: Session, trade: dict[str, Any], *, yes: bool) -> None:
+    """Cancel a trade before its handover deadline, giving the no-show as the reason."""
+    (leg, *__), other = seen(trade)
+    name, reason = clean(leg["name"] or "?"), _("Nobody came to the handover.")
+    warning = _("The pickup deadline has not passed, so this shows as your cancellation.")
+    if session.can_ask and not yes:
+        fields = [(_("listing"), name), ("with", formatting.who(*other)), (_("reason"), reason)]
+        click.echo("\n".join([*formatting.facts(fields), warning]))
+        agree(_("Cancel this trade?"))
+    updated = session.post(f"/v1/trades/{trade['id']}/cancel", {"reason": reason})
+    if leg["own"]:
+        _relist_if_expired(session, leg["lot"])
+    result = _("Cancelled. “{thing}” is on offer again.", thing=name)
+    session.out(updated, lambda: [result, warning])
 
 
 def _told(leg: dict[str, Any], name: str) -> str:

@@ -9,6 +9,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean, command
 from passby.node.cli.option_parsers import change
+from passby.node.cli.quotes import answer_facts
 from passby.node.cli.render_lots import listed_by, named, price_of
 from passby.node.cli.resolve_names import which
 from passby.protocol.errors import Exit, RefusedError
@@ -34,6 +35,7 @@ def _lines(session: Session, news: dict[str, Any]) -> list[str]:
             f"  {clean(leg['name'] or '?')}, {clean(other_name or '?')}, {clean(turn['words'])}:"
             f" {session.line(turn['command'].removeprefix('passby '))}"
         )
+    lines += _pickup_code_lines(session)
     unseen = [notice for notice in news["notices"] if notice["new"]]
     since = (
         _(" since {moment}", moment=formatting.moment(news["seen_ms"])) if news["seen_ms"] else ""
@@ -41,14 +43,42 @@ def _lines(session: Session, news: dict[str, Any]) -> list[str]:
     if not unseen:
         return [*lines, _("Nothing new{since}.", since=since)]
     lines.append(click.style(_("New{since}:", since=since), bold=True))
+    prices = _open_prices(session) if any(notice["kind"] == "price" for notice in unseen) else {}
     for notice in unseen:
         lines.append(f"  {formatting.moment(notice['at_ms'])}  {clean(notice['text'])}")
-        if notice.get("command"):
+        if price := prices.get(notice["id"]):
+            lines += [f"  {line}" for line in formatting.facts(answer_facts(session, price))]
+        elif notice.get("command"):
             lines.append(f"    {session.line(notice['command'].removeprefix('passby '))}")
     if any(notice["kind"] == "fits" for notice in unseen):
         command = session.line("garage alerts off")
         lines.append(_("To turn off alerts about offers that fit: {command}", command=command))
     return lines
+
+
+def _open_prices(session: Session) -> dict[str, dict[str, Any]]:
+    """Return the bids and quotes that the user can still answer, by notification id."""
+    from passby.node.notifications.notice_store import notice_id  # imports trio
+
+    response = session.get("/v1/quotes")
+    return {
+        notice_id(bytes.fromhex(message["id"])): message
+        for message in (*response["bids"], *response["quotes"])
+    }
+
+
+def _pickup_code_lines(session: Session) -> list[str]:
+    """Return the code of each purchase that is ready for pickup, or no lines if there is none."""
+    lines = [
+        f"  {clean(leg['name'] or '?')}, {formatting.who(leg['lister_name'], leg['lister'])}:"
+        f" {click.style(clean(leg['code']), bold=True)}"
+        for trade in session.get("/v1/trades", state="open")["trades"]
+        if trade["state"] == "CONFIRMED"
+        for leg in trade["legs"]
+        if leg["code"]
+    ]
+    heading = _("Your pickup codes (share a code only at the handover):")
+    return [click.style(heading, bold=True), *lines] if lines else []
 
 
 _OFFERS_SHOWN = 5

@@ -14,6 +14,7 @@ from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.messages import payment_lines
 from passby.node.cli.option_parsers import price_in
 from passby.node.cli.resolve_names import can_be_done, which
+from passby.node.cli.settle_all import is_total, names_person, pay_all, without_all
 from passby.node.cli.trade_state_text import seen
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.ids import is_id
@@ -26,14 +27,25 @@ if TYPE_CHECKING:
     from passby.node.parsing.prices import TypedPrice
 
 
-@command("pay", "passby pay bike", "passby pay anna 40 euro")
+@command("pay", "passby pay bike", "passby pay anna 40 euro", "passby pay anna --all")
 @click.argument("words", nargs=-1, metavar="[WHOM OR WHAT]")
-def pay_command(session: Session, *, words: tuple[str, ...]) -> None:
+@click.option("--all", "every", is_flag=True, help="Everything that you owe one person.")
+@click.option("--yes", is_flag=True, help="With --all: tell them that you have paid.")
+def pay_command(
+    session: Session, *, words: tuple[str, ...], every: bool = False, yes: bool = False
+) -> None:
     """Show how to pay for what you got.
 
     passby moves no money. Whoever gets it says that it has come.
     """
-    name_words = price_in(session, words, bare=True).rest
+    name_words, price, __ = price_in(session, words, bare=True)
+    person, has_all = without_all(name_words)
+    is_sum = price is not None and is_total(session, person, price, to_you=False)
+    if is_sum or (price is None and (every or (has_all and names_person(session, person)))):
+        pay_all(session, person, yes=yes)
+        return
+    if every:
+        raise UsageError(_("Give either a sum or --all."))
     trade = session.get(f"/v1/trades/{which(session, 'pay', name_words)}")
     session.out(trade, lambda: how_to_pay(session, trade))
 

@@ -7,13 +7,13 @@ price to one buyer.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
-from passby.node.cli.framework import Session, agree, clean, command
+from passby.node.cli.framework import Session, agree, clean, command, run_instead
 from passby.node.cli.option_parsers import (
     amount_option,
     deal_in,
@@ -26,8 +26,9 @@ from passby.node.cli.option_parsers import (
     text_option,
 )
 from passby.node.cli.pickup_address import ask_pickup_address
+from passby.node.cli.quote_offer import is_only_offer, offer_for_request
 from passby.node.cli.recall_prompts import recall_lines
-from passby.node.cli.resolve_names import can_be_done, thing_in, which
+from passby.node.cli.resolve_names import can_be_done, is_named, thing_in, which
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.nlu.reply_words import BIDDEN
 from passby.node.parsing.ids import is_id
@@ -51,6 +52,8 @@ _DELIVERY_NOTE = "If their node is off, it arrives when their node is back."
 )
 @click.argument("request", nargs=-1)
 @click.option("--lot", metavar="LOT", help="Your offer, if it answers a request.")
+@click.option("--new-offer", is_flag=True, help="Publish an offer that matches the request.")
+@click.option("--lend", metavar="TIME", help='With --new-offer: lend it, such as for "2 days".')
 @click.option("--price", metavar="PRICE", help="For the whole amount; or say it behind the name.")
 @click.option("--amount", metavar="AMOUNT", help="How much; without it, what they ask for.")
 @click.option("--to", metavar="NAME", help="Whom you answer; without it, who came last.")
@@ -74,6 +77,8 @@ def quote_command(
     window: str | None,
     text: str | None,
     measure: str | None,
+    new_offer: bool = False,
+    lend: str | None = None,
 ) -> None:
     """Answer with a price.
 
@@ -81,17 +86,15 @@ def quote_command(
     price: then the answer goes to the last of them, or to whom you say. Whoever asks for it at your
     price gets your yes at once, from your node.
     """
-    request, price = _split_price(session, request, price)
-    about = which(session, "wanted", request)
-    is_own = lot is None and session.get(f"/v1/lots/{about}")["own"]
-    body = {
-        "about": about,
-        "lot": about if is_own else which(session, "offer", lot),
-        "text": text,
-        "to": to,
-    }
-    fields = {**body, **_priced(session, price, amount, measure)}
-    price = formatting.money(fields["total_minor"], fields.pop("currency"))
+    if (new_offer and lot is not None) or (lend is not None and not new_offer):
+        raise click.UsageError("Use either --lot or --new-offer. --lend needs --new-offer.")
+    request, price = split_price(session, request, price)
+    # An offer whose bids are all answered can still get a new price.
+    is_requote = not is_named(session, "wanted", request) and is_named(session, "offer", request)
+    about = which(session, "offer" if request and is_requote else "wanted", request)
+    fields = {"about": about, "text": text, "to": to, **_priced(session, price, amount, measure)}
+    currency = fields.pop("currency")
+    price = formatting.money(fields["total_minor"], currency)
     if amount is None and session.can_ask and (line := _current_demand_line(session, about, to)):
         click.echo(line)
         agree(_("Answer with {price}?", price=price))
@@ -101,8 +104,28 @@ def quote_command(
         fields["at"] = list(place_option(session, place).at)
     if window is not None:
         fields["window"] = span_option(window)
+    if lot is not None:
+        fields["lot"] = which(session, "offer", lot)
+    elif (listing := session.get(f"/v1/lots/{about}"))["own"]:
+        fields["lot"] = about
+    elif not new_offer and (not request or is_id(request[0])) and is_only_offer(session):
+        fields["lot"] = which(session, "offer", None)
+    else:
+        fields["lot"] = offer_for_request(
+            session,
+            listing,
+            (fields["total_minor"], currency),
+            fields.get("amount"),
+            is_new=new_offer,
+            lend=lend,
+        )
+    send_price(session, "quotes", fields)
+
+
+def send_price(session: Session, resource: Literal["bids", "quotes"], body: dict[str, Any]) -> None:
+    """Send a bid or a quote and print it. Fields whose value is None are omitted."""
     response = session.post(
-        "/v1/quotes", {key: value for key, value in fields.items() if value is not None}
+        f"/v1/{resource}", {key: value for key, value in body.items() if value is not None}
     )
     session.out(response, lambda: [*_price_lines(response), _(_DELIVERY_NOTE)])
 
@@ -150,10 +173,18 @@ def bid_command(
 
     The other side may answer with a price at which you can take it.
     """
-    lot, price = _split_price(session, lot, price)
+    lot, price = split_price(session, lot, price)
     terms = _priced(session, price, amount, measure)
     deal = deal_in(session, lot)
     lot_id = which(session, "take", deal.words)
+    if (listing := session.get(f"/v1/lots/{lot_id}"))["own"]:
+        from passby.node.cli.counter import counter_command
+
+        if amount is None and deal.amount is not None:
+            amount = formatting.amount(*deal.amount[:2])
+        options = {"price": price, "amount": amount, "text": text, "measure": measure}
+        run_instead(session, counter_command, words=(listing["entry"],), **options)
+        return
     quantity = terms.get("amount")
     if quantity is None and deal.amount is not None:
         quantity = in_unit(deal.amount, session.get(f"/v1/lots/{lot_id}")["unit"])
@@ -202,10 +233,7 @@ def offer_price(
         "amount": much,
         "text": text,
     }
-    response = session.post(
-        "/v1/bids", {key: value for key, value in body.items() if value is not None}
-    )
-    session.out(response, lambda: [*_price_lines(response), _(_DELIVERY_NOTE)])
+    send_price(session, "bids", body)
 
 
 def take_bid(session: Session, words: Sequence[str]) -> bool:
@@ -361,6 +389,17 @@ def quotes_command(session: Session) -> None:
     session.out(response, lines)
 
 
+def answer_facts(session: Session, message: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return the labelled commands that answer a received bid or quote."""
+    short_id, is_bid = formatting.short(message["id"]), message["kind"] == "bid"
+    accept = session.line(f"accept {short_id}") if is_bid else command_to_take(session, message)
+    return [
+        (_("to accept"), accept),
+        (_("to counter"), session.line(f"counter {short_id}")),
+        (_("to decline"), session.line(f"cancel {short_id}") if is_bid else ""),
+    ]
+
+
 def command_to_take(session: Session, quote: dict[str, Any]) -> str:
     """Return the `passby propose` command line that accepts a seller's price quote."""
     return session.line(
@@ -398,7 +437,7 @@ def price_line(message: dict[str, Any]) -> str:
     return f"{line}: {clean(message['text'])}" if message.get("text") else line
 
 
-def _split_price(
+def split_price(
     session: Session, words: tuple[str, ...], price: str | None
 ) -> tuple[tuple[str, ...], str]:
     """Split typed words into the words that name a listing, and the price text.
@@ -427,6 +466,10 @@ def _split_price(
             parse_price(text, session.home.config().currency)
             name_words = words[:split]
             return (name_words[:-1] if name_words[-1:] == ("for",) else name_words), text
+    for split in range(len(tokens) - 1, 0, -1):  # "45 euro record player"
+        with suppress(UsageError):
+            parse_price(" ".join(tokens[:split]), session.home.config().currency)
+            return tuple(tokens[split:]), " ".join(tokens[:split])
     raise UsageError(_("At what price?"), "Say it like this: `passby bid sofa 30 euro`")
 
 

@@ -11,6 +11,7 @@ from typing import Any, Final
 import click
 
 from passby.node.cli import formatting
+from passby.node.cli.deposit import deposit_facts
 from passby.node.cli.framework import Session, clean
 from passby.node.cli.messages import payment_lines, talk_lines
 from passby.node.cli.recall_prompts import trade_recall_lines
@@ -163,6 +164,8 @@ def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
                 *_step_facts(session, trade),
                 *keep_facts(session, trade),
                 *_code_facts(trade),
+                *_future_code_facts(session, trade),
+                *deposit_facts(session, trade),
                 (_("directions"), next(iter((trade.get("directions") or {}).values()), "")),
                 *other_day_facts(session, trade),
                 *_warning_facts(trade),
@@ -356,6 +359,15 @@ def _code_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
         facts.append(("return code", click.style(clean(trade["return_code"]), bold=True)))
         facts.append(("", _("say it when what you gave is back in your hands, not before")))
     return facts
+
+
+def _future_code_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return a line that tells a buyer where the pickup code appears once the seller accepts."""
+    is_pending = trade["role"] == "taker" and trade["state"] in {"PROPOSED", "RESERVED"}
+    if not is_pending or any(leg["code"] for leg in trade["legs"]):
+        return []
+    hint = _("shown once they accept: {command}", command=session.line("news"))
+    return [(_("pickup code"), hint)]
 
 
 def _code_advice(leg: dict[str, Any]) -> str:

@@ -7,7 +7,14 @@ from typing import Final
 import click
 
 from passby.node.cli.framework import Session, command, run_instead
-from passby.node.cli.messages import addressed, chosen_thread, say_in, thread_named
+from passby.node.cli.messages import (
+    about_option,
+    addressed,
+    chosen_thread,
+    say_about_listing,
+    say_in,
+    thread_named,
+)
 from passby.node.cli.resolve_names import is_named
 from passby.node.cli.trade_steps import accept_command
 from passby.protocol.errors import LocalError
@@ -18,11 +25,14 @@ _YES_WORDS: Final = frozenset({"yes", "ja", "oui", "si", "sí", "ok", "okay"})
 
 @command("answer", 'passby answer "yes, 45 cm"', 'passby answer bo "yes, 45 cm"')
 @click.argument("words", nargs=-1, required=True, metavar="[TO] TEXT")
-def answer_command(session: Session, *, words: tuple[str, ...]) -> None:
+@about_option
+def answer_command(session: Session, *, words: tuple[str, ...], about: str | None = None) -> None:
     """Answer whoever has written to you; without TO, the only one who waits for it.
 
     A yes to somebody who wants your offer is what `passby accept` says.
     """
+    if say_about_listing(session, words, about):
+        return
     recipient_words, last_word = words[:-1], words[-1].casefold().strip(" .!")
     if (
         recipient_words

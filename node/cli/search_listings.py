@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any, Final
@@ -318,6 +319,8 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
     short_id = formatting.short(lot["id"])
     has_matches = is_request or lot["own"]
     line = session.line(f"matches {short_id}") if has_matches else taking(session, lot)
+    if not has_matches and not lot["remaining"]:
+        line = ""  # paused, reserved or sold out
     pairs = [
         ("id", short_id),
         (_("wanted" if is_request else "left"), left(lot)),
@@ -327,6 +330,7 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
         *_said(lot),
         ("its history", session.line(f"thing history {short_id}") if lot.get("thing") else ""),
         (_("what fits") if has_matches else _("take it"), line),
+        (_("unavailable"), "" if line else _ask_hint(session, short_id)),
     ]
     side = _("wanted by") if is_request else _("from")
     return [
@@ -339,6 +343,10 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
         ),
         *formatting.facts(pairs),
     ]
+
+
+def _ask_hint(session: Session, short_id: str) -> str:
+    return session.line(shlex.join(["ask", short_id, _("When will this be available again?")]))
 
 
 def _said(lot: dict[str, Any]) -> Iterator[tuple[str, str]]:

@@ -12,6 +12,8 @@ from typing import Any, TextIO
 import click
 
 from passby.node.cli import formatting
+from passby.node.cli.cancel_listing import cancel_listing
+from passby.node.cli.deposit import deposit_facts
 from passby.node.cli.framework import Session, agree, command
 from passby.node.cli.lot_input import until_clear
 from passby.node.cli.no_show import says_nobody_came, tell_nobody_came
@@ -36,6 +38,7 @@ from passby.node.cli.reschedule import (
     without_asking,
 )
 from passby.node.cli.resolve_names import can_be_done, thing_in, which
+from passby.node.cli.settle_all import confirm_all, is_total, names_person, settle_all, without_all
 from passby.node.cli.trade_prompts import (
     anyway_option,
     asked_at_door,
@@ -343,7 +346,9 @@ def handover_command(
     if code is None and code_file is not None:
         code = code_file.read(CODE_FILE_MAX)
     if code is None:
-        code = session.ask("The other person's code of four words", '--code "lake moon tree stone"')
+        if session.can_ask:
+            click.echo(_("The other person finds their four words in `passby news`."))
+        code = session.ask("Pickup code", '--code "lake moon tree stone"')
     body: dict[str, Any] = {"code": " ".join(code.lower().split())}
     if amount is not None:
         body["amount"] = _goods_amount(session, trade, amount, measure)
@@ -368,7 +373,8 @@ def return_command(session: Session, *, words: tuple[str, ...], code: str | None
     if code is None:
         current = session.get(f"/v1/trades/{trade}")
         if current["role"] == "lister":
-            session.out(current, lambda: [said_at_return(current)])
+            deposits = formatting.facts(deposit_facts(session, current))
+            session.out(current, lambda: [*deposits, said_at_return(current)])
             return
         code = asked_at_door(session, current)
     _take_step(session, trade, "return", {"code": " ".join(code.lower().split())})
@@ -391,6 +397,7 @@ def putback_command(
     "receive",
     "passby receive 5c77aa01",
     "passby receive 5c77aa01 --money",
+    "passby receive bo --money --all",
     'passby receive 5c77aa01 --amount "400 ml"',
 )
 @click.argument("trade", nargs=-1)
@@ -399,6 +406,8 @@ def putback_command(
     "--paid", metavar="PRICE", help="With --money: how much you got, if it is not what was agreed."
 )
 @click.option("--amount", metavar="AMOUNT", help="How much you got, if it is not what was agreed.")
+@click.option("--all", "every", is_flag=True, help="With --money: all that one person owes you.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--text", metavar="TEXT", hidden=True, help="What you say to who gets your money.")
 @measure_option
 def receive_command(
@@ -410,13 +419,19 @@ def receive_command(
     amount: str | None,
     text: str | None,
     measure: str | None,
+    every: bool = False,
+    yes: bool = False,
 ) -> None:
     """Confirm that you got the goods, or the money with --money."""
     if paid is not None and not money:
         raise click.UsageError("--paid works only with --money.")
     if money and amount is not None:
         raise click.UsageError("--amount is for goods. With --money, use --paid.")
+    if every and (not money or paid is not None):
+        raise click.UsageError("--all needs --money, and cannot be combined with --paid.")
     if money:
+        if text is None and _settle_several(session, trade, paid, every=every, yes=yes):
+            return
         if text is not None:
             tell_paid(session, which(session, "pay", trade), text)
             return
@@ -456,6 +471,32 @@ def receive_command(
     _take_step(session, trade_id, "receive", body)
     if text is not None:
         tell_paid(session, trade_id, text)
+
+
+def _settle_several(
+    session: Session, words: tuple[str, ...], paid: str | None, *, every: bool, yes: bool
+) -> bool:
+    """Settle all trades with one person if the arguments ask for that, and return whether they do.
+
+    That is the case with `--all`, with a word such as "everything", or with the exact total.
+    """
+    name_words, price, __ = price_in(session, words, bare=True)
+    person, has_all = without_all(name_words)
+    if paid is not None:
+        price = price_in(session, paid.split(), bare=True).price
+    if price is not None and is_total(session, person, price, to_you=True):
+        confirm_all(session, person, yes=yes)
+    elif price is not None or paid is not None:
+        if every:
+            raise UsageError(_("Give either a sum or --all."))
+        return False
+    elif every:
+        confirm_all(session, person, yes=yes)
+    elif has_all and names_person(session, person):
+        settle_all(session, person, yes=yes)
+    else:
+        return False
+    return True
 
 
 @command(
@@ -508,25 +549,45 @@ def later_command(session: Session, *, words: tuple[str, ...], text: str | None)
     "cancel",
     "passby cancel oil, nobody came",
     'passby cancel 5c77aa01 --reason "found one at home"',
+    "passby cancel cake --no-show --relist",
 )
 @click.argument("trade", nargs=-1, metavar="[TRADE] [WHY]")
 @click.option("--reason", metavar="TEXT", help="Why. Only the other side reads it.")
+@click.option("--no-show", is_flag=True, help="The other person did not come to the handover.")
+@click.option("--relist", is_flag=True, help="With --no-show: do not wait for the deadline.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--asked", is_flag=True, hidden=True, help="Only who waits for your yes or no.")
 @click.option("--heard", is_flag=True, hidden=True, help="A sentence probably means it.")
 def cancel_command(
-    session: Session, *, trade: tuple[str, ...], reason: str | None, asked: bool, heard: bool
+    session: Session,
+    *,
+    trade: tuple[str, ...],
+    reason: str | None,
+    asked: bool,
+    heard: bool,
+    no_show: bool = False,
+    relist: bool = False,
+    yes: bool = False,
 ) -> None:
     """Say no to somebody, take back what you asked for, or call off what was agreed.
 
     The goods are free again. What was agreed can be called off until the goods change hands.
     Everybody can see who did so, and how long before. To meet later instead: passby later
     Whoever has waited in vain says so, and is not blamed: passby cancel oil, nobody came
+    If you name a request or offer of yours that has no open trade, the listing is closed.
     """
+    if relist and not no_show:
+        raise click.UsageError("--relist works only with --no-show.")
+    if no_show:
+        tell_nobody_came(session, which(session, "later", trade), relist=relist, yes=yes)
+        return
     if says_nobody_came(" ".join(trade[-2:])) and "," not in " ".join(trade):
         tell_nobody_came(session, which(session, "later", trade[:-2]))
         return
     is_for_bid = asked or (bool(trade) and is_id(trade[0]))
     if is_for_bid and refuse_bid(session, trade, reason, is_asked=asked):
+        return
+    if not (asked or heard) and cancel_listing(session, trade, yes=yes):
         return
     target = thing_in(session, "decline" if asked else "cancel", trade)
     typed_reason = " ".join(target.rest).strip(" ,.;:-")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import textwrap
 from typing import Any
 
@@ -88,6 +89,8 @@ def tell(session: Session, trade: dict[str, Any]) -> None:
 # `dispute`, and the side-by-side view of each party's signed entries.
 
 
+_COMPLAIN = re.compile(r"(?i)^(?:complain|dispute)\b(?: about| that)?[:,]? ")
+"""Matches the command word, which sentence routing leaves at the start of the message."""
 COLUMN = 44
 """Width in characters of each party's column, so that two fit in a 92-column terminal."""
 
@@ -119,6 +122,7 @@ def dispute_command(
     is_inline_text = text is None
     if text is None:
         trade_id, text = spoken_of(session, "dispute", trade)
+        text = _COMPLAIN.sub("", text)
     else:
         trade_id = which(session, "dispute", trade)
     if not text:

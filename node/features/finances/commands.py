@@ -9,6 +9,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command, command_hooks
 from passby.node.parsing.times import local_zone
+from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
@@ -25,7 +26,18 @@ _ITEM_LABELS: Final = {
 @command("totals", "passby totals", "passby totals last month", "passby totals march to may")
 @click.argument("when", nargs=-1)
 @click.option("--each", is_flag=True, help="List each deal, too.")
-def totals_command(session: Session, *, when: tuple[str, ...], each: bool) -> None:
+@click.option("--csv", "as_csv", is_flag=True, help="Write each deal as a row of CSV.")
+@click.option(
+    "--only", type=click.Choice(["sales", "purchases"]), help="With --csv: only these deals."
+)
+def totals_command(
+    session: Session,
+    *,
+    when: tuple[str, ...],
+    each: bool,
+    as_csv: bool = False,
+    only: str | None = None,
+) -> None:
     """See what you earned, spent, gave, got, lent, borrowed and saved.
 
     WHEN is this year, unless you name another time: a year, a month, a day, "last month",
@@ -39,6 +51,11 @@ def totals_command(session: Session, *, when: tuple[str, ...], each: bool) -> No
 
     period = parse_period(" ".join(when) or _("this year"), formatting.now_ms(), local_zone())
     totals = session.get("/v1/totals", from_ms=period.from_ms, until_ms=period.until_ms)
+    if as_csv:
+        _write_deals(session, totals, only)
+        return
+    if only:
+        raise click.UsageError("--only works only with --csv.")
     session.out(
         totals,
         lambda: [
@@ -50,6 +67,18 @@ def totals_command(session: Session, *, when: tuple[str, ...], each: bool) -> No
             ),
         ],
     )
+
+
+def _write_deals(session: Session, totals: dict[str, Any], only: str | None) -> None:
+    from passby.node.features.finances.csv_export import deals_csv
+
+    deals = totals["deals"]
+    # The API limits the list of deals but counts all of them.
+    if len(deals) < sum(totals["sums"]["counts"].values()):
+        raise UsageError(_("There are too many deals for one export. Choose a shorter period."))
+    kind = {"sales": "earned", "purchases": "spent"}.get(only or "")
+    deals = [deal for deal in deals if kind in (None, deal["kind"])]
+    session.out({"deals": deals}, lambda: deals_csv(deals, local_zone()).splitlines())
 
 
 def _total_lines(session: Session, totals: dict[str, Any], *, each: bool) -> list[str]:

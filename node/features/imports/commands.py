@@ -23,6 +23,8 @@ from passby.protocol.i18n import gettext as _
 
 EXPORT_MAX: Final = 1000
 """Maximum number of listings that the local API returns per request."""
+_EXPORT_FILLER: Final = frozenset({"my", "csv", "as", "for", "of"})
+"""Words that change nothing in "export my sales for March as CSV"."""
 EVERYWHERE_M: Final = 20_000_000
 """Search radius in metres that covers the whole Earth: half its circumference."""
 
@@ -259,9 +261,10 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
     "export",
     "passby export > lots.jsonld",
     "passby export --csv --all --wanted > wanted.csv",
+    "passby export sales this week > sales.csv",
     "passby export everything my-passby.zip",
 )
-@click.argument("what", nargs=-1, metavar="[everything [FOLDER|FILE.zip]]")
+@click.argument("what", nargs=-1, metavar="[everything [PATH] | sales|purchases [PERIOD]]")
 @click.option(
     "--schema-org", "as_schemaorg", is_flag=True, help="Write JSON-LD, as without options."
 )
@@ -281,12 +284,17 @@ def export_command(
 
     With --wanted, it writes your requests. `passby export everything` writes a copy of all that you
     have, also trades, messages and settings, to read in any browser without passby.
+    `passby export sales` and `passby export purchases` write paid deals as CSV.
     """
     session.answer_if_down()
+    words = [word for word in " ".join(what).casefold().split() if word not in _EXPORT_FILLER]
+    if words[:1] in (["sales"], ["purchases"]) and not (as_schemaorg or everybody or wanted):
+        run_instead(session, ["totals"], when=tuple(words[1:]), as_csv=True, only=words[0])
+        return
     if what:
         if what[0] != "everything" or what[2:] or as_csv or as_schemaorg or everybody or wanted:
             raise UsageError(
-                "Only `everything` can be named here, and where to write it.",
+                "You can export `everything` to a file or folder, or your `sales` or `purchases`.",
                 _("Like this: {command}", command=session.line("export everything my-passby.zip")),
             )
         export_all(session, Path(what[1]) if what[1:] else None)

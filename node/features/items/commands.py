@@ -45,6 +45,7 @@ from passby.node.features.items.input_vocabulary import (
     LEFT,
     YESTERDAY,
 )
+from passby.node.features.items.link_offer import check_not_listed, thing_link
 from passby.node.features.items.provenance_text import offer_text
 from passby.node.features.items.terminal_output import name_of, unit_of
 from passby.node.features.items.view_commands import (
@@ -178,6 +179,8 @@ def _publish_offer(
         typed_amount = options["amount"] and amount_option(
             session, options["amount"], options["measure"]
         )
+        if not anyway:
+            check_not_listed(session, item)
         check_free(session, item, in_unit(typed_amount, unit_of(item)) if typed_amount else 1)
 
     def item_fields() -> dict[str, Any]:
@@ -346,6 +349,7 @@ for _subcommand in (
     thing_offer,
     thing_give,
     thing_lend,
+    thing_link,
     thing_history,
     thing_account,
     thing_export,

@@ -35,15 +35,31 @@ from passby.protocol.text_folding import folded
 @command("list", "passby thing list", "passby thing list cellar")
 @click.argument("words", nargs=-1)
 @click.option("--gone", is_flag=True, help="Also what you had, and have no more.")
+@click.option("--warranty", is_flag=True, help="Only items under warranty, first to expire first.")
 @limit_option(50)
-def thing_list(session: Session, *, words: tuple[str, ...], gone: bool, limit: int) -> None:
+def thing_list(
+    session: Session, *, words: tuple[str, ...], gone: bool, limit: int, warranty: bool = False
+) -> None:
     """Show what you have, the newest first.
 
     With WORDS, what has them in its name, place or notes.
     """
     items = session.get("/v1/things", gone=int(gone))["things"]
     matches = _filter_by_words(items, words)
+    if warranty:
+        now_ms = formatting.now_ms()
+        matches = sorted(
+            (item for item in matches if _warranty_ms(item) > now_ms), key=_warranty_ms
+        )
+        if not matches and not words:
+            session.out({"things": []}, lambda: [_("None of your items is under warranty.")])
+            return
     session.out({"things": matches}, lambda: _table_lines(session, items, matches, limit))
+
+
+def _warranty_ms(item: dict[str, Any]) -> int:
+    """Return the end of an item's warranty in Unix milliseconds, or 0 if none is recorded."""
+    return (item["product"] or {}).get("warranty_until_ms") or 0
 
 
 def _filter_by_words(items: list[dict[str, Any]], words: Sequence[str]) -> list[dict[str, Any]]:
@@ -98,11 +114,12 @@ def _table_lines(
             much_of(item) if item["amount"] else "",
             clean(", ".join(item["notes"].get("place", ()))),
             formatting.until(item["best_before_ms"]) if item["amount"] else "",
+            formatting.day(_warranty_ms(item)) if _warranty_ms(item) else "",
             _("recalled") if _is_recalled(session, item) else standing(item),
         ]
         for item in matches[:limit]
     ]
-    headers = ["id", "what", ">left", "lies in", "best before", ""]
+    headers = ["id", "what", ">left", "lies in", "best before", _("warranty until"), ""]
     used_columns = [column for column in range(len(headers)) if any(row[column] for row in rows)]
     lines = formatting.table(
         [headers[column] for column in used_columns],

@@ -13,7 +13,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import CommandSuggestionError, or_list, words_end
-from passby.node.cli.framework import TYPED, CommandGroup, Session, clean
+from passby.node.cli.framework import TYPED, CommandGroup, Session, agree, clean
 from passby.node.cli.lot_input import ANY, lot_of
 from passby.node.cli.lots import wanted_options
 from passby.node.cli.render_lots import price_of
@@ -116,10 +116,13 @@ def _confirm_auto_buy(session: Session, lot: dict[str, Any], every_days: int) ->
         )
         text = f"{text} {repeat_text}"
     if not session.can_ask:
-        argv = click.get_current_context().meta[TYPED]
-        raise UsageError(text, session.line(f"wish save {shlex.join(argv)} --yes"))
+        ctx = click.get_current_context()
+        # `buy --every` runs this command too, and the typed arguments are then those of `buy`.
+        is_direct = ctx.parent is not None and ctx.parent.command is wish_command
+        line = f"{'wish save' if is_direct else 'buy'} {shlex.join(ctx.meta[TYPED])} --yes"
+        raise UsageError(text, session.line(line))
     click.echo(text)
-    click.confirm(_("Shall it?"), abort=True)
+    agree(_("Buy this automatically?"))
 
 
 @wish_command.add("list", "passby wish list")

@@ -1,0 +1,85 @@
+"""Linking a plain offer to the inventory item of the same name, which publishes its history."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, agree, clean, command
+from passby.node.cli.resolve_names import which
+from passby.node.features.items.provenance_text import offer_text
+from passby.node.features.items.terminal_output import name_of, unit_of
+from passby.node.features.items.view_commands import check_free, confirm_warnings, offers_of
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_folding import folded
+
+
+@command("link", "passby thing link dehumidifier", "passby thing link drill --offer ab12cd34")
+@click.argument("thing", nargs=-1, required=True)
+@click.option("--offer", metavar="LISTING", help="Your offer. Default: the one with the same name.")
+@click.option("--anyway", is_flag=True, help="Also if it is recalled. The offer says so.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+def thing_link(
+    session: Session, *, thing: tuple[str, ...], offer: str | None, anyway: bool, yes: bool
+) -> None:
+    """Add an item's history to an offer that you have already published."""
+    item = session.get(f"/v1/things/{which(session, 'owned', thing)}")
+    lot = session.get(f"/v1/lots/{which(session, 'offer', offer or name_of(item))}")
+    if lot["thing"]:
+        raise RefusedError(_("This offer already shows an item's history."))
+    if lot["unit"] != unit_of(item) or lot["remaining"] > item["amount"]:
+        raise RefusedError(_("The offer is for a different quantity than you have of this item."))
+    if not lot["lent_s"]:
+        check_free(session, item, lot["remaining"])
+    question = _("Offer it all the same? The offer says so.")
+    confirm_warnings(session, {"recalls": item["recalls"]}, question, anyway=anyway)
+    if session.can_ask and not yes:
+        fields = [(_("item"), name_of(item)), (_("listing"), clean(lot["name"] or "?"))]
+        click.echo("\n".join(formatting.facts(fields)))
+        agree(_("Publish this item's history with the offer?"))
+    entry = session.post(f"/v1/things/{item['id']}/publish")["entry"]
+    changes = {"thing": entry, "text": offer_text(item, lot["text"])}
+    response = session.post(f"/v1/lots/{lot['id']}/edit", {"changes": changes})
+    done = _("The offer now shows the history of {name}.", name=name_of(item))
+    session.out(response, lambda: [done])
+
+
+def suggest_link(session: Session, lot: dict[str, Any]) -> None:
+    """Point out that a new plain offer has the name of an inventory item that is not on offer.
+
+    The history stays private until the user runs the suggested command.
+    """
+    if session.as_json:
+        return
+    for item in session.get("/v1/things")["things"]:
+        if item["amount"] and _is_same_name(lot, item) and not offers_of(session, item, lent=True):
+            session.note(
+                _(
+                    "{name} is in your inventory. To add its history to the offer: {command}",
+                    name=name_of(item),
+                    command=session.line(f"thing link {formatting.short(item['id'])}"),
+                )
+            )
+
+
+def check_not_listed(session: Session, item: dict[str, Any]) -> None:
+    """Raise `RefusedError` if a plain offer of the same name already sells all of `item`."""
+    for lot in session.get("/v1/book", own=1, side="offer")["lots"]:
+        is_plain_sale = not (lot["thing"] or lot["lent_s"] or lot["other_device"])
+        if is_plain_sale and _is_same_name(lot, item) and lot["remaining"] == item["amount"]:
+            line = (
+                f"thing link {formatting.short(item['id'])} --offer {formatting.short(lot['id'])}"
+            )
+            raise RefusedError(
+                _("{name} is on offer already.", name=name_of(item)),
+                _("To add its history to that offer: {command}", command=session.line(line))
+                + "\n"
+                + _("If that offer is for another one, add --anyway."),
+            )
+
+
+def _is_same_name(lot: dict[str, Any], item: dict[str, Any]) -> bool:
+    return folded(lot["name"] or "") == folded(name_of(item))
