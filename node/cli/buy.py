@@ -52,7 +52,9 @@ if TYPE_CHECKING:
 @click.option("--amount", metavar="AMOUNT", help="How much; without it, all.")
 @click.option("--yes", is_flag=True, help="Ask for it at once, if only one thing is called so.")
 @click.option("--every", metavar="DAYS", help='Buy it regularly: 7, "2 weeks", month.')
-@click.option("--most", metavar="PRICE", help="With --every: your limit. Default: today's price.")
+@click.option(
+    "--most", "--price", metavar="PRICE", help="With --every: your limit. Default: today's price."
+)
 @click.option("--lent", is_flag=True, hidden=True, help="Only what comes back to its owner.")
 @anyway_option
 @text_option
@@ -82,12 +84,29 @@ def buy_command(
         order_regularly(
             session, words, every=every, price=most, amount=amount, measure=measure, yes=yes
         )
-        return
-    if most is not None:
-        raise click.UsageError("--most works only with --every.")
-    if not words:
+    elif most is not None:
+        raise UsageError(
+            _("--price and --most work only with --every."),
+            _("To suggest a price for an offer: `passby bid sofa 30 euro`"),
+        )
+    elif not words:
         _take_answer(session, text, anyway=anyway)
-        return
+    else:
+        _buy_once(session, words, amount, text, measure, yes=yes, lent=lent, anyway=anyway)
+
+
+def _buy_once(
+    session: Session,
+    words: tuple[str, ...],
+    amount: str | None,
+    text: str | None,
+    measure: str | None,
+    *,
+    yes: bool,
+    lent: bool,
+    anyway: bool,
+) -> None:
+    """Propose a trade for the offer that `words` name, or bid if they include a lower price."""
     name, phrase = take_on_the_way(" ".join(words))
     if (
         phrase

@@ -46,7 +46,7 @@ def names_person(session: Session, words: Sequence[str]) -> bool:
     return response["question"] is None or len(response["found"]) > 1
 
 
-def due_debts(session: Session, person: Sequence[str]) -> _Debts:
+def _due_debts(session: Session, person: Sequence[str]) -> _Debts:
     """Return the unpaid prices of goods that were handed over, with one person in either direction.
 
     If `person` is empty and several people qualify, the user chooses one.
@@ -54,7 +54,9 @@ def due_debts(session: Session, person: Sequence[str]) -> _Debts:
     Raises:
         RefusedError: no payment is due.
     """
-    debts = _all_due(session)
+    debts = [
+        debt for debt in session.get("/v1/owed")["debts"] if debt["due"] and not debt["refund"]
+    ]
     people = {debt["author"]: _other(debt) for debt in debts}
     if person:
         key = which(session, "person", person)
@@ -78,24 +80,20 @@ def due_debts(session: Session, person: Sequence[str]) -> _Debts:
     return debts
 
 
-def _all_due(session: Session) -> _Debts:
-    return [debt for debt in session.get("/v1/owed")["debts"] if debt["due"] and not debt["refund"]]
-
-
 def is_total(session: Session, person: Sequence[str], price: TypedPrice, *, to_you: bool) -> bool:
     """Return whether `price` is exactly what is due with `person` for two or more trades."""
     if not person or not names_person(session, person):
         return False
     try:
-        debts = [debt for debt in due_debts(session, person) if debt["to_you"] is to_you]
+        debts = [debt for debt in _due_debts(session, person) if debt["to_you"] is to_you]
     except RefusedError:
         return False
     return len(_trade_ids(debts)) > 1 and _sums(debts) == {price.currency: price.minor}
 
 
 def settle_all(session: Session, person: Sequence[str], *, yes: bool) -> None:
-    """Confirm or report full payment, whichever applies. Asks if money is due in both directions."""
-    debts = due_debts(session, person)
+    """Confirm or report full payment, whichever applies. Asks if both do."""
+    debts = _due_debts(session, person)
     incoming, outgoing = _split(debts)
     is_incoming = bool(incoming)
     if incoming and outgoing:
@@ -117,7 +115,7 @@ def settle_all(session: Session, person: Sequence[str], *, yes: bool) -> None:
 
 def confirm_all(session: Session, person: Sequence[str], *, yes: bool) -> None:
     """Sign a payment receipt for every trade for which `person` owes the user money."""
-    incoming, outgoing = _split(due_debts(session, person))
+    incoming, outgoing = _split(_due_debts(session, person))
     if not incoming:
         raise RefusedError(
             _("{who} owes you nothing.", who=_other(outgoing[0])),
@@ -132,7 +130,7 @@ def pay_all(session: Session, person: Sequence[str], *, yes: bool) -> None:
     The report is sent only with `yes` or after a confirmation, because the user may not have paid
     yet.
     """
-    incoming, outgoing = _split(due_debts(session, person))
+    incoming, outgoing = _split(_due_debts(session, person))
     if not outgoing:
         command = _line(session, "receive", incoming, "--money", "--all")
         raise RefusedError(
@@ -203,9 +201,8 @@ def _debt_lines(debts: _Debts) -> list[str]:
 
 def _split(debts: _Debts) -> tuple[_Debts, _Debts]:
     """Return the debts owed to the user, and those that the user owes."""
-    return [debt for debt in debts if debt["to_you"]], [
-        debt for debt in debts if not debt["to_you"]
-    ]
+    incoming = [debt for debt in debts if debt["to_you"]]
+    return incoming, [debt for debt in debts if not debt["to_you"]]
 
 
 def _sums(debts: _Debts) -> Counter[str]:

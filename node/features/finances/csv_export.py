@@ -21,7 +21,7 @@ _COLUMNS: Final = ("date", "kind", "name", "quantity", "total", "currency", "wit
 
 
 def deals_csv(deals: Iterable[dict[str, Any]], zone: tzinfo) -> str:
-    """Return deals from `GET /v1/totals` as CSV, oldest first, with ISO dates and decimal points."""
+    """Return deals from `GET /v1/totals` as CSV, oldest first, with ISO dates."""
     out = io.StringIO()
     writer = csv.writer(out, lineterminator="\n")
     writer.writerow(_COLUMNS)

@@ -16,7 +16,8 @@ from typing import Any, Final
 import click
 
 from passby.node.cli import formatting
-from passby.node.cli.framework import Command, F, Session, command, run_instead
+from passby.node.cli.framework import Command, F, Session, command
+from passby.node.cli.lots import close_if_sure
 from passby.node.cli.option_parsers import amount_option, in_unit, measure_of
 from passby.node.cli.resolve_names import NamedThing, is_named, thing_in, which
 from passby.node.features.items.input_vocabulary import (
@@ -259,7 +260,7 @@ def thing_use(session: Session, typed: Sequence[str], more: dict[str, Any]) -> N
     is_gone = bool(name) and last.casefold() in ALL
     if is_gone and not is_named(session, "owned", name) and is_named(session, "offer", name):
         # "The rolls are all gone" is about an offer if the inventory has no such item.
-        run_instead(session, ["close"], lot=tuple(name), ask=True)
+        close_if_sure(session, which(session, "offer", name))
         return
     target, amount, rest = _parse_item_and_amount(session, typed)
     if amount and len(rest) == 1 and rest[0].casefold() in LEFT:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 import click
 
@@ -12,9 +12,12 @@ from passby.node.cli.resolve_names import which
 from passby.node.features.items.provenance_text import offer_text
 from passby.node.features.items.terminal_output import name_of, unit_of
 from passby.node.features.items.view_commands import check_free, confirm_warnings, offers_of
-from passby.protocol.errors import RefusedError
+from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
+
+_OFFERS_MAX: Final = 1000
+"""Maximum number of listings that the local API returns per request."""
 
 
 @command("link", "passby thing link dehumidifier", "passby thing link drill --offer ab12cd34")
@@ -27,7 +30,8 @@ def thing_link(
 ) -> None:
     """Add an item's history to an offer that you have already published."""
     item = session.get(f"/v1/things/{which(session, 'owned', thing)}")
-    lot = session.get(f"/v1/lots/{which(session, 'offer', offer or name_of(item))}")
+    lot_id = which(session, "offer", offer) if offer else _plain_offer_id(session, item)
+    lot = session.get(f"/v1/lots/{lot_id}")
     if lot["thing"]:
         raise RefusedError(_("This offer already shows an item's history."))
     if lot["unit"] != unit_of(item) or lot["remaining"] > item["amount"]:
@@ -45,6 +49,30 @@ def thing_link(
     response = session.post(f"/v1/lots/{lot['id']}/edit", {"changes": changes})
     done = _("The offer now shows the history of {name}.", name=name_of(item))
     session.out(response, lambda: [done])
+
+
+def _plain_offer_id(session: Session, item: dict[str, Any]) -> str:
+    """Return the id of the only offer that has the item's name and no history."""
+    offers = _plain_offers(session, item)
+    if len(offers) != 1:
+        lines = [session.line(_link_line(item, lot)) for lot in offers]
+        raise UsageError(
+            _("Name the offer with --offer."), "\n".join(lines) or "`passby book --own` lists them."
+        )
+    return str(offers[0]["id"])
+
+
+def _plain_offers(session: Session, item: dict[str, Any]) -> list[dict[str, Any]]:
+    lots = session.get("/v1/book", own=1, side="offer", limit=_OFFERS_MAX)["lots"]
+    return [
+        lot
+        for lot in lots
+        if _is_same_name(lot, item) and not (lot["thing"] or lot["other_device"])
+    ]
+
+
+def _link_line(item: dict[str, Any], lot: dict[str, Any]) -> str:
+    return f"thing link {formatting.short(item['id'])} --offer {formatting.short(lot['id'])}"
 
 
 def suggest_link(session: Session, lot: dict[str, Any]) -> None:
@@ -67,12 +95,9 @@ def suggest_link(session: Session, lot: dict[str, Any]) -> None:
 
 def check_not_listed(session: Session, item: dict[str, Any]) -> None:
     """Raise `RefusedError` if a plain offer of the same name already sells all of `item`."""
-    for lot in session.get("/v1/book", own=1, side="offer")["lots"]:
-        is_plain_sale = not (lot["thing"] or lot["lent_s"] or lot["other_device"])
-        if is_plain_sale and _is_same_name(lot, item) and lot["remaining"] == item["amount"]:
-            line = (
-                f"thing link {formatting.short(item['id'])} --offer {formatting.short(lot['id'])}"
-            )
+    for lot in _plain_offers(session, item):
+        if not lot["lent_s"] and lot["remaining"] == item["amount"]:
+            line = _link_line(item, lot)
             raise RefusedError(
                 _("{name} is on offer already.", name=name_of(item)),
                 _("To add its history to that offer: {command}", command=session.line(line))

@@ -1,0 +1,46 @@
+"""`cancel` closes the user's own listing, unless the name belongs to a trade."""
+
+from __future__ import annotations
+
+import pytest
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, refused, told, until
+
+pytestmark = pytest.mark.e2e
+
+
+def test_an_own_listing_is_closed(pair: Pair, capsys: Capture) -> None:
+    anna = pair[0]
+    told(anna, capsys, "request toner cartridge")
+    assert "You no longer ask for" in told(anna, capsys, "cancel toner cartridge")
+    lot = anna.says(capsys, "offer", "hammock", "--price", "9EUR")["id"]
+    assert "no longer on offer" in told(anna, capsys, f"cancel {lot}")
+    told(anna, capsys, "offer 12 Brezeln for 1 euro each")
+    assert "no longer on offer" in at_terminal(anna, "Brezeln sind alle", "y")
+    assert not anna.says(capsys, "book", "--own")["lots"]
+
+
+def test_a_trade_is_cancelled_before_its_listing(pair: Pair, capsys: Capture) -> None:
+    anna, bo = pair
+    told(anna, capsys, "offer toboggan 9 euro")
+    finds(bo, capsys, "toboggan")
+    trade = bo.says(capsys, "buy", "toboggan", "--yes")["id"]
+    until(lambda: "toboggan" in told(anna, capsys, "trades"))
+    assert "Nobody is to come" in refused(anna, capsys, f"cancel {trade} --no-show")[0]
+    told(anna, capsys, "cancel toboggan")
+    assert "for good?" in refused(anna, capsys, "cancel toboggan")[0]
+    assert "toboggan" in told(anna, capsys, "book --own")
+    assert "no longer on offer" in told(anna, capsys, "cancel toboggan --yes")
+
+
+def test_a_no_show_can_be_relisted_at_once(pair: Pair, capsys: Capture) -> None:
+    anna, bo = pair
+    told(anna, capsys, "offer cheesecake 9 euro")
+    finds(bo, capsys, "cheesecake")
+    trade = bo.says(capsys, "buy", "cheesecake", "--yes")["id"]
+    until(lambda: anna.code("accept", trade) == 0)
+    until(lambda: anna.says(capsys, "trade", "show", trade)["state"] == "CONFIRMED")
+    hint = f"cancel {trade[:8]} --no-show --relist"
+    assert hint in told(anna, capsys, "cancel cheesecake --no-show")
+    assert "shows as your cancellation" in told(anna, capsys, hint)
+    until(lambda: bo.says(capsys, "trade", "show", trade)["state"] == "CANCELLED")
+    finds(bo, capsys, "cheesecake")

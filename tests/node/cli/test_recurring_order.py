@@ -1,0 +1,35 @@
+"""`buy --every` saves a search that buys automatically."""
+
+from __future__ import annotations
+
+import pytest
+from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
+
+pytestmark = pytest.mark.e2e
+
+
+def test_a_weekly_order_buys_the_named_offer(pair: Pair, capsys: Capture) -> None:
+    anna, bo = pair
+    told(anna, capsys, "offer 5 fruit crates for 12 euro each")
+    told(anna, capsys, "offer plum jam 2 euro")
+    finds(bo, capsys, "plum jam")
+    finds(bo, capsys, "fruit crates")
+    for line in ("buy a fruit crate every week", "buy fruit crate --every week"):
+        question, hint = refused(bo, capsys, line)
+        assert "fruit crates, 1 pc, for 12.00 EUR" in question
+        assert "every 7 days" in question
+        assert f"{line} --yes" in hint
+    assert "every 14 days" in refused(bo, capsys, "buy 2 fruit crates every 2 weeks")[0]
+    assert "saturday" in refused(bo, capsys, "buy fruit crate every saturday")[0]
+    assert "1 to 366" in refused(bo, capsys, "buy fruit crate --every 0")[0]
+    assert not bo.says(capsys, "wish", "list")["wishes"]
+    assert "again after 7 days" in told(bo, capsys, "buy fruit crate --every 7 --yes")
+    (trade,) = until(lambda: anna.says(capsys, "trade", "list")["trades"])
+    assert [(leg["name"], leg["total_minor"]) for leg in trade["legs"]] == [("fruit crates", 1200)]
+
+
+def test_an_interval_in_a_title_orders_nothing_regularly(pair: Pair, capsys: Capture) -> None:
+    anna, bo = pair
+    anna.says(capsys, "offer", "weekly planner", "--category", "other", "--price", "3EUR")
+    finds(bo, capsys, "planner")
+    assert "propose" in refused(bo, capsys, "buy weekly planner")[1]

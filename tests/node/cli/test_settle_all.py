@@ -1,0 +1,57 @@
+"""Paying and confirming everything that is due between two people."""
+
+from __future__ import annotations
+
+import csv
+
+import pytest
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, refused, told, until
+
+pytestmark = pytest.mark.e2e
+
+
+def _sell(pair: Pair, capsys: Capture, name: str, price: str) -> None:
+    seller, buyer = pair
+    lot = seller.says(capsys, "offer", name, "--category", "food", "--price", price)["id"]
+    until(lambda: buyer.code("book", lot) == 0)
+    trade = buyer.says(capsys, "propose", lot)["id"]
+    until(lambda: seller.code("accept", trade) == 0)
+    code = until(lambda: buyer.says(capsys, "trade", "show", trade)["code"])
+    until(lambda: seller.code("handover", trade, "--code", code) == 0)
+    until(lambda: buyer.code("receive", trade) == 0)
+
+
+def test_everything_owed_is_paid_confirmed_and_exported(pair: Pair, capsys: Capture) -> None:
+    anna, bo = pair
+    _sell(pair, capsys, "=scones", "3EUR")
+    _sell(pair, capsys, "rye loaf", "2.60EUR")
+    assert "5.60 EUR" in told(bo, capsys, "pay Anna everything")
+    assert not any(debt["said_paid_ms"] for debt in bo.says(capsys, "owed")["debts"])
+    assert "You owe Bo nothing" in refused(anna, capsys, "pay Bo --all")[0]
+    shown = at_terminal(bo, "pay Anna --all", "y")
+    assert shown.count("[y/N]") == 1
+    assert "You told Anna that you have paid 5.60 EUR" in shown
+    until(lambda: all(debt["said_paid_ms"] for debt in anna.says(capsys, "owed")["debts"]))
+    refused(anna, capsys, "Bo paid 5.50")
+    assert len(anna.says(capsys, "owed")["debts"]) == 2
+    assert "Bo has paid you 5.60 EUR" in told(anna, capsys, "Bo paid 5.60")
+    until(lambda: not bo.says(capsys, "owed")["debts"])
+
+    rows = list(csv.DictReader(told(anna, capsys, "export sales last 7 days csv").splitlines()))
+    assert [(row["name"], row["total"], row["with"]) for row in rows] == [
+        ("'=scones", "3.00", "Bo"),
+        ("rye loaf", "2.60", "Bo"),
+    ]
+    assert len(told(anna, capsys, "export purchases").splitlines()) == 1
+    assert len(told(bo, capsys, "totals all --csv --only purchases").splitlines()) == 3
+
+
+def test_debts_in_both_directions_are_kept_apart(pair: Pair, capsys: Capture) -> None:
+    anna, bo = pair
+    _sell(pair, capsys, "honey", "4EUR")
+    _sell(pair, capsys, "quince jelly", "1EUR")
+    _sell((bo, anna), capsys, "leeks", "2EUR")
+    assert "Who has paid?" in refused(anna, capsys, "receive --money Bo everything")[0]
+    assert "Bo has paid you 5.00 EUR" in told(anna, capsys, "Bo has paid everything")
+    assert [debt["name"] for debt in anna.says(capsys, "owed")["debts"]] == ["leeks"]
+    assert "Anna has paid you 2.00 EUR" in told(bo, capsys, "receive Anna --money --all")

@@ -1,0 +1,33 @@
+"""Selling an inventory item with a plain offer, and listing warranties."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from tests.node.cli.neighbours import Capture, finds, joined, refused, told, until
+
+from passby.node.cli import run
+
+pytestmark = pytest.mark.e2e
+
+
+def test_a_plain_offer_gets_its_history_only_on_request(tmp_path: Path, capsys: Capture) -> None:
+    with joined(tmp_path, "Anna", "Bo") as (anna, bo):
+        assert "under warranty" in told(anna, capsys, "warranties")
+        told(anna, capsys, "thing add air purifier, bought yesterday, 3 years warranty")
+        told(anna, capsys, "thing add kettle, bought 2020-01-05, 2 years warranty")
+        running = told(anna, capsys, "warranties")
+        assert "air purifier" in running
+        assert "kettle" not in running
+        assert "2022-01-0" in told(anna, capsys, "thing list")
+
+        capsys.readouterr()
+        assert run(["sell", "air", "purifier", "90", "euro", "--home", str(anna.path)]) == 0
+        assert "passby thing link" in capsys.readouterr().err
+        finds(bo, capsys, "air purifier")
+        assert bo.says(capsys, "book")["lots"][0]["thing"] is None
+        assert "on offer already" in refused(anna, capsys, "thing offer air purifier 90 euro")[0]
+        told(anna, capsys, "thing link air purifier")
+        until(lambda: [bool(lot["thing"]) for lot in bo.says(capsys, "book")["lots"]] == [True])
+        assert "on offer already" in refused(anna, capsys, "thing offer air purifier 90 euro")[0]
