@@ -42,6 +42,7 @@ class Sentence(NamedTuple):
         best_before_ms: the best-before date. Only `read_offer` sets it.
         original_price: what the goods cost new. Only `read_offer` sets it.
         container: the size of the container if `amount` is a share of one, as in "half a 5 l can".
+        description: the remarks that are published beside the name, such as "hardly used".
     """
 
     name: str
@@ -63,6 +64,7 @@ class Sentence(NamedTuple):
     best_before_ms: int | None = None
     original_price: TypedPrice | None = None
     container: TypedAmount | None = None
+    description: str = ""
 
     def original_amount(self, offered: TypedAmount) -> TypedAmount:
         """Return the quantity that an original price is for: the whole container, or `offered`.
@@ -151,7 +153,7 @@ def cut(text: str, start: int, end: int) -> str:
 
 _SINGLE_QUANTITY: Final = {
     Unit.PIECE: 1, Unit.SEAT: 1, Unit.MINUTE: 60,
-    Unit.GRAM: 1000, Unit.MILLILITRE: 1000, Unit.METRE: 1,
+    Unit.GRAM: 1000, Unit.MILLILITRE: 1000, Unit.METRE: 1, Unit.MILLIMETRE: 1000,
 }  # fmt: skip
 """The quantity of each unit that counts as one: a piece, an hour, a kilogram and so on.
 
