@@ -14,8 +14,8 @@ from enum import StrEnum
 from typing import Final, NamedTuple, assert_never
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.protocol.i18n import current_formats, gettext_plural
 from passby.protocol.i18n import gettext as _
-from passby.protocol.i18n import gettext_plural
 
 
 class ScorePart(StrEnum):
@@ -166,6 +166,8 @@ def _describe_surplus(features: Features) -> str:
 def _describe_distance(distance_m: int) -> str:
     if distance_m == 0:
         return _("in the same cell")
+    if formats := current_formats():
+        return _("{distance} away", distance=formats.distance(distance_m))
     if distance_m < 1000:
         return _("{distance} away", distance=f"{distance_m} m")
     return _("{distance} away", distance=f"{distance_m // 1000}.{distance_m % 1000 // 100} km")

@@ -3,7 +3,7 @@
 Messages are written in English in the code. Each front end (command line, API, web UI) selects a
 catalogue with `use_catalogue`, and all messages created inside that block, including errors, are
 translated with it. The catalogue is stored in a context variable, so tasks started inside the block
-inherit it.
+inherit it. `use_formats` selects the formats of numbers and distances in the same way.
 """
 
 from __future__ import annotations
@@ -27,6 +27,17 @@ class Catalogue(Protocol):
         """Return the translated singular or plural form that fits the count `n`."""
 
 
+class Formats(Protocol):
+    """Interface of the regional formats that messages need. The node implements it with CLDR."""
+
+    def integer(self, value: int) -> str:
+        """Format an integer with thousands separators."""
+
+    def distance(self, metres: int) -> str:
+        """Format a distance in the user's units."""
+
+
+_current_formats: ContextVar[Formats | None] = ContextVar("formats", default=None)
 _current_catalogue: ContextVar[Catalogue | None] = ContextVar("spoken", default=None)
 
 
@@ -40,6 +51,21 @@ def use_catalogue(catalogue: Catalogue | None) -> Iterator[None]:
         _current_catalogue.reset(token)
 
 
+@contextmanager
+def use_formats(formats: Formats | None) -> Iterator[None]:
+    """Format numbers and distances with `formats` inside the block. None selects "1,500" and km."""
+    token = _current_formats.set(formats)
+    try:
+        yield
+    finally:
+        _current_formats.reset(token)
+
+
+def current_formats() -> Formats | None:
+    """Return the formats that `use_formats` has selected."""
+    return _current_formats.get()
+
+
 def current_language() -> str:
     """Return the tag of the language that messages are translated into, such as "en" or "de"."""
     catalogue = _current_catalogue.get()
@@ -50,12 +76,13 @@ def gettext(template: str, /, **values: object) -> str:
     """Translate `template` into the current language and fill it in with `str.format`.
 
     Without `values`, the text is not formatted, so braces stay as they are. The template is the
-    lookup key in the catalogue, so it must be a string literal and not be built from parts.
+    lookup key in the catalogue, so it must be a string literal and not be built from parts. An
+    integer in a placeholder such as `{count:,}` gets the region's thousands separators.
     """
     catalogue = _current_catalogue.get()
     # The empty string is the key of the catalogue's metadata.
     translated = catalogue.gettext(template) if catalogue and template else template
-    return translated.format(**values) if values else translated
+    return _fill(translated, values) if values else translated
 
 
 def gettext_plural(number: int, one: str, many: str, /, **values: object) -> str:
@@ -68,4 +95,15 @@ def gettext_plural(number: int, one: str, many: str, /, **values: object) -> str
         translated = one if number == 1 else many
     else:
         translated = catalogue.ngettext(one, many, number)
-    return translated.format(number=f"{number:,}", **values)
+    formats = _current_formats.get()
+    count = formats.integer(number) if formats else f"{number:,}"
+    return _fill(translated, {"number": count, **values})
+
+
+def _fill(template: str, values: dict[str, object]) -> str:
+    formats = _current_formats.get()
+    if formats is not None and ":,}" in template:
+        for name, value in values.items():
+            if isinstance(value, int):
+                template = template.replace(f"{{{name}:,}}", formats.integer(value))
+    return template.format(**values)

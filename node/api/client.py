@@ -11,6 +11,7 @@ import json
 import socket
 from typing import TYPE_CHECKING, Any, Final
 
+from passby.node.parsing.region import HEADER, current_region
 from passby.protocol.errors import (
     ChangedError,
     ConfigError,
@@ -259,6 +260,7 @@ class Client:
         head = (
             f"{method} {path} HTTP/1.1\r\nHost: passby\r\nConnection: close\r\n"
             f"Accept-Language: {current_language()}\r\n"
+            f"{HEADER}: {current_region().header}\r\n"
             + (f"Idempotency-Key: {key}\r\n" if key else "")
             + f"Content-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n"
         )

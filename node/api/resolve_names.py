@@ -39,10 +39,10 @@ from passby.node.feature import route
 from passby.node.market.listing_edit_entries import paused_amount
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject, between_people
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import show_amount, show_money
+from passby.node.parsing.display_formatting import moment, show_amount, show_money
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.money_words import CURRENCIES
-from passby.node.parsing.times import local_zone, show_moment, show_until
+from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.errors import RefusedError, UsageError
@@ -545,7 +545,7 @@ def _trade(trade: Json) -> Candidate:
     name = other_name or (key or "")[:8]
     is_swap = any(any_leg["lister"] == trade["taker"] for any_leg in trade["legs"])
     lot_names = [named_leg["name"] or "?" for named_leg in (trade["legs"] if is_swap else [leg])]
-    proposed_text = _("asked {time}", time=show_moment(trade["at_ms"], local_zone()))
+    proposed_text = _("asked {time}", time=moment(trade["at_ms"], local_zone()))
     return Candidate(
         trade["id"],
         "trade",
@@ -567,11 +567,11 @@ def _proposal_candidate(trade: Json) -> Candidate:
 def _times_of(lot: BookLot) -> tuple[str, ...]:
     """Return phrases for a listing's times, to distinguish it from another at the same price."""
     zone = local_zone()
-    phrases = [_("listed {time}", time=show_moment(lot.at_ms, zone))]
+    phrases = [_("listed {time}", time=moment(lot.at_ms, zone))]
     if lot.until_ms is not None:
-        phrases.insert(0, _("until {time}", time=show_until(lot.until_ms, zone)))
+        phrases.insert(0, _("until {time}", time=moment(lot.until_ms, zone, is_deadline=True)))
     if lot.window is not None:
-        phrases.insert(0, _("from {time}", time=show_until(lot.window.from_ms, zone)))
+        phrases.insert(0, _("from {time}", time=moment(lot.window.from_ms, zone, is_deadline=True)))
     return tuple(phrases)
 
 

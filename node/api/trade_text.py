@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from passby.ledger.open_lots import cell_until, said_in
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import show_amount, show_money
+from passby.node.parsing.display_formatting import clock, integer, show_amount, show_money
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import from_ms, show_span
 from passby.node.participant import Participant
@@ -152,7 +152,7 @@ def _format_amount(node: Participant, trade: Trade, number: int, amount: int) ->
     while carried := brought_to(trade, leg):
         leg = carried[0]
     lot_terms = priced_in(terms_in(node.chains, trade), leg)
-    return show_amount(TypedAmount(amount, lot_terms.unit)) if lot_terms else f"{amount:,}"
+    return show_amount(TypedAmount(amount, lot_terms.unit)) if lot_terms else integer(amount)
 
 
 def _mark_command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str | None:
@@ -199,7 +199,7 @@ def named_day(at_ms: int, zone: tzinfo) -> str:
         return _("later")
     date = _("{day} {month}", day=moment.day, month=_(f"{moment:%B}"))
     day = _("{weekday} {date}", weekday=_(f"{moment:%A}"), date=date)
-    time = f"{moment:%H:%M}"
+    time = clock(moment)
     return day if time == "23:59" else _("{day} at {time}", day=day, time=time)
 
 

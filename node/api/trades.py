@@ -30,8 +30,8 @@ from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
 from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.market.market import shared_out
+from passby.node.parsing.display_formatting import show_money
 from passby.node.parsing.json_value import Json
-from passby.node.parsing.prices import show_money
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import offer_of, parties_of

@@ -5,15 +5,19 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.cli.framework import clean
+from passby.node.parsing import display_formatting as formats
 from passby.protocol.errors import UsageError
-from passby.protocol.i18n import current_language, gettext_plural
+from passby.protocol.i18n import current_language, gettext_plural, use_catalogue, use_formats
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from datetime import datetime
 
 PREFIX_MIN: Final = 6
 """Minimum number of hex digits that the user must type to abbreviate an id."""
@@ -42,27 +46,38 @@ def who(name: str | None, key: str | None) -> str:
 
 
 def amount(value: int, unit: str | None) -> str:
-    """Format a quantity in base units for display, such as "473 ml" or "1.5 l".
+    """Format a quantity in base units for display, such as "473 ml" or "10 lb".
 
     Without a unit, only the number is returned. An unknown unit code is appended as it is.
     """
     if not unit:
         return str(value)
     from passby.node.parsing.amounts import TypedAmount
-    from passby.node.parsing.display_formatting import show_amount
     from passby.protocol.units import Unit
 
     try:
-        return show_amount(TypedAmount(value, Unit(unit)))
+        return formats.show_amount(TypedAmount(value, Unit(unit)))
     except ValueError:
         return f"{value} {clean(unit)}"
 
 
+def typed_amount(value: int, unit: str | None) -> str:
+    """Format a quantity as an argument for a command in a hint. It is the same in every locale."""
+    with use_catalogue(None), use_formats(None):
+        return amount(value, unit)
+
+
 def money(minor: int, currency: str) -> str:
     """Format a sum in minor units (cents) for display, such as "4.00 EUR", or "free" for zero."""
-    from passby.node.parsing.display_formatting import show_money
+    return clean(
+        formats.show_money(minor, currency)
+    )  # a peer can send any three characters as currency
 
-    return clean(show_money(minor, currency))  # a peer can send any three characters as currency
+
+def typed_money(minor: int, currency: str) -> str:
+    """Format a sum as an argument for a command in a hint. It is the same in every locale."""
+    with use_catalogue(None), use_formats(None):
+        return money(minor, currency)
 
 
 def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
@@ -116,13 +131,8 @@ def category(path: str | None) -> str:
 
 
 def distance(metres: int | None) -> str:
-    """Format a distance in metres, such as "350 m" or "1.4 km". Returns "" for None."""
-    if metres is None:
-        return ""
-    if metres < FAR_M:
-        return f"{metres} m"
-    # Truncate, to agree with the distance in a match's reasons, which are shown next to this.
-    return _("{km}.{tenth} km", km=metres // FAR_M, tenth=metres % FAR_M // 100)
+    """Format a distance in metres, such as "350 m", "1.4 km" or "0.9 mi". Returns "" for None."""
+    return "" if metres is None else formats.distance(metres)
 
 
 def span(seconds: float) -> str:
@@ -155,24 +165,38 @@ def every(seconds: int) -> str:
 
 
 def moment(at_ms: int) -> str:
-    """Format a timestamp in local time, as "HH:MM:SS" if today and else "YYYY-MM-DD HH:MM"."""
-    local_time = time.localtime(at_ms / 1000)
-    today = time.localtime()
-    is_today = (local_time.tm_year, local_time.tm_yday) == (today.tm_year, today.tm_yday)
-    return time.strftime("%H:%M:%S" if is_today else "%Y-%m-%d %H:%M", local_time)
+    """Format a timestamp in local time: with seconds if it is today, and else with the date."""
+    at = _local(at_ms)
+    if at is None:
+        return f"{at_ms} ms"
+    return formats.clock(at, with_seconds=True) if _is_today(at) else formats.date_time(at)
+
+
+def _local(at_ms: int) -> datetime | None:
+    """Convert Unix milliseconds to local time, or return None if they are beyond the year 9999."""
+    from datetime import UTC, datetime
+
+    try:
+        return datetime.fromtimestamp(at_ms / 1000, UTC).astimezone()
+    except (OverflowError, OSError, ValueError):
+        return None
+
+
+def _is_today(at: datetime) -> bool:
+    return (at.year, at.month, at.day) == time.localtime()[:3]
 
 
 def day(at_ms: int) -> str:
-    """Format a timestamp as a local date, "YYYY-MM-DD"."""
+    """Format a timestamp as a local date, such as "2026-12-24" or "12/24/2026"."""
     from passby.node.parsing.times import from_ms, local_zone
 
-    return from_ms(at_ms, local_zone()).strftime("%Y-%m-%d")
+    return formats.numeric_date(from_ms(at_ms, local_zone()))
 
 
 def hour(at_ms: int) -> str:
-    """Format a scheduled time in local time, as "HH:MM" if today and else "YYYY-MM-DD HH:MM"."""
-    text = moment(at_ms)
-    return text[:5] if len(text) == len("00:00:00") else text
+    """Format a scheduled time in local time, to the minute, with the date unless it is today."""
+    at = _local(at_ms)
+    return formats.clock(at) if at is not None and _is_today(at) else moment(at_ms)
 
 
 def window(times: dict[str, int]) -> str:
@@ -180,19 +204,18 @@ def window(times: dict[str, int]) -> str:
 
     Today's date is omitted, as in "18:00 to 20:00". A range of whole days is shown as dates.
     """
-    from passby.node.parsing.times import from_ms, local_zone, show_hours, show_moment
+    from passby.node.parsing.times import from_ms, local_zone
 
     ends_ms = (times["from_ms"], times["until_ms"])
     try:
         start, end = (from_ms(at_ms, local_zone()) for at_ms in ends_ms)
     except UsageError:  # a peer can send a timestamp beyond the year 9999
-        begins, ends = (show_moment(at_ms, local_zone()) for at_ms in ends_ms)
+        begins, ends = (formats.moment(at_ms, local_zone()) for at_ms in ends_ms)
         return _("{begins} to {ends}", begins=begins, ends=ends)
     if start.hour == start.minute == 0 and (end.hour, end.minute) == (23, 59):
-        return show_hours(start, end)
-    begins, ends = hour(times["from_ms"]), hour(times["until_ms"])
-    day = begins[: -len("00:00")]
-    return _("{begins} to {ends}", begins=begins, ends=ends.removeprefix(day))
+        return " - ".join(dict.fromkeys(map(formats.numeric_date, (start, end))))
+    ends = formats.clock(end) if start.date() == end.date() else hour(times["until_ms"])
+    return _("{begins} to {ends}", begins=hour(times["from_ms"]), ends=ends)
 
 
 def place(cell: str) -> str:
@@ -310,7 +333,7 @@ def count(number: int, one: str, many: str = "") -> str:
 
     `one` is the singular. `many` is the plural, which defaults to the singular plus "s".
     """
-    return f"{number:,} {gettext_plural(number, one, many or one + 's')}"
+    return f"{formats.integer(number)} {gettext_plural(number, one, many or one + 's')}"
 
 
 def _truncate(text: str, columns: int) -> str:

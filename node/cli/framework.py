@@ -24,8 +24,9 @@ from passby.node.feature import parameter_types_of, route_of
 from passby.node.home.data_directory import Home, default_path, told_by_environment
 from passby.node.i18n.catalogue import ENGLISH
 from passby.node.manifest import CommandHook, manifests
+from passby.node.parsing.region import Region
 from passby.protocol.errors import Exit, LocalError, UsageError
-from passby.protocol.i18n import current_language
+from passby.protocol.i18n import current_language, use_formats
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -436,7 +437,8 @@ def command(name: str, *examples: str) -> Callable[[F], Command]:
             if as_json:
                 _silence_logging()
             try:
-                return function(session, **given)
+                with use_formats(None if as_json else Region.in_home(session.path)):
+                    return function(session, **given)
             except LocalError as error:
                 error.hint = session.addressed(error.hint)
                 raise

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import unicodedata
 from collections.abc import Sequence
-from typing import Final
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Final
 
 import click
 
@@ -17,9 +18,14 @@ from passby.node.cli.discovery_consent import (
 from passby.node.cli.framework import Session, command
 from passby.node.cli.option_parsers import about_here, home_cell, measure_option
 from passby.node.home.data_directory import Home
+from passby.node.parsing import display_formatting as formats
+from passby.node.parsing.region import Region
 from passby.protocol.errors import UsageError
-from passby.protocol.i18n import current_language
+from passby.protocol.i18n import current_language, use_formats
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.home.config import Config
 
 TRIP_NAME: Final = "traveller"
 """Default display name of a trip (pseudonymous travel) device."""
@@ -56,9 +62,14 @@ TRIP_LISTEN: Final = "/ip4/0.0.0.0/tcp/0"
 @public_discovery_option
 @discovery_server_option
 @click.option(
+    "--country",
+    metavar="CODE",
+    help="The country whose currency, units and formats you use, such as GB. Default: from --at.",
+)
+@click.option(
     "--currency",
     metavar="ISO4217",
-    help="The currency of prices that you type without one; else EUR.",
+    help="The currency of prices that you type without one. Default: your country's.",
 )
 @measure_option
 @click.option(
@@ -82,6 +93,7 @@ def init_command(
     mdns: bool | None,
     public_discovery: bool | None,
     discovery_servers: tuple[str, ...],
+    country: str | None,
     currency: str | None,
     measure: str | None,
     person: str | None,
@@ -94,6 +106,7 @@ def init_command(
     You get 24 words. Write them down: with them you can go on if this device is lost.
     """
     from passby.node.home.config import first_config
+    from passby.node.home.country_defaults import with_country_defaults
     from passby.node.home.discovery_settings import trip_device_refusal
     from passby.node.home.initialize import create_home, create_home_for, refuse_taken
 
@@ -126,12 +139,13 @@ def init_command(
         "listen": list(listen) or ([TRIP_LISTEN] if trip else []),
         "bootstrap": list(bootstrap),
         "discovery_servers": list(discovery_servers),
+        "country": country and country.upper(),
         "currency": currency and currency.upper(),
         "measure": measure,
         "language": current_language(),
     }
     fields |= {key: value for key, value in optional_fields.items() if value}
-    config = first_config(fields)
+    config = first_config(with_country_defaults(fields))
     if not trip:
         config = ask_public_discovery(session, config, flag=public_discovery, yes=yes)
     if any(address.startswith("passby://join/c-") for address in bootstrap):
@@ -192,6 +206,9 @@ def _made(home: Home) -> dict[str, object]:
         "cell": config.cell,
         "author": home.ledger_key().public.hex(),
         "listen": list(config.listen),
+        "country": config.country,
+        "currency": config.currency,
+        "measure": config.measure,
     }
 
 
@@ -283,6 +300,26 @@ def _welcome_lines(session: Session, home: Home) -> list[str]:
     return [
         _("Your home is {folder}, {where}.", folder=session.path, where=_describe_location(cell)),
         disclosed,
+        *_region_lines(session, config),
+    ]
+
+
+def _region_lines(session: Session, config: Config) -> list[str]:
+    """Show the currency, units and formats of a new data directory, and how to change them."""
+    units = {"us": _("US units"), "imperial": _("metric and imperial units")}
+    with use_formats(Region(config.country, config.measure)):
+        example = formats.date_time(datetime.now(UTC).replace(month=12, day=24, hour=17, minute=30))
+    return [
+        _(
+            "Prices are in {currency}, amounts in {units}, and dates look like {example}.",
+            currency=config.currency,
+            units=units.get(config.measure or "", _("metric units")),
+            example=example,
+        ),
+        _(
+            "To change that, set currency, measure or country: {command}",
+            command=session.line(f"config set currency {config.currency}"),
+        ),
     ]
 
 

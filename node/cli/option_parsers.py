@@ -14,8 +14,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 import click
 
 from passby.node.parsing.ids import SHOWN_DIGITS, is_surely_id
+from passby.node.parsing.region import current_region, notation_of
 from passby.node.parsing.times import local_zone, parse_until, parse_window, zone_name
 from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -121,22 +123,30 @@ def in_unit(amount: TypedAmount, unit: str) -> int:
 
 def moment_option(text: str) -> int:
     """Parse a future time such as "friday" or "2 weeks" into Unix milliseconds."""
-    return parse_until(text, time.time_ns() // 1_000_000, local_zone())
+    return parse_until(text, time.time_ns() // 1_000_000, local_zone(), month_first=_month_first())
 
 
 def best_before_option(text: str) -> int:
     """Parse a future best-before date: a time as in `moment_option`, or "mid March", "03/2027"."""
     from passby.node.parsing.datetime_grammar import Now
-    from passby.node.parsing.shelf_life import parse_best_before
+    from passby.node.parsing.shelf_life import parse_future_best_before
 
-    now = Now(time.time_ns() // 1_000_000, local_zone(), None)
-    at_ms = parse_best_before(text, now)
-    return at_ms if at_ms > now.ms else moment_option(text)
+    now = Now(time.time_ns() // 1_000_000, local_zone(), _month_first())
+    return parse_future_best_before(text, now)
+
+
+def _month_first() -> bool | None:
+    """Return whether dates in the user's country have the month first, or None without one."""
+    country = current_region().country
+    notation = notation_of(current_language().partition("-")[0], country) if country else None
+    return notation.month_first if notation else None
 
 
 def span_option(text: str) -> dict[str, int]:
     """Parse a time range such as "18:00-20:00" into the API's `from_ms` and `until_ms` fields."""
-    window = parse_window(text, time.time_ns() // 1_000_000, local_zone())
+    window = parse_window(
+        text, time.time_ns() // 1_000_000, local_zone(), month_first=_month_first()
+    )
     return {"from_ms": window.from_ms, "until_ms": window.until_ms}
 
 

@@ -12,6 +12,7 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import Session, clean, command, command_hooks, used_alone
 from passby.node.cli.resolve_names import which_person
+from passby.node.parsing.display_formatting import integer
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -248,7 +249,7 @@ def _vouch_lines(session: Session, response: dict[str, Any]) -> list[str]:
         [
             clean(person["name"] or "-"),
             formatting.short(person["author"]),
-            _("all") if person["entries_taken"] is None else f"{person['entries_taken']:,}",
+            _("all") if person["entries_taken"] is None else integer(person["entries_taken"]),
             trusted_by,
         ]
         for trusted_by, key in ((_("you"), "given"), (_("others"), "by_others"))
@@ -316,7 +317,7 @@ def _followed_lines(session: Session, response: dict[str, Any]) -> list[str]:
         [
             clean(person["name"] or "-"),
             formatting.short(person["author"]),
-            f"{person['entries']:,}",
+            integer(person["entries"]),
             _("behind" if person["behind"] else "in step" if person["entries"] else "awaited"),
             formatting.span((formatting.now_ms() - person["since_ms"]) / 1000),
         ]

@@ -126,9 +126,9 @@ def _give_argument(session: Session, swap: list[dict[str, Any]]) -> str:
             is_this_device = not lot.get("other_device")
             fits = is_this_device and lot["minimum"] <= wanted["amount"] <= lot["remaining"]
             if fits and lot["unit"] == wanted["unit"]:
-                amount = formatting.amount(wanted["amount"], wanted["unit"])
+                amount = formatting.typed_amount(wanted["amount"], wanted["unit"])
                 return f"{formatting.short(lot['id'])}={amount}"
-    return f"YOURS={formatting.amount(swap[0]['amount'], swap[0]['unit'])}"
+    return f"YOURS={formatting.typed_amount(swap[0]['amount'], swap[0]['unit'])}"
 
 
 def match_lines(session: Session, match: dict[str, Any]) -> list[str]:

@@ -185,6 +185,7 @@ def _create_home(session: Session, name: str, place: str, settings: dict[str, ob
     from passby.node.cli import formatting
     from passby.node.cli.init import home_cell_at, show_words
     from passby.node.home.config import first_config
+    from passby.node.home.country_defaults import with_country_defaults
     from passby.node.home.initialize import create_home
 
     if not place:
@@ -192,7 +193,8 @@ def _create_home(session: Session, name: str, place: str, settings: dict[str, ob
             "Where you live (town, quarter or postcode)", session.line(f"start {name} Haarlem")
         )
     cell = home_cell_at(session, place)
-    config = first_config({"name": name, "cell": cell, "language": current_language(), **settings})
+    fields = {"name": name, "cell": cell, "language": current_language(), **settings}
+    config = first_config(with_country_defaults(fields))
     if "public_discovery" not in settings:
         config = ask_public_discovery(session, config)
     home, phrase = create_home(session.path, config, now_ms=formatting.now_ms())

@@ -7,9 +7,8 @@ from datetime import tzinfo
 from typing import Any, NotRequired, TypedDict, assert_never
 
 from passby.node.market.expiry_price import Basis, Goods, Suggestion, price_label
-from passby.node.parsing.amounts import TypedAmount, show_amount
-from passby.node.parsing.prices import show_money
-from passby.node.parsing.times import show_until
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.display_formatting import moment, show_amount, show_money
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 from passby.protocol.units import Unit
@@ -114,7 +113,7 @@ def describe_curve(terms: Mapping[str, Any], zone: tzinfo) -> str:
     if not terms.get("knots"):
         return first
     end_ms, last_minor = terms["knots"][-1]
-    values = {"first": first, "day": show_until(end_ms, zone)}
+    values = {"first": first, "day": moment(end_ms, zone, is_deadline=True)}
     if not last_minor:
         return _("{first}, falling until it is free on {day}", **values)
     last = show_money(last_minor, terms["currency"])

@@ -23,8 +23,8 @@ from passby.node.market.passing_requests import is_passing_request
 from passby.node.messages.message_store import is_between_devices
 from passby.node.notifications.notice_store import Kind, Notice, NoticeStore, notice_id, shortened
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import show_amount, show_money
-from passby.node.parsing.times import local_zone, show_moment
+from passby.node.parsing.display_formatting import moment, show_amount, show_money
+from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.trade.conversations import Threads
 from passby.node.trade.failed_trade_detection import TradeFailure
@@ -194,7 +194,7 @@ class NotificationProducer:
         sender_name, title = self._node.names.shown(message.author), quoted_title(self._node, lot)
         match message.body:
             case MessageText(until_ms=int(until_ms)):
-                day = show_moment(until_ms, local_zone())
+                day = moment(until_ms, local_zone())
                 if self._confirms_new_deadline(message, until_ms):
                     return "day", _(
                         "{who} agrees to another day for {thing}: {day}.",
@@ -449,7 +449,7 @@ def ends_soon(node: Participant) -> Iterator[Notice]:
             text = _(
                 "{thing} leaves the market on {day}, unless you let it stay.",
                 thing=quoted_title(node, lot.id),
-                day=show_moment(lot.until_ms, local_zone()),
+                day=moment(lot.until_ms, local_zone()),
             )
             yield _make_notice(node, "ends", lot.id, text, str(lot.until_ms))
     for trade in node.desk.open_trades():
@@ -465,7 +465,7 @@ def _deadline_notices(node: Participant, trade: Trade, now_ms: int) -> Iterator[
                 "{who} waits for your answer about {thing} until {day}.",
                 who=node.names.shown(trade.taker),
                 thing=quoted_title(node, trade.legs[0].lot),
-                day=show_moment(trade.respond_by_ms, local_zone()),
+                day=moment(trade.respond_by_ms, local_zone()),
             )
             yield _make_notice(node, "ends", trade.legs[0].lot, text, trade.id, trade=trade.id)
     for leg in trade.legs if trade.taker == me else ():
@@ -474,7 +474,7 @@ def _deadline_notices(node: Participant, trade: Trade, now_ms: int) -> Iterator[
             text = _(
                 "{thing} is to be back by {day}.",
                 thing=quoted_title(node, leg.lot),
-                day=show_moment(due_ms, local_zone()),
+                day=moment(due_ms, local_zone()),
             )
             yield _make_notice(node, "ends", leg.lot, text, str(due_ms), trade=trade.id)
 

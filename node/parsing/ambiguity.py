@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final, Literal, NamedTuple
 
-from passby.node.parsing.word_table_loader import words
+from passby.node.parsing.region import current_region, notation_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -55,37 +55,29 @@ class AmbiguousInput(UsageError):  # noqa: N818 - more a question to the user th
         return re.sub(pattern, lambda _: reading, text, count=1, flags=re.IGNORECASE)
 
 
-_DECIMAL_POINT_LANGUAGES: Final = words("en zh ja ko he th ga cy")
-_SPACE_GROUPING_LANGUAGES: Final = words("fr sv nb nn no fi pl cs sk hu ru uk bg lv lt et")
-_DECIMAL_POINT_COUNTRIES: Final = words("US GB IE CA AU NZ IN CH LI MX JP CN KR SG MT")
-_MONTH_FIRST_COUNTRIES: Final = frozenset({"US", "PH"})
+_COUNTRY_BY_CURRENCY: Final = {"USD": "US", "GBP": "GB", "AUD": "AU", "NZD": "NZ"}
+"""The country to assume for an English data directory that has no `country` setting."""
 
 
 def habits_of(language: str | None, currency: str | None = None) -> LocaleConventions:
     """Return the number and date conventions of a locale such as "nl", "en-US" or "de_DE.UTF-8".
 
-    A plain "en" is the default language setting, so it does not indicate a locale. In that case, or
-    if no language is set, the country is inferred from `currency` (USD, GBP, AUD or NZD). For any
-    other currency the result is then `UNKNOWN`.
+    If the locale names no country, that of the current region applies, or else, for English, the
+    one that `currency` indicates (USD, GBP, AUD or NZD). English without a country gives `UNKNOWN`.
+    English in a country with a decimal comma leaves `mark` unknown, as people there type both.
     """
-    subtags = (language or "").partition(".")[0].replace("_", "-").split("-")
-    language_code, country = (
-        subtags[0].lower(),
-        next((part.upper() for part in subtags[1:] if len(part) == 2), ""),
-    )
-    if not country and language_code in ("", "c", "posix", "en"):
-        country = {"USD": "US", "GBP": "GB", "AUD": "AU", "NZD": "NZ"}.get(currency or "", "")
+    code, *subtags = (language or "").partition(".")[0].replace("_", "-").split("-")
+    code = "en" if code.lower() in ("", "c", "posix") else code.lower()
+    named_country = next((part.upper() for part in subtags if len(part) == 2), None)
+    country = named_country or current_region().country
+    if not country and code == "en":
+        country = _COUNTRY_BY_CURRENCY.get(currency or "")
         if not country:
             return UNKNOWN
-    has_point = (
-        country in _DECIMAL_POINT_COUNTRIES
-        if country
-        else language_code in _DECIMAL_POINT_LANGUAGES
-    )
-    if language_code == "fr" and country == "CA":
-        has_point = False
-    return LocaleConventions(
-        "." if has_point else ",",
-        country in _MONTH_FIRST_COUNTRIES,
-        language_code in _SPACE_GROUPING_LANGUAGES,
-    )
+    notation = notation_of(code, country)
+    if notation is None:
+        return UNKNOWN
+    mark: Mark | None = "." if notation.decimal == "." else ","
+    if mark == "," and code == "en" and not named_country:
+        mark = None
+    return LocaleConventions(mark, notation.month_first, notation.group.isspace())

@@ -27,6 +27,12 @@ _WEEK: Final = timedelta(days=7)
 _NUMERIC_DATE: Final = re.compile(
     r"([0-9]{1,2})(?P<mark>[-/.])([0-9]{1,2})(?:(?P=mark)([0-9]{4}|[0-9]{2})?)?"
 )
+_YEAR_FIRST: Final = re.compile(
+    r"(?P<year>[0-9]{4})([-/.])(?P<month>[0-9]{1,2})\2(?P<day>[0-9]{1,2})"
+)
+_CJK_DATE: Final = re.compile(
+    r"(?:(?P<year>\d{4})[年년])?(?P<month>\d\d?)[月월](?P<day>\d\d?)[日일]"
+)
 _ORDINAL: Final = re.compile(r"([0-9]{1,2})(?:st|nd|rd|th|er|e|\.|ten)?")
 
 
@@ -87,8 +93,12 @@ def read_days(text: str, today: date, *, month_first: bool | None = None) -> Day
             Friday.
         ValueError: an ISO date or a date with a month name does not exist, such as "31 february".
     """
-    if re.fullmatch(r"[0-9]{4}-[0-9]{2}-[0-9]{2}", text):
-        return _single_day(date.fromisoformat(text))
+    if year_first := _YEAR_FIRST.fullmatch(text) or _CJK_DATE.fullmatch(text):
+        month, day = int(year_first["month"]), int(year_first["day"])
+        year = year_first["year"]
+        return _single_day(
+            date(int(year), month, day) if year else _next_occurrence(today, month, day)
+        )
     if text in DAYS_ON:
         return _single_day(today + _DAY * DAYS_ON[text])
     if text in ("day after tomorrow", "pasado mañana"):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from datetime import datetime, time, timedelta
 from typing import Final, NamedTuple
 
@@ -12,11 +13,18 @@ from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.prices import TypedPrice, parse_price
 from passby.node.parsing.reporting_periods import parse_period
-from passby.node.parsing.times import parse_moment
+from passby.node.parsing.times import parse_moment, show_until
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 _DATE_WORDS_MAX: Final = 6
+_DAY_MS: Final = 86_400_000
+_YEAR_DAYS: Final = 365
+_RECENTLY_PASSED_DAYS: Final = 60
+"""A best-before date without a year that is at most this long ago has passed.
+
+Goods that keep for another ten months have the year on their label.
+"""
 _BEST_BEFORE: Final = re.compile(
     r"(?<![\w-])(?:(?:(?:it|they|which|that|and|but|is|are|still|noch|ist|sind)\s)*"
     r"(?:best[ -]before(?: date)?|best by|use[ -]by(?: date)?|sell[ -]by(?: date)?|bbe|bbd"
@@ -27,6 +35,7 @@ _BEST_BEFORE: Final = re.compile(
     r"|(?:läuft|laufen)(?=\s[^,;]{1,40}\sab\b)|noch(?=\s[^,;]{1,40}\shaltbar\b))\s",
     re.IGNORECASE,
 )
+_YEAR: Final = re.compile(r"year|jahr|jaar|année|año", re.IGNORECASE)
 _CONDITION: Final = re.compile(r"\b(?:when|if|once|before|wenn|sobald)\s$", re.IGNORECASE)
 """Matches the start of "when it expires in 2 days", which states no date."""
 _DATE_FILLERS: Final = re.compile(r"^(?:is|on|am|bis)\s|\s(?:ab|haltbar)$", re.IGNORECASE)
@@ -151,13 +160,37 @@ def split_shelf_life(text: str, now: Now, *, is_dated: bool = False) -> tuple[st
 def parse_best_before(text: str, now: Now) -> int:
     """Parse a date, a duration or a month ("March 2027", meaning its end) into Unix milliseconds.
 
-    "Early March", "mid March" and "late March" are the 5th, the 15th and the 25th.
+    "Early March", "mid March" and "late March" are the 5th, the 15th and the 25th. A date without a year
+    is the coming one, unless it has passed within the last `_RECENTLY_PASSED_DAYS` days.
 
     Raises:
         AmbiguousInput: the date has two meanings.
         UsageError: the text is not a time.
     """
     plain = _DATE_FILLERS.sub("", text.strip())
+    at_ms = _parse_coming(plain, now)
+    if at_ms - now.ms > (_YEAR_DAYS - _RECENTLY_PASSED_DAYS) * _DAY_MS and not _YEAR.search(plain):
+        # A date without a year moves back by a whole year if it is read before it has passed.
+        with suppress(UsageError):
+            earlier = now._replace(ms=now.ms - _RECENTLY_PASSED_DAYS * _DAY_MS)
+            passed_ms = _parse_coming(plain, earlier)
+            if round((at_ms - passed_ms) / _DAY_MS) in (_YEAR_DAYS, _YEAR_DAYS + 1):
+                return passed_ms
+    return at_ms
+
+
+def parse_future_best_before(text: str, now: Now) -> int:
+    """Parse a date like `parse_best_before`, but raise `UsageError` if it has passed."""
+    at_ms = parse_best_before(text, now)
+    if at_ms <= now.ms:
+        raise UsageError(
+            _("The best-before date has passed: {day}.", day=show_until(at_ms, now.tz)),
+            _("If you mean a later year, add the year."),
+        )
+    return at_ms
+
+
+def _parse_coming(plain: str, now: Now) -> int:
     try:
         return parse_moment(plain, now.ms, now.tz, month_first=now.month_first)
     except AmbiguousInput:

@@ -16,7 +16,8 @@ from typing import NamedTuple
 from passby.ledger.entry_drafts import Draft
 from passby.ledger.open_lots import cell_until
 from passby.node.market.find_lots import share_of
-from passby.node.parsing.times import local_zone, show_moment
+from passby.node.parsing.display_formatting import moment
+from passby.node.parsing.times import local_zone
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of
 from passby.node.trade.proposal_checks import (
@@ -258,7 +259,7 @@ def _load_offer(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> 
             "This is first for people whom its owner trusts.",
             _(
                 "It is for all from {show_moment} on.",
-                show_moment=show_moment(offer.trusted_until_ms or 0, local_zone()),
+                show_moment=moment(offer.trusted_until_ms or 0, local_zone()),
             ),
         )
     return _Source(lot_id, lister, offer, lot.remaining + (lot.reserved if backup else 0))

@@ -12,20 +12,17 @@ from datetime import datetime, timedelta, tzinfo
 from typing import Any, Final
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.parsing import display_formatting as formats
 from passby.node.parsing.amounts import TypedAmount, show_amount
-from passby.node.parsing.prices import decimals_of
+from passby.node.parsing.region import conventions
 from passby.node.parsing.word_table_loader import lines_of, tables
-from passby.protocol.errors import UsageError
-from passby.protocol.i18n import current_language, gettext_plural
 from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
 from passby.protocol.price import price_from
 from passby.protocol.units import Unit
 
 _TABLES: Final = tables(__file__)
 
-_CURRENCY_SYMBOLS: Final = {"EUR": "€", "USD": "$", "GBP": "£", "JPY": "¥"}
-_DECIMAL_COMMA_LANGUAGES: Final = frozenset({"de", "nl", "fr", "es"})
-"""The languages that use a decimal comma, as in 3,50."""
 _WEEKDAYS: Final = tuple(lines_of(_TABLES["weekdays"]).values())
 _MONTHS: Final = tuple(lines_of(_TABLES["months"]).values())
 _WALKING_M_PER_MIN: Final = 80
@@ -43,20 +40,8 @@ _CONDITIONS: Final = lines_of(_TABLES["conditions"])
 
 
 def money(minor: int, currency: str) -> str:
-    """Format minor units with a currency symbol: "€ 3", "€ 3.50", or in German "3,50 €"."""
-    decimals = _decimals(currency)
-    whole, fraction = divmod(minor, 10**decimals)
-    digits = f"{whole:,}".replace(",", "\N{NARROW NO-BREAK SPACE}")
-    language = current_language().split("-")[0]
-    if fraction:
-        digits += ("," if language in _DECIMAL_COMMA_LANGUAGES else ".") + f"{fraction:0{decimals}}"
-    symbol = _CURRENCY_SYMBOLS.get(currency, currency)
-    space = "\N{NO-BREAK SPACE}"
-    return (
-        f"{digits}{space}{symbol}"
-        if language in _DECIMAL_COMMA_LANGUAGES - {"nl"}
-        else f"{symbol}{space}{digits}"
-    )
+    """Format minor units with a currency symbol: "€ 3", "$3.50", or in German "3,50 €"."""
+    return formats.money_with_sign(minor, currency)
 
 
 def plain_money(minor: int, currency: str, point: str = "") -> str:
@@ -64,17 +49,8 @@ def plain_money(minor: int, currency: str, point: str = "") -> str:
 
     `point` is the decimal separator, and defaults to that of the current language.
     """
-    decimals = _decimals(currency)
-    whole, fraction = divmod(minor, 10**decimals)
-    point = point or ("," if current_language().split("-")[0] in _DECIMAL_COMMA_LANGUAGES else ".")
-    return f"{whole}{point}{fraction:0{decimals}}" if decimals else f"{whole}"
-
-
-def _decimals(currency: str) -> int:
-    try:
-        return decimals_of(currency)
-    except UsageError:  # a peer may use any three letters as a currency
-        return 2
+    digits = formats.money_digits(minor, currency)
+    return digits.replace(conventions().decimal, point) if point else digits
 
 
 def sum_of(debts: Iterable[Mapping[str, Any]]) -> str:
@@ -105,20 +81,21 @@ def owing(debts: Sequence[Mapping[str, Any]]) -> str:
 def amount(value: int, unit: str) -> str:
     """Format a quantity with its unit, such as "200 ml". Pieces have no unit: "4"."""
     if unit == Unit.PIECE.value:
-        return f"{value:,}"
+        return formats.integer(value)
     try:
-        return show_amount(TypedAmount(value, Unit(unit)))
+        return formats.show_amount(TypedAmount(value, Unit(unit)))
     except ValueError:
-        return f"{value:,} {unit}"
+        return f"{formats.integer(value)} {unit}"
+
+
+def typed_amount(value: int, unit: str) -> str:
+    """Format a quantity as the value of a form field. It is exact, and the same in every locale."""
+    return str(value) if unit == Unit.PIECE.value else show_amount(TypedAmount(value, Unit(unit)))
 
 
 def number(value: float, digits: int = 1) -> str:
     """Format a number with at most `digits` decimal places: "21.5", or in German "21,5"."""
-    text = f"{value:,.{digits}f}"
-    text = text.rstrip("0").rstrip(".") if "." in text else text
-    if current_language().split("-")[0] in _DECIMAL_COMMA_LANGUAGES:
-        text = text.translate(str.maketrans(",.", ".,"))
-    return text
+    return formats.number(value, digits)
 
 
 def price_tag(lot: dict[str, Any], now_ms: int) -> str:
@@ -145,8 +122,8 @@ def price_tag(lot: dict[str, Any], now_ms: int) -> str:
 
 
 def clock(at: datetime) -> str:
-    """Format the time of day: "17:30"."""
-    return f"{at:%H:%M}"
+    """Format the time of day: "17:30" or "5:30 pm"."""
+    return formats.clock(at)
 
 
 def day(at: datetime, now: datetime) -> str:
@@ -156,12 +133,12 @@ def day(at: datetime, now: datetime) -> str:
         return (_("yesterday"), _("today"), _("tomorrow"))[days + 1]
     if 1 < days < _WEEK_DAYS or -_WEEK_DAYS < days < 0:
         return _(_WEEKDAYS[at.weekday()])
-    day_and_month = _("{day} {month}", day=at.day, month=month(at.month))
-    return (
-        day_and_month
-        if at.year == now.year or abs(days) < _OMIT_YEAR_WITHIN_DAYS
-        else f"{day_and_month} {at.year}"
-    )
+    if conventions().date_order == "mdy":
+        day_and_month, year = f"{month(at.month)} {at.day}", f", {at.year}"
+    else:
+        day_and_month, year = _("{day} {month}", day=at.day, month=month(at.month)), f" {at.year}"
+    is_near = at.year == now.year or abs(days) < _OMIT_YEAR_WITHIN_DAYS
+    return day_and_month if is_near else day_and_month + year
 
 
 def month(number: int) -> str:
@@ -219,7 +196,7 @@ def names_hour(at_ms: int, zone: tzinfo) -> bool:
     That is the case if it falls on a whole minute other than 00:00 or 23:59.
     """
     at = _to_local(at_ms, zone)
-    return at is not None and not at_ms % 60_000 and clock(at) not in {"00:00", "23:59"}
+    return at is not None and not at_ms % 60_000 and f"{at:%H:%M}" not in {"00:00", "23:59"}
 
 
 def due(at_ms: int, now_ms: int, zone: tzinfo) -> str:
@@ -245,6 +222,8 @@ def short_moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
     if at - now < timedelta(days=_WEEK_DAYS):
         weekday_abbreviation = _(_WEEKDAYS[at.weekday()])[:_WEEKDAY_LETTERS]
         return weekday_abbreviation if at.hour == 0 else f"{weekday_abbreviation} {clock(at)}"
+    if conventions().date_separator == "/":
+        return formats.numeric_date(at, with_year=False)
     return f"{at.day}.{at.month}."
 
 
@@ -279,7 +258,7 @@ def span(from_ms: int, until_ms: int, now_ms: int, zone: tzinfo) -> str:
     if start is None or end is None or now is None:
         return ""
     if start.date() == end.date():
-        if clock(start) == "00:00" and clock(end) == "23:59":
+        if f"{start:%H:%M}-{end:%H:%M}" == "00:00-23:59":
             return day(start, now)
         return _("{day}, {start} to {end}", day=day(start, now), start=clock(start), end=clock(end))
     return _("{start} to {end}", start=day(start, now), end=day(end, now))
@@ -294,7 +273,7 @@ def walk(metres: int | None) -> str:
         return _("around the corner")
     if minutes <= _WALK_MAX_MINUTES:
         return gettext_plural(minutes, "{number} minute’s walk", "{number} minutes’ walk")
-    return _("{kilometres} km", kilometres=f"{round(metres / 1000):,}")
+    return formats.long_distance(metres)
 
 
 def _to_local(at_ms: int, zone: tzinfo) -> datetime | None:

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 from typing import Any, Final, NamedTuple
 
+from passby.node.parsing.display_formatting import integer
 from passby.node.web import formatting
 from passby.node.web.request_context import RequestContext
 from passby.protocol.i18n import gettext as _
@@ -222,7 +223,7 @@ def stages_of(
 
     def stage(title: str, at_ms: int, detail: str, quantity: int, **fields: Any) -> Stage:
         level = _BOTTLE_HEIGHT * quantity // max(total, 1) if is_liquid else 0
-        label = f"{quantity:,}" if quantity > 1 or is_liquid else ""
+        label = integer(quantity) if quantity > 1 or is_liquid else ""
         return Stage(
             title,
             formatting.ago(at_ms, now_ms, zone),

@@ -11,15 +11,19 @@ from typing import Any, Final, NamedTuple
 
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.name_classifier import listed_names
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.display_formatting import in_user_units
 from passby.node.parsing.sentence_to_lot import lent_until_ms
+from passby.node.parsing.unit_table import in_customary_unit
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.web import formatting
 from passby.node.web.request_context import RequestContext
+from passby.protocol.customary_units import CUSTOMARY_CODES
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 from passby.protocol.picture import HASH_BYTES
 from passby.protocol.price import price_from
-from passby.protocol.units import SYMBOL, Unit
+from passby.protocol.units import SYMBOL, TO_BASE, Unit
 
 _LARGER_UNITS: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
 
@@ -77,7 +81,7 @@ class HowMuch(NamedTuple):
     """The settings of an offer's quantity input: minimum, maximum, step, unit and default.
 
     The numbers are in the listing's own unit. If `in_thousands` is true, the user types kg instead
-    of g, or l instead of ml.
+    of g, or l instead of ml. If `customary` is the code of a unit such as the pound, they type that.
     """
 
     least: int
@@ -86,9 +90,12 @@ class HowMuch(NamedTuple):
     unit: str
     usual: int
     in_thousands: bool = False
+    customary: str = ""
 
     def shown(self, amount: int) -> str:
-        """Format a quantity for the input field, converting to kg or l if `in_thousands` is set."""
+        """Format a quantity for the input field, converting to the unit that the user types."""
+        if self.customary:
+            return f"{float(in_customary_unit(amount, self.customary).value):.15g}"
         return f"{Decimal(amount) / 1000:f}" if self.in_thousands else str(amount)
 
 
@@ -168,6 +175,10 @@ def how_much(lot: dict[str, Any]) -> HowMuch | None:
     is_counted = lot["unit"] in {Unit.PIECE.value, Unit.SEAT.value}
     per_amount = lot["price"]["per_amount"]
     default = max(minimum, min(per_amount, maximum)) if is_counted or per_amount > 1 else maximum
+    if not is_counted and step == 1:
+        shown = in_user_units(TypedAmount(maximum, Unit(lot["unit"])))
+        if shown.code in CUSTOMARY_CODES and TO_BASE[shown.code][0] == lot["unit"]:
+            return HowMuch(minimum, maximum, step, shown.symbol, default, customary=shown.code)
     if maximum >= 2000 and lot["unit"] in _LARGER_UNITS:  # smaller amounts are entered in g or ml
         return HowMuch(
             minimum, maximum, step, _LARGER_UNITS[lot["unit"]], default, in_thousands=True

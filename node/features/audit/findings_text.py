@@ -9,6 +9,7 @@ from passby.ledger.audit import AllScope, AuditScope, AuthorScope, ItemScope, Lo
 from passby.ledger.audit_chain import Finding, Report, Severity
 from passby.node.cli.formatting import count, short
 from passby.node.cli.framework import clean
+from passby.node.parsing.display_formatting import integer
 from passby.protocol.i18n import gettext as _
 
 VERDICT: Final = {
@@ -215,7 +216,7 @@ def counted(report: Report) -> list[str]:
         _("unverified"): report.unverified,
     }
     separate_text = ", ".join(
-        f"{number:,} {label}" for label, number in separate_counts.items() if number
+        f"{integer(number)} {label}" for label, number in separate_counts.items() if number
     )
     return [*lines, _("Of note: {shown}.", shown=separate_text)] if separate_text else lines
 

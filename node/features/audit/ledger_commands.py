@@ -18,6 +18,7 @@ from passby.node.cli.option_parsers import change, limit_option
 from passby.node.features.audit.compare_commands import compare_command
 from passby.node.features.audit.options import refuse_overwriting, source_option
 from passby.node.home.atomic_files import atomic_output
+from passby.node.parsing.display_formatting import integer
 from passby.protocol.errors import ConfigError, Exit, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -367,8 +368,8 @@ def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> 
         rows = [
             [
                 formatting.who(chain["name"], chain["author"]),
-                f"{chain['entries']:,}",
-                f"{chain['bytes']:,}",
+                integer(chain["entries"]),
+                integer(chain["bytes"]),
             ]
             for chain in response["chains"]
         ]
@@ -521,7 +522,7 @@ def witness_list(session: Session) -> None:
             [
                 formatting.who(chain.get("name"), chain["author"]),
                 formatting.short(chain["author"]),
-                f"{chain['size']:,}",
+                integer(chain["size"]),
                 formatting.moment(chain["at_ms"]),
             ]
             for chain in response["cosigned"]

@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 from passby.node.cli import formatting
 from passby.node.cli.trade_state_text import state_words
 from passby.node.parsing.csv_escaping import Cell, decimal
+from passby.node.parsing.display_formatting import neutral
 from passby.node.parsing.lot_row_export import cells_of, photo_name
 from passby.node.parsing.times import show_moment
 from passby.node.parsing.word_table_loader import lines_of, tables
@@ -52,9 +53,9 @@ class CopyEntry(NamedTuple):
 class ExportFormatter:
     """Formatter for the records of a data export, with replaceable formatting functions."""
 
-    amount: Callable[[int, str | None], str] = formatting.amount
-    money: Callable[[int, str], str] = formatting.money
-    price: Callable[[dict[str, Any], str], str] = formatting.price
+    amount: Callable[[int, str | None], str] = neutral(formatting.amount)
+    money: Callable[[int, str], str] = neutral(formatting.money)
+    price: Callable[[dict[str, Any], str], str] = neutral(formatting.price)
     state: Callable[[Record], str] = state_words
     zone: tzinfo = UTC
     event: Callable[[Record, str], str] = lambda event, _unit_name: str(event["kind"])

@@ -13,6 +13,7 @@ from typing import Any, Final
 from passby.node.cli import formatting
 from passby.node.cli.trade_state_text import state_words
 from passby.node.features.audit.report_templates import template
+from passby.node.parsing.display_formatting import neutral
 from passby.node.parsing.prices import decimals_of
 from passby.node.parsing.times import from_ms
 from passby.protocol.errors import UsageError
@@ -37,13 +38,16 @@ _SCALES: Final = (
     (100, "hundred"),
 )
 
+_NEUTRAL_AMOUNT: Final = neutral(formatting.amount)
+_NEUTRAL_MONEY: Final = neutral(formatting.money)
+
 
 def receipt(
     trade: dict[str, Any],
     now_ms: int,
     *,
-    amount: Callable[[int, str], str] = formatting.amount,
-    money: Callable[[int, str], str] = formatting.money,
+    amount: Callable[[int, str], str] = _NEUTRAL_AMOUNT,
+    money: Callable[[int, str], str] = _NEUTRAL_MONEY,
     state: str = "",
     zone: tzinfo = UTC,
 ) -> str:

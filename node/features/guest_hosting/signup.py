@@ -56,6 +56,7 @@ from passby.node.features.guest_hosting.limits import (
 from passby.node.home.backup import Backup, runs_of, take_in
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config, first_config
+from passby.node.home.country_defaults import with_country_defaults
 from passby.node.home.data_directory import Home
 from passby.node.home.named_places import OwnPlaces, home_cell
 from passby.node.home.pending_recovery_phrase import WORDS
@@ -176,9 +177,8 @@ class SignupPage:
         if body.place.strip():
             place = await trio.to_thread.run_sync(self._place_resolver().find, body.place)
             cell = home_cell(place.cell)
-        config = first_config(
-            {"name": body.name.strip(), "cell": cell, "language": current_language()}
-        )
+        fields = {"name": body.name.strip(), "cell": cell, "language": current_language()}
+        config = first_config(await trio.to_thread.run_sync(with_country_defaults, fields))
         return await self._create_data_directory(request, guest, certificate, config, None)
 
     async def _known_devices(self, request: Request, guest: InvitedGuest) -> Response:
@@ -380,7 +380,14 @@ def from_neighbours(
     }
     salt = bytes(16)
     return Backup(
-        first_config(settings), certificate.root, key, certificate.raw, salt, (), now_ms, ()
+        first_config(with_country_defaults(settings)),
+        certificate.root,
+        key,
+        certificate.raw,
+        salt,
+        (),
+        now_ms,
+        (),
     )
 
 

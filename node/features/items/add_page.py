@@ -19,12 +19,15 @@ from passby.node.features.items.batch_label import batch_label
 from passby.node.features.items.standards.gs1_barcodes import is_makers_code, read_minted_code
 from passby.node.features.items.standards.item_draft import bought_thing
 from passby.node.features.items.timeline import ItemView, in_short, kept_thing
+from passby.node.parsing.ambiguity import habits_of
+from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.item_description import ParsedItem, name_and_notes, read_said_thing
-from passby.node.parsing.times import parse_until
+from passby.node.parsing.shelf_life import parse_future_best_before
 from passby.node.web import formatting
 from passby.node.web.listing_form_preview import FormPreview, preview_form
 from passby.node.web.request_context import Path, RequestContext, shown_error, with_photos
 from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
 
@@ -163,7 +166,10 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> Parsed
         product.setdefault("best_before_ms", best_before_ms)
     if best_before_text := typed.get("good", "").strip():
         try:
-            product["best_before_ms"] = parse_until(best_before_text, visit.now_ms, visit.zone)
+            product["best_before_ms"] = parse_future_best_before(
+                best_before_text,
+                Now(visit.now_ms, visit.zone, habits_of(current_language()).month_first),
+            )
         except UsageError as error:
             preview = preview._replace(faults={**preview.faults, "good": shown_error(error)})
     notes = {**_owner_notes(typed, lot), **parsed.notes}
@@ -214,7 +220,7 @@ async def _parse_code(
     facts = scan["facts"] or {}
     amount_source = scan if scan["amount"] else facts
     amount_text = (
-        formatting.amount(amount_source["amount"], amount_source["unit"])
+        formatting.typed_amount(amount_source["amount"], amount_source["unit"])
         if amount_source.get("amount")
         else ""
     )

@@ -20,7 +20,8 @@ from passby.node.features.items.purchased_item_suggestions import NewGoods
 from passby.node.features.items.qr_links import ScannedThings
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.data_directory import Home
-from passby.node.parsing.amounts import TypedAmount, show_amount
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.display_formatting import show_amount
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 

@@ -27,9 +27,11 @@ from passby.node.features.items.timeline import (
     unit_of,
     with_recalls,
 )
+from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.compatibility import compatible_models, targets_in
+from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.sentence_to_lot import LENT_FOR_S
-from passby.node.parsing.times import parse_until
+from passby.node.parsing.shelf_life import parse_future_best_before
 from passby.node.web import formatting
 from passby.node.web.http_base import SHOWN_OWN
 from passby.node.web.listing_form_preview import preview_form
@@ -37,6 +39,7 @@ from passby.node.web.lot_view import thing_view
 from passby.node.web.price_suggestion import suggestion_view
 from passby.node.web.request_context import Path, RequestContext, with_photos
 from passby.protocol.errors import UsageError
+from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PICTURES_MAX
 
@@ -84,7 +87,7 @@ async def at_home(visit: RequestContext) -> Response:
         is_many=item["amount"] > 1,
         whole=formatting.amount(item["amount"], unit_of(item)),
         half=half_amount if has_half else "",
-        some=half_amount,
+        some=formatting.typed_amount(max(item["amount"] // 2, 1), unit_of(item)),
         levels=list(_fill_levels(item)),
         life=life_view(with_recalls(item, item["recalls"]), visit.now_ms, visit.zone),
         told=await visit.render_slot("thing-told", thing=item),
@@ -199,7 +202,12 @@ async def _update_description(visit: RequestContext, current: dict[str, Any]) ->
     best_before_text = visit.form.get("good", "").strip()
     if best_before_text != _day(visit, current.get("best_before_ms")):
         product["best_before_ms"] = (
-            parse_until(best_before_text, visit.now_ms, visit.zone) if best_before_text else None
+            parse_future_best_before(
+                best_before_text,
+                Now(visit.now_ms, visit.zone, habits_of(current_language()).month_first),
+            )
+            if best_before_text
+            else None
         )
     if any(value != current.get(name) for name, value in product.items()):
         if product["name"] is None:
@@ -387,7 +395,7 @@ async def offer_thing(
     name = product.get("name") or _("Something")
     terms = {"minor": 0, "per_amount": amount, "currency": "EUR"}
     if price.strip() and way != "give":
-        typed = {"what": name, "amount": formatting.amount(amount, unit), "price": price}
+        typed = {"what": name, "amount": formatting.typed_amount(amount, unit), "price": price}
         preview = await preview_form(visit, typed, "offer", lend=way == "lend")
         if error := next(iter(preview.faults.values()), None):
             raise UsageError(error["message"], error["hint"])

@@ -10,6 +10,7 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import clean
 from passby.node.features.items.batch_label import batch_label
 from passby.node.features.items.provenance_text import cautions, levels, measure_words
+from passby.node.parsing.times import from_ms, local_zone
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 
@@ -97,7 +98,7 @@ def fact_lines(thing: dict[str, Any]) -> list[str]:
         "" if paid is None else formatting.money(paid, notes.get("currency") or "EUR"),
         clean(notes.get("bought_at") or ""),
         # "In 2019" is stored as 1 January, so show only the year for that date.
-        formatting.day(notes["bought_ms"]).removesuffix("-01-01") if notes.get("bought_ms") else "",
+        _day_or_year(notes["bought_ms"]) if notes.get("bought_ms") else "",
     ]
     grams, best_before_ms = product.get("grams"), thing["best_before_ms"]
     best_before_text = (
@@ -157,3 +158,9 @@ _GONE_LABELS: Final = {
     "recycled": "recycled",
     "handed_on": "handed on",
 }
+
+
+def _day_or_year(at_ms: int) -> str:
+    """Format a date, or only its year if it is 1 January, which is how a bare year is stored."""
+    at = from_ms(at_ms, local_zone())
+    return str(at.year) if (at.month, at.day) == (1, 1) else formatting.day(at_ms)

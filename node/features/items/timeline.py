@@ -25,6 +25,7 @@ from passby.node.features.items.provenance_text import (
     owners_text,
 )
 from passby.node.market.name_classifier import category_of_name
+from passby.node.parsing.display_formatting import integer
 from passby.node.web import formatting
 from passby.node.web.lot_view import Fact, ShownPhoto, photos_of, picture_of, sketch_of
 from passby.node.web.request_context import RequestContext
@@ -178,7 +179,7 @@ def _moments(item: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[tuple[
                     title=_title(kind, combined),
                     when=formatting.ago(last["at_ms"], now_ms, zone),
                     detail=_detail(kind, last, event_amount, unit),
-                    amount=f"{amount:,}" if unit in VESSELS else "",
+                    amount=integer(amount) if unit in VESSELS else "",
                     vessel=VESSELS.get(unit, ""),
                     level=level_of(amount, whole),
                     sign=_ICONS.get(kind, ""),

@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 from starlette.responses import Response
 
 from passby.node.features.items.api import ItemsFeature
+from passby.node.parsing.display_formatting import integer
 from passby.node.web import formatting
 from passby.node.web.http_base import make_environment
 from passby.node.web.request_context import Path, RequestContext
@@ -115,7 +116,7 @@ def _weight(grams: int) -> str:
 def _entry_name(entry: dict[str, Any]) -> str:
     """Return an item's name for the yearly summary, after any count above one: "380 screws"."""
     name, amount = entry["name"] or _("Something"), entry["amount"]
-    return f"{amount:,} {name}" if entry["unit"] == Unit.PIECE.value and amount > 1 else name
+    return f"{integer(amount)} {name}" if entry["unit"] == Unit.PIECE.value and amount > 1 else name
 
 
 def _entry_amount(entry: dict[str, Any]) -> str:

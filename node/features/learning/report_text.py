@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from passby.geo.lexicon.classify import called
 from passby.geo.product_kinds import name_of
-from passby.node.parsing.prices import show_money
+from passby.node.parsing.display_formatting import show_money
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import current_language, gettext_plural
 from passby.protocol.i18n import gettext as _

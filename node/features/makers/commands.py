@@ -15,6 +15,7 @@ from passby.node.cli.framework import CommandGroup, F, Session, clean
 from passby.node.cli.option_parsers import amount_option, moment_option, typed_gtin
 from passby.node.features.makers.api import MakersFeature
 from passby.node.features.makers.refill_command import maker_refill
+from passby.node.parsing.display_formatting import integer
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -334,7 +335,7 @@ def _mint_lines(session: Session, mints: list[dict[str, Any]]) -> list[str]:
             formatting.short(mint["id"]),
             clean(mint["product"]["name"]),
             clean(mint["product"].get("batch") or ""),
-            f"{mint['count']:,}",
+            integer(mint["count"]),
             formatting.moment(mint["at_ms"]),
         ]
         for mint in mints
@@ -501,7 +502,7 @@ def _owner_count_line(notice: dict[str, Any]) -> str:
         return _("Too few homes are counted yet to tell how many have such a thing.")
     return _(
         "About {have} of {homes} homes have such a thing, give or take {off_by}.",
-        have=f"{notice['have']:,}",
-        homes=f"{notice['homes']:,}",
-        off_by=f"{notice['off_by']:,}",
+        have=integer(notice["have"]),
+        homes=integer(notice["homes"]),
+        off_by=integer(notice["off_by"]),
     )

@@ -77,7 +77,7 @@ def _offer_with_recall(item: _RecalledItem, lot: dict[str, Any]) -> list[str]:
     """Return the arguments that offer an inventory item at the price of `lot`."""
     price = lot["price"]
     verb = "lend" if lot.get("lent_s") else "offer" if price["minor"] else "give"
-    priced = ["--price", formatting.money(price["minor"], price["currency"])]
+    priced = ["--price", formatting.typed_money(price["minor"], price["currency"])]
     return ["thing", verb, formatting.short(item.id), *priced * bool(price["minor"]), "--anyway"]
 
 

@@ -10,8 +10,7 @@ import msgspec
 
 from passby.node.market.inventory_rules import kilometres_in
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import show_amount
-from passby.node.parsing.prices import show_money
+from passby.node.parsing.display_formatting import show_amount, show_money
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural

@@ -14,8 +14,7 @@ from passby.node.features.refills.subscription import Progress, Readings, Subscr
 from passby.node.features.refills.subscriptions import Subscriptions
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import show_amount
-from passby.node.parsing.prices import show_money
+from passby.node.parsing.display_formatting import show_amount, show_money
 from passby.node.participant import Participant
 from passby.protocol.i18n import Catalogue, use_catalogue
 from passby.protocol.i18n import gettext as _

@@ -22,6 +22,7 @@ from passby.node.features.routes.responses import PassingJson, PickupJson, Route
 from passby.node.features.routes.schedule import DETOUR_DEFAULT_S, is_return_id
 from passby.node.features.routes.schedule_input import minute_from, split_route_words, weekdays_from
 from passby.node.features.routes.wording import WORKDAYS, detour_text, passing_text, schedule_text
+from passby.node.parsing.display_formatting import long_distance
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.journey_phrases import take_on_the_way
 from passby.node.parsing.times import local_zone, parse_moment
@@ -364,8 +365,8 @@ def _find_pickup(session: Session, text: str) -> str:
 def _route_lines(saved: RouteJson) -> list[str]:
     places = " → ".join(clean(place["name"]) for place in saved["places"])
     details = _(
-        "About {km} km and {minutes} min by {vehicle}, with detours of up to {detour} min",
-        km=max(1, round(saved["length_m"] / 1000)),
+        "About {distance} and {minutes} min by {vehicle}, with detours of up to {detour} min",
+        distance=long_distance(saved["length_m"]),
         minutes=max(1, round(saved["duration_s"] / 60)),
         vehicle=_(saved["vehicle"]),
         detour=saved["limit_s"] // 60,

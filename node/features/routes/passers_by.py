@@ -22,6 +22,7 @@ from passby.node.market.listing_edit_entries import first_id
 from passby.node.market.passing_requests import is_passing_request
 from passby.node.notifications.from_events import quoted_title
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
+from passby.node.parsing.display_formatting import clock
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.protocol.i18n import Catalogue, use_catalogue
@@ -153,6 +154,6 @@ def _window_text(window: Window) -> str:
     return _(
         "{day} between {start} and {end}",
         day=day_text(start),
-        start=f"{start:%H:%M}",
-        end=f"{end:%H:%M}",
+        start=clock(start),
+        end=clock(end),
     )

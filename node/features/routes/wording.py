@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from typing import Final
 
+from passby.node.parsing.display_formatting import clock
 from passby.protocol.i18n import gettext as _
 
 WORKDAYS: Final = (0, 1, 2, 3, 4)
@@ -52,7 +53,7 @@ def passing_text(at_ms: int, zone: tzinfo) -> str:
     """
     rounded_ms = round(at_ms / _PASSING_STEP_MS) * _PASSING_STEP_MS
     at = datetime.fromtimestamp(rounded_ms / 1000, zone)
-    return _("{day} at about {time}", day=day_text(at), time=f"{at:%H:%M}")
+    return _("{day} at about {time}", day=day_text(at), time=clock(at))
 
 
 def day_text(at: datetime) -> str:

@@ -19,7 +19,8 @@ from passby.node.features.sensors.sources import SensorSources
 from passby.node.home.data_directory import Home
 from passby.node.market.expiry_price_text import describe_curve
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
-from passby.node.parsing.amounts import TypedAmount, show_amount
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.display_formatting import show_amount
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.protocol.i18n import gettext as _

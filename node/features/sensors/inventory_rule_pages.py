@@ -135,7 +135,7 @@ async def looked_after(visit: RequestContext, thing: dict[str, Any], half: str) 
     """
     item_rules = (await visit.node.feature(SensorsFeature).rules(thing["id"]))["rules"]
     minimum = thing["notes"].get("least", 0)
-    minimum_text = formatting.amount(minimum, unit_of(thing)) if minimum else ""
+    minimum_text = formatting.typed_amount(minimum, unit_of(thing)) if minimum else ""
     return visit.piece(
         "looked_after", visit=visit, thing=thing, half=half, rules=item_rules, least=minimum_text
     )

@@ -7,6 +7,7 @@ would.
 from __future__ import annotations
 
 import re
+from fractions import Fraction
 from html import unescape
 from typing import Any, Final
 
@@ -40,6 +41,7 @@ from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.stale_pages import lot_in, shown_lot
 from passby.node.web.trade_view import trade_view
 from passby.node.web.witness_indicator import WitnessIndicator, witness_indicator
+from passby.protocol.customary_units import CUSTOMARY_CODES, nearest, size_of
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -185,6 +187,13 @@ def _validated_amount(visit: RequestContext, lot: dict[str, Any]) -> int:
     if (limits := how_much(lot)) is None:
         return int(lot["remaining"])
     typed = _typed_amount(visit, str(limits.usual))
+    if limits.customary and visit.form.get("customary") == limits.customary:
+        # The form shows these amounts rounded, as in 11.02 lb for all of 5 kg.
+        offered = {
+            limits.shown(amount): str(amount)
+            for amount in (limits.least, limits.usual, limits.most)
+        }
+        typed = offered.get(visit.form.get("amount", "").strip(), typed)
     if (
         not typed.isascii()
         or not typed.isdigit()
@@ -199,6 +208,10 @@ def _validated_amount(visit: RequestContext, lot: dict[str, Any]) -> int:
 
 def _typed_amount(visit: RequestContext, default: str = "") -> str:
     """Return the quantity entered in the form, in the listing's own unit: "1500" for 1.5 kg."""
+    if (code := visit.form.get("customary", "")) in CUSTOMARY_CODES:
+        typed = visit.form.get("amount", "").strip()
+        is_number = re.fullmatch(r"[0-9]{1,9}|[0-9]{0,9}\.[0-9]{1,6}", typed)
+        return str(nearest(Fraction(typed) * size_of(code))) if is_number else ""
     if "thousands" not in visit.form:
         return visit.form.get("amount", default).strip()
     number = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())

@@ -26,10 +26,12 @@ from passby.node.features.imports.readers.number_conventions import (
 )
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.amounts import AmbiguousMeasure, TypedAmount, amount_in, parse_amount
+from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.gtin import product_gtin
 from passby.node.parsing.lot_fields import FIELDS, Kind, LotField
 from passby.node.parsing.numbers import parse_number, shown
 from passby.node.parsing.prices import UnclearCurrency, parse_terms
+from passby.node.parsing.shelf_life import parse_future_best_before
 from passby.node.parsing.times import parse_until, parse_window
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -141,6 +143,10 @@ class CellParsers:
             month_first = habits.money.month_first
             return parse_until(text, reading.now_ms, reading.tz, month_first=month_first)
 
+        def best_before(text: str) -> int:
+            now = Now(reading.now_ms, reading.tz, habits.money.month_first)
+            return parse_future_best_before(text, now)
+
         table_reading = reading._replace(habits=habits.money)
 
         def until(text: str) -> int:
@@ -153,6 +159,7 @@ class CellParsers:
         self.swap = _cached(swap)
         self.window = _cached(window)
         self.moment = _cached(moment)
+        self._best_before = _cached(best_before)
         self.until = _cached(until)
         self.category = _cached(category_of)
         self._parsers_by_kind: dict[Kind, Callable[[str], Any]] = {
@@ -217,6 +224,8 @@ class CellParsers:
         if field.kind in {"part", "share"}:
             return self.count(field.column, text, amount)
         with naming(field.column):
+            if field.name == "best_before_ms":
+                return self._best_before(text)
             return self._parsers_by_kind[field.kind](text)
 
 

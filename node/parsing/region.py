@@ -1,0 +1,220 @@
+"""The user's region, and its conventions for numbers, dates and units according to CLDR.
+
+A front end selects a `Region` with `use_formats`, as it selects a language with `use_catalogue`.
+Without one, as with `--json`, English text uses the neutral formats: 1234.50, 2026-12-24, 17:30, metric.
+
+Babel takes about 35 ms to load, so it is imported only when a convention is needed.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from passby.protocol.i18n import current_formats, current_language
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from babel import Locale
+
+HEADER: Final = "Passby-Region"
+"""The request header in which the CLI sends its region, as in "country=US; measure=us"."""
+
+_CONVENTIONS_CACHED: Final = 64
+"""Maximum number of cached pairs of language and country. A request header can name any country."""
+_GROUPED_FROM: Final = 1000
+M_PER_KM: Final = 1000
+M_PER_MILE: Final = 1609.344
+_M_PER_FOOT: Final = 0.3048
+_M_PER_YARD: Final = 0.9144
+
+
+class Region(NamedTuple):
+    """The settings `country` and `measure`. Either is None if it is not set.
+
+    With `is_neutral`, the neutral formats apply in every language, as exported files need.
+    """
+
+    country: str | None = None
+    measure: str | None = None
+    is_neutral: bool = False
+
+    @classmethod
+    def parse(cls, text: str) -> Region:
+        """Read a region from config.toml or from `header`. Invalid values count as not set."""
+        country, measure = (
+            re.search(rf"""(?m)(?:^|;) *{key} *= *["']?({pattern})\b""", text)
+            for key, pattern in (("country", "[A-Z]{2}"), ("measure", "us|imperial"))
+        )
+        return cls(country[1] if country else None, measure[1] if measure else None)
+
+    @classmethod
+    def in_home(cls, path: Path) -> Region:
+        """Read the region of a data directory without loading and validating all its settings."""
+        from passby.protocol.utf8_conversion import in_utf_8
+
+        try:
+            return cls.parse(in_utf_8((path / "config.toml").read_bytes()).decode())
+        except (OSError, UnicodeDecodeError):
+            return cls()
+
+    @property
+    def header(self) -> str:
+        """The value of the `HEADER` request header."""
+        return f"country={self.country or ''}; measure={self.measure or ''}"
+
+    def integer(self, value: int) -> str:
+        """Format an integer with thousands separators, for `gettext`."""
+        return str(value) if abs(value) < _GROUPED_FROM else conventions().grouped(value)
+
+    @property
+    def uses_miles(self) -> bool:
+        """Whether distances are shown in miles."""
+        return self.measure == "us" or (self.country, self.measure) == ("GB", "imperial")
+
+    def distance(self, metres: int) -> str:
+        """Format a distance, with one decimal for kilometres and miles."""
+        if not self.uses_miles:
+            if metres < M_PER_KM:
+                return f"{metres} m"
+            return f"{metres // M_PER_KM}{conventions().decimal}{metres % M_PER_KM // 100} km"
+        is_us = self.measure == "us"
+        if metres < M_PER_MILE / (10 if is_us else 2):
+            size, symbol = (_M_PER_FOOT, "ft") if is_us else (_M_PER_YARD, "yd")
+            return f"{round(round(metres / size), -1)} {symbol}"
+        miles, tenths = divmod(round(10 * metres / M_PER_MILE), 10)
+        return f"{miles}{conventions().decimal}{tenths} mi"
+
+
+def current_region() -> Region:
+    """Return the region that the front end has selected, or the neutral one."""
+    formats = current_formats()
+    return formats if isinstance(formats, Region) else Region()
+
+
+class Conventions(NamedTuple):
+    """How numbers and dates are written. The defaults are the neutral formats.
+
+    Args:
+        group_sizes: the number of digits in the last group and in each of the others.
+        date_order: the order of year, month and day, as in "mdy".
+        money_pattern: the positions of the sign ("¤") and the number ("#") in a price tag.
+        is_neutral: whether no language or country has contributed the number format.
+    """
+
+    decimal: str = "."
+    group: str = ","
+    group_sizes: tuple[int, int] = (3, 3)
+    date_order: str = "ymd"
+    date_separator: str = "-"
+    is_12_hour: bool = False
+    money_pattern: str = "¤\N{NO-BREAK SPACE}#"
+    is_neutral: bool = True
+
+    def grouped(self, value: int) -> str:
+        """Format an integer with thousands separators: "1,500", "1.500" or "1,50,000"."""
+        last, others = self.group_sizes
+        pattern = rf"(?<=[0-9])(?=(?:[0-9]{{{others}}})*[0-9]{{{last}}}$)"
+        return re.sub(pattern, self.group, str(value))
+
+
+def conventions() -> Conventions:
+    """Return the conventions for the current language and region."""
+    region = current_region()
+    if region.is_neutral:
+        return Conventions()
+    return _conventions_of(current_language().partition("-")[0], region.country)
+
+
+@lru_cache(maxsize=_CONVENTIONS_CACHED)
+def _conventions_of(language: str, country: str | None) -> Conventions:
+    """Return the conventions for text in `language` that is read in `country`.
+
+    English follows the country only if that writes a decimal point, because "1.500" in an English
+    sentence would be misread. Without a country, dates keep the neutral format in every language.
+    """
+    locale = _locale(language, country) if country or language != "en" else None
+    if locale is None:
+        return Conventions()
+    symbols = locale.number_symbols["latn"]
+    if language == "en" and symbols["decimal"] != ".":
+        return Conventions()
+    money = locale.currency_formats["standard"].pattern.partition(";")[0]
+    numbers = Conventions(
+        decimal=symbols["decimal"],
+        group=symbols["group"],
+        group_sizes=locale.decimal_formats[None].grouping,
+        money_pattern=re.sub("[^¤#\N{NO-BREAK SPACE}]", "", re.sub("[#0][#0,.]*", "#", money)),
+        is_neutral=False,
+    )
+    if country is None:
+        return numbers
+    date = str(locale.datetime_skeletons["yMd"])
+    return numbers._replace(
+        date_order=_date_order(locale),
+        date_separator=next((mark for mark in "/.-" if mark in date), "/"),
+        is_12_hour="h" in _fields(str(locale.time_formats["short"])),
+    )
+
+
+class Notation(NamedTuple):
+    """How people in a country type numbers and dates."""
+
+    decimal: str
+    group: str
+    month_first: bool
+
+
+@lru_cache(maxsize=_CONVENTIONS_CACHED)
+def notation_of(language: str, country: str | None) -> Notation | None:
+    """Return the notation of a language in a country, or None if CLDR knows neither."""
+    locale = _locale(language, country)
+    if locale is None:
+        return None
+    symbols, order = locale.number_symbols["latn"], _date_order(locale)
+    return Notation(symbols["decimal"], symbols["group"], order.index("m") < order.index("d"))
+
+
+def currency_sign(currency: str) -> str:
+    """Return the sign of a currency as the current language and region write it, or its code.
+
+    A dollar is "$" at home, and "CA$" or "US$" across the border.
+    """
+    language, country = current_language().partition("-")[0], current_region().country
+    locale = _exact_locale(language, country) or _exact_locale(language) or _exact_locale("en")
+    assert locale is not None
+    sign: str = locale.currency_symbols.get(currency, currency)
+    return sign
+
+
+def _locale(language: str, country: str | None) -> Locale | None:
+    """Return the closest CLDR locale. For English, that may be the country's own language."""
+    locale = _exact_locale(language, country)
+    if locale is None and country and language == "en":
+        from babel.core import get_global
+
+        local_language = get_global("likely_subtags").get(f"und_{country}", "en").split("_")[0]
+        locale = _exact_locale(local_language, country) or _exact_locale(local_language)
+    return locale or _exact_locale(language)
+
+
+@lru_cache(maxsize=_CONVENTIONS_CACHED)
+def _exact_locale(language: str, country: str | None = None) -> Locale | None:
+    from babel import Locale, UnknownLocaleError
+
+    try:
+        return Locale(language, country)
+    except (UnknownLocaleError, ValueError):
+        return None
+
+
+def _date_order(locale: Locale) -> str:
+    fields = _fields(str(locale.datetime_skeletons["yMd"])).lower()
+    return "".join(sorted("ymd", key=fields.find))
+
+
+def _fields(pattern: str) -> str:
+    """Remove the quoted literal text from a CLDR date pattern."""
+    return re.sub("'[^']*'", "", pattern)
