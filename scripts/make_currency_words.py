@@ -51,9 +51,7 @@ def _names(locale: Locale, code: str) -> set[str]:
 
 def _nouns(locale: Locale, code: str) -> set[str]:
     """Return a currency's names without the country: "yen" for "Japanese yen"."""
-    canadian, australian = (
-        locale.currencies.get(code, code).split() for code in ("CAD", "AUD")
-    )
+    canadian, australian = (locale.currencies.get(code, code).split() for code in ("CAD", "AUD"))
     for position in (0, -1):  # the word that both dollars share shows where the noun stands
         if canadian[position] == australian[position]:
             return {name.split()[position] for name in _names(locale, code)}

@@ -1,8 +1,8 @@
 """Format numbers, money, quantities, distances, dates and times for the CLI and the web app.
 
 The results depend on the current language and region, and are for display only. Files, JSON fields,
-form values and commands in hints use `amounts.show_amount`, `prices.show_money` and the formatters in
-`times`, whose output is the same everywhere.
+form values and commands in hints use `amounts.show_amount`, `prices.show_money` and the
+formatters in `times`, whose output is the same everywhere.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The user's region, and its conventions for numbers, dates and units according to CLDR.
 
 A front end selects a `Region` with `use_formats`, as it selects a language with `use_catalogue`.
-Without one, as with `--json`, English text uses the neutral formats: 1234.50, 2026-12-24, 17:30, metric.
+Without one, English text uses the neutral formats: 1234.50, 2026-12-24, 17:30 and metric units.
 
 Babel takes about 35 ms to load, so it is imported only when a convention is needed.
 """

@@ -160,8 +160,8 @@ def split_shelf_life(text: str, now: Now, *, is_dated: bool = False) -> tuple[st
 def parse_best_before(text: str, now: Now) -> int:
     """Parse a date, a duration or a month ("March 2027", meaning its end) into Unix milliseconds.
 
-    "Early March", "mid March" and "late March" are the 5th, the 15th and the 25th. A date without a year
-    is the coming one, unless it has passed within the last `_RECENTLY_PASSED_DAYS` days.
+    "Early March", "mid March" and "late March" are the 5th, the 15th and the 25th.
+    A date without a year is the coming one, unless it passed in the last `_RECENTLY_PASSED_DAYS`.
 
     Raises:
         AmbiguousInput: the date has two meanings.

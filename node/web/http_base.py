@@ -19,6 +19,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from passby.node import installation
 from passby.node.home.backup import BACKUP_MAX
 from passby.node.manifest import manifests
+from passby.node.parsing.display_formatting import long_distance
 from passby.node.web.security import HEADERS
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import current_language, gettext_plural
@@ -81,6 +82,7 @@ def make_environment() -> Environment:
         lstrip_blocks=True,
     )
     environment.globals |= {
+        "long_distance": long_distance,
         "_": gettext_html,
         "gettext_plural": _plural,
         "language": current_language,

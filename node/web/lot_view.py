@@ -81,7 +81,7 @@ class HowMuch(NamedTuple):
     """The settings of an offer's quantity input: minimum, maximum, step, unit and default.
 
     The numbers are in the listing's own unit. If `in_thousands` is true, the user types kg instead
-    of g, or l instead of ml. If `customary` is the code of a unit such as the pound, they type that.
+    of g, or l instead of ml. `customary` is the code of another unit to type, such as the pound.
     """
 
     least: int

@@ -32,8 +32,8 @@ from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
 from passby.node.home.browser_sessions import BrowserSessions, remove_opening_page
 from passby.node.home.config import PAGE, first_config
-from passby.node.home.country_defaults import with_country_defaults
 from passby.node.home.config import Config as Settings
+from passby.node.home.country_defaults import with_country_defaults
 from passby.node.home.data_directory import SEED_BYTES, Home
 from passby.node.home.initialize import create_home
 from passby.node.home.named_places import OwnPlaces, around_zone, home_cell
@@ -197,7 +197,7 @@ class SetupWizard:
                 "page": PAGE,
                 "public_discovery": _allows_discovery(form.fields),
                 **self._preset_settings,
-            })
+            }
             backup = replace(uploaded.backup, config=msgspec.convert(settings, Settings))
             home, _ = backup.restore(self._path, uploaded.root, machine_clock(), uploaded.unwritten)
             self._restored_summary = uploaded.told(machine_clock())
@@ -250,15 +250,17 @@ class SetupWizard:
                 _("Are the 24 words on paper?"),
                 _("They are shown only now, and kept nowhere, unless you say “Later”."),
             )
-        config = first_config(with_country_defaults(
-            {
-                "name": name,
-                "cell": home_cell(location.cell),
-                "language": current_language(),
-                "bootstrap": bootstrap,
-                "public_discovery": _allows_discovery(form),
-                **self._preset_settings,
-            }
+        config = first_config(
+            with_country_defaults(
+                {
+                    "name": name,
+                    "cell": home_cell(location.cell),
+                    "language": current_language(),
+                    "bootstrap": bootstrap,
+                    "public_discovery": _allows_discovery(form),
+                    **self._preset_settings,
+                }
+            )
         )
         home, _words = create_home(
             self._path,

@@ -32,6 +32,10 @@ COLUMNS: Final = {
     table: tuple(titles.split(", ")) for table, titles in lines_of(_TABLES["columns"]).items()
 }
 
+_NEUTRAL_AMOUNT: Final = neutral(formatting.amount)
+_NEUTRAL_MONEY: Final = neutral(formatting.money)
+_NEUTRAL_PRICE: Final = neutral(formatting.price)
+
 
 class CopyEntry(NamedTuple):
     """One record of a data export, formatted for the HTML and text versions.
@@ -53,9 +57,9 @@ class CopyEntry(NamedTuple):
 class ExportFormatter:
     """Formatter for the records of a data export, with replaceable formatting functions."""
 
-    amount: Callable[[int, str | None], str] = neutral(formatting.amount)
-    money: Callable[[int, str], str] = neutral(formatting.money)
-    price: Callable[[dict[str, Any], str], str] = neutral(formatting.price)
+    amount: Callable[[int, str | None], str] = _NEUTRAL_AMOUNT
+    money: Callable[[int, str], str] = _NEUTRAL_MONEY
+    price: Callable[[dict[str, Any], str], str] = _NEUTRAL_PRICE
     state: Callable[[Record], str] = state_words
     zone: tzinfo = UTC
     event: Callable[[Record, str], str] = lambda event, _unit_name: str(event["kind"])
