@@ -9,6 +9,8 @@ units" in docs/reference/protocol/payloads.md.
 from __future__ import annotations
 
 from fractions import Fraction
+from functools import cache
+from itertools import chain
 from math import ceil, floor
 from typing import Final
 
@@ -39,7 +41,7 @@ CUSTOMARY_CODES: Final = frozenset(_DIVISIONS)
 _STOCK_DRIFT_MAX: Final = 3
 """Largest difference, in base units, between an order and the stock that is put down to rounding.
 
-Each order that is not in whole ounces or inches, or that overlaps another, can add half a unit.
+Orders that overlap in time, or that mix ounces with decimal pounds, can each add half a unit.
 """
 
 
@@ -58,34 +60,40 @@ def nearest(quantity: Fraction) -> int:
     return floor(quantity + Fraction(1, 2))
 
 
+@cache
+def _parts(code: str) -> tuple[Fraction, ...]:
+    return tuple(size_of(code) / count for count in _DIVISIONS[code])
+
+
 def exact_amount(amount: int, code: str) -> Fraction:
     """Return the quantity, in base units, that `amount` stands for in a listing sold in `code`.
 
     The result differs from `amount` by less than one base unit. It equals `amount` if no usual
     fraction of the unit is that close.
     """
-    parts = [size_of(code) / count for count in _DIVISIONS[code]]
-    candidates = [nearest(amount / part) * part for part in parts]
-    for candidate in candidates:
-        if nearest(candidate) == amount:
-            return candidate
-    return candidates[0] if abs(candidates[0] - amount) < 1 else Fraction(amount)
+    candidates = [nearest(amount / part) * part for part in _parts(code)]
+    rounded = (candidate for candidate in candidates if nearest(candidate) == amount)
+    adjacent = (candidate for candidate in candidates[:2] if abs(candidate - amount) < 1)
+    return next(chain(rounded, adjacent), Fraction(amount))
 
 
 def fit_to_stock(amount: int, remaining: int, code: str) -> int:
     """Return the amount to order so that rounding errors do not add up in the remaining stock.
 
     A pound is ordered as 453 g or 454 g, whichever leaves the stock closer to whole ounces. Both
-    cost the same. An order that differs from the whole stock only by rounding takes all of it.
+    cost the same. An order that differs from the whole stock only by rounding takes all of it,
+    unless that would cost more.
     """
-    smallest_part = size_of(code) / _DIVISIONS[code][0]
-    if abs(remaining - amount) <= _STOCK_DRIFT_MAX and amount >= floor(smallest_part):
-        return remaining
     exact = exact_amount(amount, code)
+    part = next((part for part in _parts(code) if exact % part == 0), None)
+    if part is None or remaining < 1:
+        return amount
+    if abs(remaining - amount) <= _STOCK_DRIFT_MAX and exact_amount(remaining, code) <= exact:
+        return remaining
 
     def stock_error(order: int) -> Fraction:
         left = remaining - order
-        return abs(left - nearest(left / smallest_part) * smallest_part)
+        return abs(left - nearest(left / part) * part)
 
     orders = (amount, floor(exact), ceil(exact))
     return min((order for order in orders if exact_amount(order, code) == exact), key=stock_error)

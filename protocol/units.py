@@ -72,7 +72,7 @@ TO_BASE: Final[dict[str, tuple[Unit, int, int]]] = {
 }
 """Maps a UN/CEFACT unit code to (base unit, numerator, denominator).
 
-Multiplying an amount by numerator / denominator converts it to the base unit. Every factor is exact.
+Multiplying an amount by numerator / denominator converts it to the base unit exactly.
 """
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from fractions import Fraction
 from typing import Any, Final, Literal
 
@@ -12,7 +13,7 @@ from passby.node.parsing.amounts import (
     show_amount,
     show_quantity,
 )
-from passby.node.parsing.unit_table import in_customary_unit
+from passby.node.parsing.unit_table import in_sold_unit
 from passby.protocol.customary_units import CUSTOMARY_CODES
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -69,7 +70,7 @@ def show_in_sold_unit(amount: int, unit: Unit, price: Price) -> str:
     code = sold_in(price)
     if code is None:
         return show_amount(TypedAmount(amount, unit))
-    return show_quantity(in_customary_unit(amount, code))
+    return show_quantity(in_sold_unit(amount, code))
 
 
 def show_per(price: Price, unit: Unit) -> str:
@@ -80,11 +81,18 @@ def show_per(price: Price, unit: Unit) -> str:
 def coded_per(price: Price, unit: Unit) -> tuple[int | float, str]:
     """Return the quantity that a price is for as a number and a UN/CEFACT code, for exports."""
     code = sold_in(price)
-    quantity = None if code is None else in_customary_unit(price.per_amount, code)
+    quantity = None if code is None else in_sold_unit(price.per_amount, code)
     if quantity is None or not quantity.is_exact:
         return price.per_amount, unit.value
     value = quantity.value
     return int(value) if value.denominator == 1 else float(value), quantity.code
+
+
+def in_finest_unit(amount: TypedAmount, others: Iterable[TypedAmount]) -> TypedAmount:
+    """Convert metres to millimetres if another length needs them, such as a step of 50 cm."""
+    if all(converted(other, amount.unit) for other in others):
+        return amount
+    return converted(amount, Unit.MILLIMETRE) or amount
 
 
 _LENGTH_FIELDS: Final = ("amount", "minimum", "per_person", "per_day")

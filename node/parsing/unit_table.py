@@ -129,22 +129,22 @@ def display_quantity(
     if unit is Unit.METRE:
         small_amount, small_unit = amount * MM_PER_METRE, Unit.MILLIMETRE
     scale = _CUSTOMARY_SCALES.get((measure or "metric", small_unit), ())
-    quantities = [_in_unit(small_amount, code) for code in scale]
+    quantities = [in_customary_unit(small_amount, code) for code in scale]
     fitting = [quantity for quantity in quantities if quantity.value >= 1]
     if not fitting:
         return _metric_quantity(amount, unit)
     return next(filter(_is_short, fitting), fitting[0])
 
 
-def in_customary_unit(amount: int, code: str) -> DisplayQuantity:
-    """Express `amount` base units in the US or imperial unit `code`, such as a price's `sold_in`.
+def in_sold_unit(amount: int, code: str) -> DisplayQuantity:
+    """Express `amount` like `in_customary_unit`, or in ounces or inches where that is usual.
 
-    Uses ounces or inches instead where that is the usual way to say it: "3 oz", not "0.1875 lb".
+    For example, 85 g of goods that are sold by the pound is "3 oz" and not "0.1875 lb".
     """
-    quantity = _in_unit(amount, code)
+    quantity = in_customary_unit(amount, code)
     if _is_short(quantity) and quantity.value >= 1:
         return quantity
-    small = _in_unit(amount, _SMALLER_UNITS.get(code, code))
+    small = in_customary_unit(amount, _SMALLER_UNITS.get(code, code))
     is_better = small.is_exact and (small.value.denominator == 1 or not _is_short(quantity))
     return small if is_better or not quantity.value else quantity
 
@@ -153,7 +153,8 @@ def _is_short(quantity: DisplayQuantity) -> bool:
     return quantity.is_exact and (quantity.value * 100).denominator == 1
 
 
-def _in_unit(amount: int, code: str) -> DisplayQuantity:
+def in_customary_unit(amount: int, code: str) -> DisplayQuantity:
+    """Express `amount` base units in the US or imperial unit `code`."""
     value = exact_amount(amount, code) / size_of(code)
     if (value * 10_000).denominator == 1:
         return DisplayQuantity(value, code)

@@ -40,6 +40,7 @@ from passby.node.storage.trade_queries import terms_in
 from passby.node.trade.automation_rules import TakeRule
 from passby.node.trade.limits import NODE_ANSWERS_WITHIN_S, TAKES_A_DAY_MAX
 from passby.node.trade.shown_terms_check import DisplayedTerms, as_seen
+from passby.protocol.customary_units import exact_amount
 from passby.protocol.direct_messages import Message, MessageKind, QueueTotals, Quote, Seek
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.limits import AMOUNT_MAX
@@ -347,6 +348,8 @@ class AutoBuy:
 def _limit_minor(wish: Wish, amount: int) -> int:
     """Return the saved search's price limit for `amount`, in minor units."""
     price = wish.listed.price
+    if code := price.sold_in:
+        return int(exact_amount(amount, code) / exact_amount(price.per_amount, code) * price.minor)
     return amount * price.minor // price.per_amount
 
 
