@@ -39,6 +39,7 @@ from passby.geo.cells import (
 from passby.geo.limits import ANY_PRICE_MINOR, DEFAULT_RADIUS_M
 from passby.geo.product_kinds import UNKNOWN, base_kind, is_matched_by_spelling, is_unknown
 from passby.geo.quantity_matching import comparable
+from passby.protocol.price import sold_in
 from passby.protocol.units import LENGTH_UNITS, Unit
 
 COVERS_REMEMBERED: Final = 4096
@@ -334,8 +335,6 @@ The price is per base unit of the goods. It saturates at about 5,200 major curre
 """
 _COST_MAX: Final = 2**_PRICE_BITS - 1
 
-_MEASURED_UNITS: Final = (Unit.GRAM, Unit.MILLILITRE, Unit.MILLIMETRE)
-
 Marked = NDArray[np.uint64]
 """An array of order book slots, each with its listing's unit and price in the upper 32 bits."""
 
@@ -343,10 +342,11 @@ Marked = NDArray[np.uint64]
 def marked(slot: int, lot: BookLot) -> int:
     """Return `slot` with the listing's unit and approximate unit price packed into the upper bits.
 
-    A price that changes over time, and a request's "any price", pass every price filter.
+    A price that changes over time, a price in a US or imperial unit, and a request's "any price"
+    pass every price filter.
     """
     price = lot.price
-    if price.knots or (lot.side == Side.REQUEST and price.minor >= ANY_PRICE_MINOR):
+    if price.knots or sold_in(price) or (lot.side == Side.REQUEST and price.minor >= ANY_PRICE_MINOR):
         cost = _wildcard_cost(lot.side)
     else:
         cost = min(price.minor * _PRICE_SCALE // price.per_amount, _COST_MAX)
@@ -359,7 +359,7 @@ def marked_rows(side: Side, slots: NDArray[np.uint32], rows: Rows, rest: Rows) -
     `slots` are row indexes in the order book. `rows` and `rest` are their rows, with the dtypes
     `MATCHED` and `REST`.
     """
-    is_variable = np.isnan(rows["minor"])
+    is_variable = np.isnan(rows["minor"]) | (rest["sold_in"] != 0)
     minor = np.where(is_variable, 0, rows["minor"]).astype(np.int64)
     cost = np.minimum(minor * _PRICE_SCALE // rows["per_amount"].astype(np.int64), _COST_MAX)
     cost[is_variable] = _wildcard_cost(side)
@@ -379,14 +379,13 @@ def filter_by_unit_and_price(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
     """
     price = lot.price
     minor, per_amount = price.minor_at(now_ms), price.per_amount
-    # Totals are rounded up, so allow a margin of one minor unit on the unit price. Measured goods
-    # get 1/32 more, because the mark of a price per ounce is that of a price per 28 g.
-    margin = per_amount + (minor >> 5 if lot.unit in _MEASURED_UNITS else 0)
+    # Totals are rounded up, so allow a margin of one minor unit on the unit price.
     min_cost, max_cost = 0, _COST_MAX
-    if lot.side == Side.OFFER:
-        min_cost = min(max(minor - margin, 0) * _PRICE_SCALE // per_amount, _COST_MAX)
-    elif minor < ANY_PRICE_MINOR:
-        max_cost = min((minor + margin) * _PRICE_SCALE // per_amount, _COST_MAX)
+    is_linear = sold_in(price) is None
+    if is_linear and lot.side == Side.OFFER:
+        min_cost = min(max(minor - per_amount, 0) * _PRICE_SCALE // per_amount, _COST_MAX)
+    elif is_linear and minor < ANY_PRICE_MINOR:
+        max_cost = min((minor + per_amount) * _PRICE_SCALE // per_amount, _COST_MAX)
     unit = UNIT_NUMBER[lot.unit] << _PRICE_BITS
     # Range check by unsigned subtraction: values below the lower bound wrap around and exceed the
     # upper bound.

@@ -60,7 +60,7 @@ from passby.protocol.mailbox_requests import (
 )
 from passby.protocol.payloads import Note, Offer, Posted, decode_payload
 from passby.protocol.picture import PictureSize, check_jpeg, jpeg_in, parse_picture_asked
-from passby.protocol.price import Price
+from passby.protocol.price import Price, price_in_unit
 from passby.protocol.root_statements import (
     Revocation,
     effective_fork_resolution,
@@ -358,6 +358,12 @@ def test_prices_are_these() -> None:
         minor, per, currency, knots = case["price"]
         price = Price(minor, per, currency, tuple((at, value) for at, value in knots))
         assert price.total_minor(case["amount"], case["at_ms"]) == case["total_minor"]
+
+
+def test_customary_prices_are_these() -> None:
+    for case in read("customary_prices"):
+        price = price_in_unit(Price(*case["price"][:3]), case["sold_in"])
+        assert price.total_minor(case["amount"], 0) == case["total_minor"]
 
 
 def test_units_are_these() -> None:

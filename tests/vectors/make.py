@@ -80,7 +80,7 @@ from passby.protocol.payloads import (
     terms_of,
     to_value,
 )
-from passby.protocol.price import Price
+from passby.protocol.price import CustomaryPrice, Price
 from passby.protocol.root_statements import (
     ForkResolution,
     Opening,
@@ -528,6 +528,27 @@ def prices() -> list[Json]:
     ]
 
 
+def customary_prices() -> list[Json]:
+    """Return totals of listings that have the key `sold_in`."""
+    cases = [
+        (CustomaryPrice(200, 454, "USD", (), "LBR"), (45_359, 4536, 454, 453, 85, 621, 1000, 1)),
+        (CustomaryPrice(9500, 28, "USD", (), "ONZ"), (28, 29, 7, 150, 454)),
+        (CustomaryPrice(899, 3785, "USD", (), "GLL"), (18_927, 946, 355)),
+        (CustomaryPrice(450, 568, "GBP", (), "PTI"), (4546, 284)),
+        (CustomaryPrice(1200, 914, "USD", (), "YRD"), (9144, 305, 114)),
+    ]
+    return [
+        {
+            "price": to_value_of(price),
+            "sold_in": price.sold_in,
+            "amount": amount,
+            "total_minor": price.total_minor(amount, T0),
+        }
+        for price, amounts in cases
+        for amount in amounts
+    ]
+
+
 def to_value_of(price: Price) -> list[object]:
     """Return the array that a price is on the wire."""
     return [price.minor, price.per_amount, price.currency, [list(knot) for knot in price.knots]]
@@ -753,6 +774,7 @@ def build() -> dict[str, object]:
         "notices": notices(),
         "things": things(),
         "prices": prices(),
+        "customary_prices": customary_prices(),
         "proofs": proofs(),
         "records": [*records(), *invalid_records()],
         "sealed": sealed(),

@@ -95,7 +95,7 @@ def test_half_a_quart_is_still_asked_about() -> None:
     assert parse_amount("half a quart", "us") == TypedAmount(473, ML)
 
 
-@pytest.mark.parametrize("text", ["3 litrs", "2 kilso", "4 inches", "5 XYZ", "3 eggs 4", "3 for"])
+@pytest.mark.parametrize("text", ["3 litrs", "2 kilso", "4 miles", "5 XYZ", "3 eggs 4", "3 for"])
 def test_a_mistyped_or_unknown_unit_is_no_thing(text: str) -> None:
     with pytest.raises(UsageError):
         parse_amount(text)

@@ -14,6 +14,7 @@ from passby.node.parsing.amounts import (
     Measure,
     TypedAmount,
     amount_in,
+    value_in,
     parse_amount,
     show_amount,
 )
@@ -94,11 +95,11 @@ def test_a_code_of_the_united_nations_is_not_asked_about() -> None:
     assert parse_amount("1 QTI") == TypedAmount(1137, ML)
 
 
-def test_ounces_may_be_poured_or_weighed_and_the_hint_names_both() -> None:
-    with pytest.raises(UsageError) as asked:
-        parse_amount("12 oz", measure="us")
-    assert "fl oz" in asked.value.hint
-    assert "oz wt" in asked.value.hint
+def test_ounces_are_a_weight_unless_the_goods_are_measured_by_volume() -> None:
+    ounces = parse_amount("12 oz")
+    assert ounces == TypedAmount(340, Unit.GRAM)
+    assert value_in(ounces, ML) == 355
+    assert value_in(ounces, ML, "PTI") == 341
 
 
 @pytest.mark.parametrize(

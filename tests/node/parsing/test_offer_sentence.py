@@ -160,7 +160,7 @@ def test_what_else_is_said_decides_between_two_readings() -> None:
         ",",
         "x" * 5000,
         "2 kg rice, 3 euro an hour",
-        "cloth, 5 euro per yard",
+        "cloth, 5 euro per furlong",
     ],
 )
 def test_a_sentence_without_a_name_or_with_a_slip_is_refused(text: str) -> None:
