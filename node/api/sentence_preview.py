@@ -9,13 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Annotated, Any, Final, Literal, TypeVar
+from typing import Annotated, Literal, TypeVar
 
 import msgspec
 import trio
 from msgspec import Meta
 
-from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.context import RunningApiComponent, RunningNode
 from passby.node.api.lots import LotsApi
 from passby.node.api.pricing import PricingApi, SuggestPriceBody
@@ -23,46 +22,36 @@ from passby.node.feature import route
 from passby.node.home.config import Config
 from passby.node.home.named_places import OwnPlaces
 from passby.node.nlu.action_ranking import Situation
-from passby.node.nlu.listing import Listing, read_listing
-from passby.node.parsing.listing_cues import take_verb
 from passby.node.nlu.clause_splitting import steps_in
 from passby.node.nlu.dialogue_context import Subject
 from passby.node.nlu.dispatch import as_json, meant
 from passby.node.nlu.interpretation_choice import beside
-from passby.node.nlu.parse_result import Question
-from passby.node.nlu.parser import KnownHere, read
-from passby.node.parsing.am_pm import with_clear_hour
+from passby.node.nlu.listing import Listing, read_listing
+from passby.node.nlu.parser import KnownHere
 from passby.node.parsing.ambiguity import AmbiguousInput, LocaleConventions, habits_of
 from passby.node.parsing.amounts import AmbiguousMeasure, Measure, TypedAmount, parse_amount
 from passby.node.parsing.datetime_grammar import Now
-from passby.node.parsing.former_price import split_former_prices
-from passby.node.parsing.journey_phrases import check_no_route, on_the_way_note, take_on_the_way
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.limits import SENTENCE_MAX
+from passby.node.parsing.listing_cues import take_verb
 from passby.node.parsing.lot_fields import terms_json
 from passby.node.parsing.offer_edits import NothingLeft, read_change
-from passby.node.parsing.offer_sentence import Sentence, read_offer, read_sentence
+from passby.node.parsing.offer_sentence import Sentence
 from passby.node.parsing.prices import parse_terms
-from passby.node.parsing.quantity_phrase import has_container_share
 from passby.node.parsing.sentence_to_lot import (
-    LENT_FOR_S,
     changed_fields,
     loan_notes,
     lot_facts,
     lot_of_sentence,
     price_of_sentence,
-    name_for_all,
-    said_besides,
     with_hour,
 )
 from passby.node.parsing.shelf_life import (
     parse_best_before,
     read_original_price,
-    split_shelf_life,
     total_original_minor,
 )
 from passby.node.parsing.times import local_zone, parse_until, parse_window
-from passby.node.parsing.unknown_price import without_unknown_price
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 

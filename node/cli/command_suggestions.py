@@ -143,7 +143,9 @@ def better_hint(error: LocalError, args: Sequence[str], command: str | None) -> 
         [*args[:home_index], *args[home_index + 2 :]],
     )
     if isinstance(error, CommandSuggestionError):
-        return CommandSuggestionError([*error.line, *home_args], error.question)
+        return CommandSuggestionError(
+            [*error.line, *home_args], error.question, error.other and [*error.other, *home_args]
+        )
     tokens = " ".join(typed[: words_end(typed)]).split()
     if command == "rule":
         return error  # a rule's text naturally mentions other actions
@@ -168,12 +170,16 @@ class CommandSuggestionError(UsageError):
     """A typed sentence probably means the command `line`, which the error's hint suggests.
 
     If `question` is set, the sentence contains an ambiguous time of day. The error then shows that
-    question, and its hint explains how to write the time.
+    question, and its hint explains how to write the time. `other` is a second possible meaning.
     """
 
-    def __init__(self, line: Sequence[str], question: str = "") -> None:
-        hint = _("Say it like 7:30 or 19:30.") if question else f"passby {shlex.join(line)}"
-        super().__init__(question or _("Did you mean this?"), hint)
+    def __init__(self, line: Sequence[str], question: str = "", other: Sequence[str] = ()) -> None:
+        lines = "\n".join(f"passby {shlex.join(one)}" for one in (line, other) if one)
+        message = _("Which of these did you mean?") if other else _("Did you mean this?")
+        super().__init__(
+            question or message, _("Say it like 7:30 or 19:30.") if question else lines
+        )
+        self.other = other
         self.line = line
         self.question = question
 

@@ -97,7 +97,7 @@ FURTHER: Final = {
         "rate": "trades",
     },
     "Trust and ledger": {"vouch": "peers", "reputation": "trades"},
-    "This program": {"read": "sentence_parsing", "version": "daemon", "health": "daemon"},
+    "This program": {"read": "read", "version": "daemon", "health": "daemon"},
 }
 """The commands that `passby --help` lists without a summary, including those of features."""
 
@@ -114,6 +114,13 @@ UNLISTED: Final = {
     "carriers": "search_listings",
 }
 """Commands that work but are left out of the help, because others do the same job."""
+
+PREVIEWED: Final = frozenset(
+    {"offer", "give", "lend", "request", "swap", "edit", "close", "pause", "resume", "repeat"}
+    | {"buy", "bid", "quote", "counter", "accept", "cancel", "later", "handover", "receive"}
+    | {"return", "pay", "refund", "dispute", "rate"}
+)
+"""Commands that publish or commit. Given free text, they show a preview first, unless `--yes`."""
 
 
 def _add_feature_commands() -> None:

@@ -10,7 +10,6 @@ import math
 import re
 from collections.abc import Sequence
 from contextlib import suppress
-from datetime import UTC
 from pathlib import Path
 from typing import Any, Final, Literal
 
@@ -33,6 +32,7 @@ from passby.node.cli.lots import close_if_sure
 from passby.node.cli.option_parsers import (
     amount_option,
     in_unit,
+    interval_option,
     measure_of,
     moment_option,
     span_option,
@@ -48,10 +48,9 @@ from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.lot_fields import terms_json
-from passby.node.parsing.month_arithmetic import MONTH_S, months_said
 from passby.node.parsing.prices import parse_terms
 from passby.node.parsing.sentence_to_lot import each_priced
-from passby.node.parsing.times import local_zone, parse_until
+from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
@@ -281,13 +280,6 @@ def _pause_or_resume(
     )
 
 
-_INTERVAL_UNITS: Final = frozenset({"day", "week", "month", "year"})
-_WEEKLY: Final = frozenset(
-    {"weekly", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
-)
-"""Words for a weekly interval. A weekday means 7 days, not the time until that day next occurs."""
-
-
 @command("repeat", 'passby repeat ab12cd34 --every "1 week"', "passby repeat ab12cd34 --stop")
 @click.argument("lot", nargs=-1)
 @click.option("--every", metavar="SPAN", help='How long after the last time: "1 week".')
@@ -300,8 +292,7 @@ def repeat_command(
         raise UsageError(
             "Say how often it comes again.", 'For instance --every "1 week"; or --stop'
         )
-    now_ms = formatting.now_ms()
-    every_s = None if every is None else _every_s(_normalise_interval(every), now_ms)
+    every_s = None if every is None else interval_option(every)
     response = session.post(f"/v1/lots/{which(session, 'offer', lot)}/repeat", {"every_s": every_s})
     schedule = (
         _("Comes again by itself every {span}", span=formatting.every(every_s))
@@ -309,19 +300,6 @@ def repeat_command(
         else _("Does not come again")
     )
     session.out(response, lambda: [f"{schedule}. {_shown(session, response)}"])
-
-
-def _every_s(length: str, now_ms: int) -> int:
-    months = months_said(length)
-    return months * MONTH_S if months else (parse_until(length, now_ms, UTC) - now_ms) // 1000
-
-
-def _normalise_interval(every: str) -> str:
-    """Normalise an interval such as "week", "every week" or "saturday" to a form like "1 week"."""
-    plain = " ".join(every.casefold().split()).removeprefix("every ")
-    if plain in _WEEKLY:
-        return "1 week"
-    return f"1 {plain}" if plain in _INTERVAL_UNITS else plain
 
 
 def _shown(session: Session, response: dict[str, Any]) -> str:

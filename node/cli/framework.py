@@ -14,6 +14,7 @@ import os
 import re
 import sys
 from contextlib import ExitStack, contextmanager
+from contextvars import ContextVar
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, TypeVar, get_args
 
@@ -131,6 +132,22 @@ UNSEEN: Final = "passby.unseen"
 
 The value is unset or None if no confirmation is pending. See `sentence_confirmation.show_first`.
 """
+
+
+_IS_DRY_RUN: Final = ContextVar("is_dry_run", default=False)
+
+
+@contextmanager
+def dry_run() -> Iterator[None]:
+    """Within the block, new sessions don't prompt, and stop before they change anything.
+
+    See `DryRunClient`.
+    """
+    token = _IS_DRY_RUN.set(True)
+    try:
+        yield
+    finally:
+        _IS_DRY_RUN.reset(token)
 
 
 def agree(question: str, *, default: bool = False) -> None:
@@ -270,6 +287,10 @@ class Session:
         """The client for the local API of this data directory's node."""
         from passby.node.api.client import Client
 
+        if _IS_DRY_RUN.get():
+            from passby.node.api.dry_run_client import DryRunClient
+
+            return DryRunClient(self.home, self.line("up"))
         return Client(self.home, self.line("up"), sys.argv[1:])
 
     def answer_if_down(self) -> None:
@@ -391,7 +412,8 @@ class Session:
 
     @property
     def can_ask(self) -> bool:
-        return not self.as_json and sys.stdin.isatty() and sys.stdout.isatty()
+        is_terminal = sys.stdin.isatty() and sys.stdout.isatty()
+        return is_terminal and not self.as_json and not _IS_DRY_RUN.get()
 
     def ask(self, question: str, otherwise: str) -> str:
         """Prompt for a required value and return the user's input, stripped of whitespace.

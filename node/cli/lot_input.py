@@ -114,7 +114,7 @@ def read_lot(
     """
     from passby.node.parsing.sentence_to_lot import joined_text, loan_notes, lot_of_sentence
 
-    sentence = _sentence_of(session, side, price or otherwise, given, lend=lend)
+    sentence = _sentence_of(session, side, price, given, has_default=bool(otherwise), lend=lend)
     amount = sentence.amount
     if given["amount"]:
         amount = amount_option(session, given["amount"], given["measure"])
@@ -185,7 +185,13 @@ def _flag_remarks(session: Session, options: dict[str, Any]) -> str:
 
 
 def _sentence_of(
-    session: Session, side: str, price: str | None, options: dict[str, Any], *, lend: bool | None
+    session: Session,
+    side: str,
+    price: str | None,
+    options: dict[str, Any],
+    *,
+    has_default: bool,
+    lend: bool | None,
 ) -> Sentence:
     """Parse the `name` argument as a sentence, unless it is meant as a literal name.
 
@@ -201,14 +207,14 @@ def _sentence_of(
         return Sentence(words, is_lent=bool(lend))
     is_dated = bool(options.get("best_before") or options.get("item", KnownItem()).best_before_ms)
     has_fields = any(value for key, value in options.items() if key not in _SENTENCE_OPTIONS)
-    is_title = len(words) == 1 and (has_fields or options.get("has_price"))
+    is_title = len(words) == 1 and (has_fields or price is not None)
     if not is_title and not options.get("carry"):
         command = "request" if side == "request" else "give" if options.get("is_gift") else "offer"
         return _read_listing(session, words, command, options, lend=lend, is_dated=is_dated)
     if side == "request":
         words = _without_on_the_way(session, words)
     has_category = bool(options["category"] or options.get("carry"))
-    if len(words) == 1 and has_category and price is not None:
+    if len(words) == 1 and has_category and (price is not None or has_default):
         return Sentence(words[0], is_lent=bool(lend))
     if not options.get("carry"):
         check_no_route(" ".join(words))

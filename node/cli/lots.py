@@ -21,11 +21,13 @@ from passby.node.cli.framework import (
     command_hooks,
     run_instead,
 )
-from passby.node.cli.lot_input import ANY, check_no_door_words, has_best_before, read_lot
+from passby.node.cli.lot_input import ANY, TypedLot, check_no_door_words, has_best_before, read_lot
 from passby.node.cli.option_parsers import measure_option
 from passby.node.cli.price_prompt import suggestion_options
 from passby.node.cli.render_lots import match_lines, price_of, said_of, together_lines
 from passby.node.cli.resolve_names import are_several_ids, is_named, which
+from passby.node.cli.sentence_confirmation import confirm_listings
+from passby.node.cli.sentence_parsing import parsed_listings
 from passby.node.cli.trade_state_text import day
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -120,10 +122,36 @@ def offer_options(function: F) -> F:
     return function
 
 
+def _title_arguments(function: F) -> F:
+    """Decorate a command with its free text, and with `--title` as the exact alternative."""
+    title = click.option("--title", metavar="TEXT", help="The exact title, instead of WHAT.")
+    return click.argument("name", nargs=-1, metavar="WHAT")(title(function))
+
+
+def _with_title(options: dict[str, Any]) -> dict[str, Any]:
+    """Return the options with `--title` as the name, which as a string is not parsed."""
+    title = options.get("title")
+    if title and options["name"]:
+        raise UsageError(_("Give either a description or --title."))
+    if not title and not options["name"]:
+        ctx = click.get_current_context()
+        raise click.MissingParameter(ctx=ctx, param=ctx.command.params[0])
+    return {**options, "name": title or options["name"]}
+
+
+_repeat_option = click.option(
+    "--every", metavar="SPAN", help='Offer it again at this interval: "1 week".'
+)
+
+
 def wanted_options(function: F) -> F:
     """Decorate a command with the name argument and the options that describe a request."""
+    name = click.argument("name", nargs=-1, required=True, metavar="WHAT")
+    return name(_request_options(function))
+
+
+def _request_options(function: F) -> F:
     options: list[Callable[[F], F]] = [
-        click.argument("name", nargs=-1, required=True, metavar="WHAT"),
         click.option("--amount", metavar="AMOUNT", help="The most you want."),
         click.option(
             "--price",
@@ -162,8 +190,9 @@ def wanted_options(function: F) -> F:
     'passby offer "Eggs" --category food/eggs --amount "a dozen" --price "2EUR per 6 pieces"',
     'passby offer "Bread" --category food/bread --price "3EUR falling to 0 by 21:00"',
 )
-@click.argument("name", nargs=-1, required=True, metavar="WHAT")
+@_title_arguments
 @offer_options
+@_repeat_option
 @click.option(
     "--price",
     metavar="PRICE",
@@ -180,6 +209,7 @@ def offer_command(session: Session, *, price: str | None, **given: Any) -> None:
 
     Say it as you say it to a neighbour: what, how much, for how much, and until when.
     """
+    given = _with_title(given)
     if price is None and len(sentences := _split_priced_items(given)) > 1:
         _post_each(session, sentences, given)
         return
@@ -193,24 +223,27 @@ def offer_command(session: Session, *, price: str | None, **given: Any) -> None:
     "passby give old chair",
     'passby give "Wheel nuts M12" --category car/wheels --amount "6 pieces"',
 )
-@click.argument("name", nargs=-1, required=True, metavar="WHAT")
+@_title_arguments
 @offer_options
+@_repeat_option
 @lot_options
 def give_command(session: Session, **given: Any) -> None:
     """Give something away."""
-    post_lot(session, "offer", None, given, otherwise="free")
+    post_lot(session, "offer", None, _with_title(given) | {"is_gift": True}, otherwise="free")
 
 
 @command(
     "lend", "passby lend ladder this weekend", 'passby lend "Drill" --price 5EUR --lend "1 day"'
 )
-@click.argument("name", nargs=-1, required=True, metavar="WHAT")
+@_title_arguments
 @offer_options
+@_repeat_option
 @click.option("--price", metavar="PRICE", help="For the whole loan; without it, it is free.")
+@click.option("--deposit", metavar="PRICE", help="A deposit, which is shown in the description.")
 @lot_options
 def lend_command(session: Session, *, price: str | None, **given: Any) -> None:
     """Lend something. You get it back when the time is over."""
-    post_lot(session, "offer", price, given, otherwise="free", lend=True)
+    post_lot(session, "offer", price, _with_title(given), otherwise="free", lend=True)
 
 
 @command(
@@ -219,17 +252,30 @@ def lend_command(session: Session, *, price: str | None, **given: Any) -> None:
     'passby request "Brake fluid DOT 4" --category fluids/brake-fluid --amount "473 ml" \\',
     "    --price 3EUR --needed-by friday",
 )
+@_title_arguments
 @click.option("--if-none", is_flag=True, help="Ask only if nobody offers it; else see who does.")
-@wanted_options
+@click.option("--borrow", is_flag=True, help="You want to borrow it, not to buy it.")
+@_request_options
 def request_command(session: Session, *, price: str | None, if_none: bool, **given: Any) -> None:
     """Ask your neighbours for something you need. Those who have it see that it fits."""
+    given = _with_title(given)
     if if_none:
         from passby.node.cli.search_listings import book_command, is_offered
 
-        if is_offered(session, given["name"]):
-            run_instead(session, book_command, words=given["name"])
+        words = _search_words(given)
+        if is_offered(session, words):
+            run_instead(session, book_command, words=words)
             return
     post_lot(session, "request", price, given, otherwise=ANY)
+
+
+def _search_words(options: dict[str, Any]) -> tuple[str, ...]:
+    """Return the words under which to look for the item of a request."""
+    name = options["name"]
+    if isinstance(name, str):
+        return (name,)
+    parsed = parsed_listings("request", name)
+    return tuple(parsed[0]["lot"]["name"].split()) if parsed else name
 
 
 @command("close", "passby close ab12cd34", "passby close ab12cd34 5ad24d7d")
@@ -291,7 +337,7 @@ def _split_priced_items(options: dict[str, Any]) -> list[str]:
     Returns an empty list if fewer than two items have a price, or if an item-specific option such
     as `--amount` is set.
     """
-    if any(
+    if isinstance(options["name"], str) or any(
         options[key] for key in ("amount", "category", "gtin", "carry", "swap", "lowest", "photo")
     ):
         return []
@@ -311,7 +357,7 @@ def _post_each(session: Session, sentences: list[str], option_values: dict[str, 
     options = meta[TYPED][words_end(meta[TYPED]) :]
     # so that hints can substitute words in these sentences
     meta[TYPED] = (*" and ".join(sentences).split(), *options)
-    listings = [
+    listings = _already_parsed(option_values) or [
         read_lot(session, "offer", None, {**option_values, "name": tuple(listing.split())})
         for listing in sentences
     ]
@@ -320,6 +366,7 @@ def _post_each(session: Session, sentences: list[str], option_values: dict[str, 
             ask_if_borrowed(session, sentence.lot["name"], option_values["name"])
     for sentence in listings:
         _ask_if_recalled(session, sentence.lot, option_values)
+    confirm_listings(session, [(listing.lot, listing.every_s) for listing in listings])
     results = session.post("/v1/lots", {"lots": [listing.lot for listing in listings]})["results"]
     published = []
     for sentence, result in zip(listings, results, strict=True):
@@ -340,6 +387,24 @@ def _post_each(session: Session, sentences: list[str], option_values: dict[str, 
     for result in results:
         if "error" in result:
             raise RefusedError(result["error"]["message"], result["error"].get("hint") or "")
+
+
+def _already_parsed(options: dict[str, Any]) -> list[TypedLot]:
+    """Return the listings that were parsed when the sentence was routed, with any `--text`.
+
+    Routing parses a sentence only if it has no options that set a field.
+    """
+    from passby.node.parsing.sentence_to_lot import joined_text
+
+    command = click.get_current_context().command.name or ""
+    listings = []
+    for parsed in parsed_listings(command, options["name"]):
+        lot = parsed["lot"]
+        if options["text"]:
+            lot = {**lot, "text": joined_text(lot.get("text"), options["text"])}
+        is_lent = parsed.get("do") == "borrow" or "lent_s" in lot
+        listings.append(TypedLot(lot, parsed["every_s"], tuple(parsed["notes"]), is_lent))
+    return listings
 
 
 def post_lot(
@@ -370,12 +435,10 @@ def post_lot(
     """
     if isinstance(given["name"], tuple) and price is None:
         check_no_door_words(session, given["name"])
-    parsed = read_lot(session, side, price, given, otherwise=otherwise, lend=lend)
+    parsed, *__ = _already_parsed(given) or [
+        read_lot(session, side, price, given, otherwise=otherwise, lend=lend)
+    ]
     lot, every_s, notes = parsed.lot, parsed.every_s, parsed.notes
-    if lend:
-        from passby.node.parsing.sentence_to_lot import LENT_FOR_S
-
-        lot.setdefault("lent_s", LENT_FOR_S)
     if side == "offer" and not given["mine"]:
         ask_if_borrowed(session, lot["name"], given["name"])
     if side == "offer" and more is None:
@@ -384,6 +447,7 @@ def post_lot(
         lot["pictures"] = taken_photos(session, photos)
     if more is not None:
         lot = {**more(), **lot}
+    confirm_listings(session, [(lot, every_s)])
     (result,) = session.post("/v1/lots", {"lots": [lot]})["results"]
     if "error" in result:
         error = result["error"]

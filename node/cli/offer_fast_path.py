@@ -48,7 +48,10 @@ def offered_at_once(args: list[str]) -> int | None:
     home_index = args.index("--home") if home_args else len(args)
     words = " ".join([*args[:home_index], *args[home_index + 2 :]]).split()
     is_offer = len(words) >= _SENTENCE_MIN and words[0].casefold() in _SELLING
-    if not is_offer or any(word.startswith("--") for word in words):
+    has_yes = words[-1:] == ["--yes"]
+    words = words[:-1] if has_yes else words
+    needs_preview = not has_yes and sys.stdin.isatty() and sys.stdout.isatty()
+    if not is_offer or needs_preview or any(word.startswith("--") for word in words):
         return None
     from pathlib import Path
 
@@ -61,7 +64,7 @@ def offered_at_once(args: list[str]) -> int | None:
         node = Client(Home.open(path), "", args)
         parsed = node.call("POST", "/v1/read", body={"words": " ".join(words)})
         lot = parsed.get("lot")
-        if not lot or "price" not in lot or parsed["has_borrowed"]:
+        if not lot or "price" not in lot or parsed["has_borrowed"] or "more" in parsed:
             return None
         notices = node.call("GET", "/v1/maker-notices")["notices"]
         if any(notice["kind"] == "recall" for notice in notices):
@@ -87,9 +90,10 @@ def _tell(path: Path, parsed: dict[str, Any], result: dict[str, Any], *, is_told
     language_match = re.search(r'(?m)^language *= *"([^"]+)"', text)
     home = f" --home {path}" if is_told else ""
     edit_template = f"{program()} edit {result['id'][:8]} {{}}{home}"
+    summary = (*parsed["understood"], parsed["lot"].get("text", "").removesuffix("."))
     with use_catalogue(catalogue(language_match[1] if language_match else system_language())):
         lines = [
-            _("On offer: {what}.", what=", ".join(parsed["understood"])),
+            _("On offer: {what}.", what=", ".join(filter(None, summary))),
             *parsed["notes"],
             f"  {_('to change it')}  {edit_template.format(_('10% cheaper'))}",
         ]

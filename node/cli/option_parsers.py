@@ -319,3 +319,23 @@ def _split_amount(
         return words, None
     rest = (*extracted.text.split(), *ids)
     return (rest, extracted.amount) if rest else (words, None)
+
+
+_INTERVAL_UNITS: Final = frozenset({"day", "week", "month", "year"})
+_WEEKLY: Final = frozenset(
+    {"weekly", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
+)
+"""Words for a weekly interval. A weekday means 7 days, not the time until that day next occurs."""
+
+
+def interval_option(text: str) -> int:
+    """Parse a repeat interval such as "2 weeks", "every month" or "saturday" into seconds."""
+    from datetime import UTC
+
+    from passby.node.parsing.month_arithmetic import MONTH_S, months_said
+
+    length = " ".join(text.casefold().split()).removeprefix("every ")
+    if length in _WEEKLY or length in _INTERVAL_UNITS:
+        length = "1 week" if length in _WEEKLY else f"1 {length}"
+    months, now_ms = months_said(length), time.time_ns() // 1_000_000
+    return months * MONTH_S if months else (parse_until(length, now_ms, UTC) - now_ms) // 1000

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import shlex
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import click
 
 from passby.node.cli.command_suggestions import ALIASES, VAGUE, CommandSuggestionError, words_end
+from passby.node.cli.command_table import PREVIEWED
 from passby.node.cli.framework import agree, clean, run_line
 from passby.node.cli.resolve_names import choice_lines, chosen_line
 from passby.node.cli.sentence_confirmation import show_first
 from passby.node.cli.sentence_parsing import choices_of, heard
-from passby.node.nlu.phrase_matcher import words_along
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -25,21 +25,15 @@ if TYPE_CHECKING:
 
     _LineToRun = Callable[[list[str], Path | None], list[str]]
 
-_PREVIEWED_COMMANDS: Final = frozenset(
-    {"cancel", "accept", "edit", "later", "offer", "give", "lend", "request", "bid"}
-    | {"buy", "rate"}
-)
-"""Commands whose requests are always previewed, so a guessed one needs no extra confirmation."""
-
 
 def last_line(
     session: Session, args: list[str], commands: Collection[str], line_to_run: _LineToRun
 ) -> list[str]:
     """Run all but the last action in a typed sentence, and return the last one's command line.
 
-    In an interactive session, each action's API request is previewed for confirmation. The preview
-    is skipped with `--yes`, for most actions that the user picked from a list, and for an
-    unambiguous sentence that starts with the command's name or alias.
+    In an interactive session, each action's API request is previewed for confirmation, unless
+    `--yes` is given. A message needs no preview if the user typed its command, or chose it from a
+    list.
 
     Args:
         session: the current CLI invocation.
@@ -60,12 +54,10 @@ def last_line(
     if last is None:
         line, first = _line(session, words, options, line_to_run), words[0].casefold()
         is_explicit = first not in VAGUE and line[0] in (first, *ALIASES.get(first, ())[:1])
-        is_explicit = is_explicit and parsed.get("sure", True)
+        is_explicit = is_explicit and parsed.get("sure", True) and line[0] not in PREVIEWED
         _print_ignored_words(session, parsed.get("besides", ()), line)
-        is_complete = not parsed.get("besides")
-        show_first(
-            is_needed=not has_yes and not (is_explicit and is_complete and "question" not in parsed)
-        )
+        is_complete = not parsed.get("besides") and "question" not in parsed
+        show_first(is_needed=not has_yes and not (is_explicit and is_complete))
         return line
     # Do not start a sequence that would stop halfway at a prompt. Steps that only confirm receipt,
     # as in "got it and paid", need no `--yes`.
@@ -85,27 +77,23 @@ def last_line(
         line = choices[0][1] if part["sure"] else chosen_line(session, question, choices)
         if line[:2] == ["trade", "show"]:
             session.note(_("Nothing is recorded by this. So it stands:"))
-        # A step picked from a list needs no preview, unless its words have yet to be parsed.
-        is_seen = not part["sure"] and line[0] not in _PUBLISHING and line != part["words"].split()
+        is_seen = not part["sure"] and line[0] in ("say", "ask")
         _print_ignored_words(
             session, [remark for remark in parsed["besides"] if remark in part["words"]], line
         )
         show_first(is_needed=not (is_seen or has_yes))
-        return _line(session, line, options, line_to_run, is_seen=is_seen)
+        return _line(session, line, options, line_to_run)
 
     for number, part in enumerate(earlier_steps, 1):
         run_line(session, line_of(number, part))
     return line_of(len(parts), last)
 
 
-_PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edit"})
-
-
 def _print_ignored_words(session: Session, remarks: Iterable[str], line: list[str]) -> None:
     """In an interactive session, print the typed phrases that the command line `line` ignores."""
     ignored = [remark for remark in remarks if session.can_ask and remark not in " ".join(line)]
     if ignored:
-        click.echo(_("Nothing is done about these words: “{text}”", text=clean(", ".join(ignored))))
+        click.echo(_("Not used: {words}", words=clean(", ".join(ignored))))
 
 
 def _line(
@@ -113,28 +101,23 @@ def _line(
     words: list[str],
     options: list[str],
     line_to_run: _LineToRun,
-    *,
-    is_seen: bool = False,
 ) -> list[str]:
     """Resolve words to a command line, accepting an uncertain guess only with user confirmation.
 
-    An interactive session also prints any message text that will be sent along, unless `is_seen` is
-    true. `--yes` is removed for a command that does not have that option.
+    `--yes` is removed for a command that does not have that option.
     """
     try:
         line = line_to_run([*words, *options], session.told)
     except CommandSuggestionError as error:
         if error.question or not session.can_ask or "--yes" in options:
             raise
-        line = [*error.line, *options]
-        if line[0] not in _PREVIEWED_COMMANDS:
-            agree(f"passby {shlex.join(error.line)}?")
-    if (
-        session.can_ask
-        and not is_seen
-        and (message_text := words_along(line)) != words_along(options)
-    ):
-        click.echo(_("These words go with it: “{text}”", text=clean(message_text)))
+        line = list(error.line)
+        if error.other:
+            meanings = [(f"passby {shlex.join(one)}", list(one)) for one in (line, error.other)]
+            line = chosen_line(session, error.message, meanings)
+        elif line[0] not in PREVIEWED:
+            agree(f"passby {shlex.join(line)}?")
+        line += options
     ctx = click.get_current_context()
     assert isinstance(ctx.command, click.Group)
     command = ctx.command.get_command(ctx, line[0])

@@ -1,25 +1,27 @@
-"""Confirmation prompts for API requests that result from a free-form sentence.
+"""Previews of the API requests that result from free text.
 
-Each prompt is built from the request itself, after the listing, person and values have been
-resolved. The user therefore confirms the request that the node will receive, however the sentence
-was parsed.
+A preview is built from the request itself, after the listing, person and values have been resolved.
+The user therefore confirms what the node will receive, and `passby read` shows the same.
 """
 
 from __future__ import annotations
 
 import re
 import shlex
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import TYPED, UNSEEN, agree, clean
-from passby.node.cli.render_lots import named, said_of
+from passby.node.cli.listing_preview import listing_arguments, listing_fields
+from passby.node.cli.render_lots import named
 from passby.node.cli.trade_state_text import day, seen
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from passby.node.cli.framework import Session
     from passby.node.parsing.json_value import Json
 
@@ -27,95 +29,145 @@ _PATH_PATTERN: Final = re.compile(r"/v1/(\w+)(?:/(\w+)/(\w+))?")
 _RATEABLE_STATES: Final = frozenset({"IN_CUSTODY", "DELIVERED", "SETTLED", "RETURNED"})
 
 
+class Preview(NamedTuple):
+    """The labelled fields of a request, and the question that confirms it."""
+
+    question: str
+    fields: Sequence[tuple[str, str]] = ()
+
+    def lines(self) -> list[str]:
+        """Return the fields as aligned lines."""
+        return formatting.facts(self.fields)
+
+
 def show_first(*, is_needed: bool = True) -> None:
     """Enable or disable confirmation prompts before the current command's POST requests.
 
-    When enabled, an interactive session previews each request that `will_do` can describe, until
-    the user has confirmed a prompt.
+    When enabled, an interactive session shows each request for which `preview_of` has a preview,
+    until the user has confirmed a prompt.
     """
     click.get_current_context().meta[UNSEEN] = _confirm_request if is_needed else None
 
 
 def _confirm_request(session: Session, path: str, body: Json) -> None:
-    """Describe a POST request and ask the user to confirm it, unless it needs no preview.
+    if preview := preview_of(session, path, body):
+        confirm(preview)
+
+
+def confirm(preview: Preview) -> None:
+    """Show a preview and ask its question.
 
     Raises:
-        Abort: the user declines, so the request is not sent.
+        Abort: the user declines.
     """
-    if description := will_do(session, path, body):
-        agree(f"{clean(description)}?", default=True)
+    for line in preview.lines():
+        click.echo(line)
+    agree(clean(preview.question), default=True)
+
+
+def confirm_listings(session: Session, listings: Sequence[tuple[Json, int | None]]) -> None:
+    """Confirm new listings, each with its repeat interval, unless the session needs no preview.
+
+    Raises:
+        Abort: the user declines. The equivalent commands with options are printed first.
+    """
+    if not session.is_unseen:
+        return
+    try:
+        confirm(listings_preview(listings))
+    except click.Abort:
+        click.echo(_("Nothing was published."))
+        for arguments in filter(None, (listing_arguments(*listing) for listing in listings)):
+            command = session.line(shlex.join(arguments))
+            click.echo(_("To correct a field, edit this command: {command}", command=command))
+        raise
+
+
+def listings_preview(listings: Sequence[tuple[Json, int | None]]) -> Preview:
+    """Return the preview of new listings, each with its repeat interval."""
+    fields = [field for listing in listings for field in listing_fields(*listing)]
+    if listings[1:]:
+        return Preview(_("Publish these {number} offers?", number=len(listings)), fields)
+    is_request = listings[0][0]["side"] == "request"
+    return Preview(_("Publish this request?") if is_request else _("Publish this offer?"), fields)
 
 
 def will_do(session: Session, path: str, body: Json) -> str:
-    """Describe the effect of a POST request as an imperative phrase for a confirmation prompt.
+    """Return the preview of a POST request as one line, or "" if it has none."""
+    preview = preview_of(session, path, body)
+    if preview is None:
+        return ""
+    values = ", ".join(value for __, value in preview.fields if value)
+    return f"{preview.question.removesuffix('?')}: {values}"
 
-    Returns "" if the request gets no preview here, for example because it changes nothing that
-    other people see or because its command has its own prompt.
+
+def preview_of(session: Session, path: str, body: Json) -> Preview | None:
+    """Return the preview of a POST request.
+
+    Returns None if the request changes nothing that other people see, or if its command has a
+    prompt of its own.
     """
     path_match = _PATH_PATTERN.fullmatch(path)
     resource, object_id, step = path_match.groups("") if path_match else ("", "", "")
     match resource, step:
         case "lots", "":
-            return "; ".join(map(_describe_publish, body["lots"]))
+            return listings_preview([(lot, None) for lot in body["lots"]])
         case "lots", "edit" | "close" | "pause" | "resume" | "repeat":
-            return _describe_listing_change(session.get(f"/v1/lots/{object_id}"), step, body)
-        case "trades", "":
-            return ""  # `ask_for` confirms the amount and price itself
-        case ("rides" | "blocked" | "vouches" | "rules", "") | ("things", "publish"):
+            return _listing_change(session.get(f"/v1/lots/{object_id}"), step, body)
+        case ("blocked" | "vouches" | "rules", "") | ("things", "publish"):
             ctx = click.get_current_context()
-            return shlex.join([*ctx.command_path.split(), *ctx.meta[TYPED]])
-        case "trades", _:
-            return _describe_trade_step(session.get(f"/v1/trades/{object_id}"), step, body)
+            line = shlex.join([*ctx.command_path.split(), *ctx.meta[TYPED]])
+            return Preview(_("Run this command?"), [(_("command"), clean(line))])
+        case "trades", _ if step:
+            return _trade_step(session.get(f"/v1/trades/{object_id}"), step, body)
         case "threads", "say":
             thread = session.get(f"/v1/threads/{object_id}")
-            return _describe_message(
-                formatting.who(thread["other_name"], thread["other"]), thread["name"], body
-            )
+            recipient = formatting.who(thread["other_name"], thread["other"])
+            return _message(recipient, thread["name"], body)
         case "questions" | "bids" | "quotes", "":
-            return _describe_negotiation(session, resource, body)
+            return _negotiation(session, resource, body)
         case "bids", "refuse":
-            bids = session.get("/v1/quotes")["bids"]
-            bid = next(
-                (candidate for candidate in bids if candidate["id"].startswith(object_id)), None
-            )
-            if bid is None:
-                return ""  # the bid no longer exists, which the node will report
-            return _(
-                "Say no to {price} from {who} for {thing}",
-                price=formatting.money(bid["total_minor"], bid["currency"]),
-                who=formatting.who(bid["other_name"], bid["other"]),
-                thing=bid["name"],
-            )
+            return _refusal(session, object_id)
         case _:
-            return ""
+            return None
 
 
-def _describe_publish(lot: Json) -> str:
-    if lot["side"] == "request":
-        return _("Ask all neighbours for: {what}", what=said_of(lot))
-    return _("Offer to all neighbours: {what}", what=said_of(lot))
+def _refusal(session: Session, bid_id: str) -> Preview | None:
+    bids = session.get("/v1/quotes")["bids"]
+    bid = next((candidate for candidate in bids if candidate["id"].startswith(bid_id)), None)
+    if bid is None:
+        return None  # the bid no longer exists, which the node will report
+    fields = [
+        (_("item"), clean(bid["name"] or "")),
+        (_("from"), formatting.who(bid["other_name"], bid["other"])),
+        (_("price"), formatting.money(bid["total_minor"], bid["currency"])),
+    ]
+    return Preview(_("Decline this bid?"), fields)
 
 
-def _describe_listing_change(lot: Json, step: str, body: Json) -> str:
-    name = named(lot)
+def _listing_change(lot: Json, step: str, body: Json) -> Preview:
+    title = (_("title"), named(lot))
     if step == "close":
-        return _("Take {thing} off the market for good", thing=name)
+        return Preview(_("Remove this listing permanently?"), [title])
     if step == "resume":
-        return _("Offer {thing} again", thing=name)
+        return Preview(_("Offer this again?"), [title])
     if step == "pause":
-        placeholders = {"thing": name, "time": _pause_period(body)}
-        return _("Pause {thing} {time}", **placeholders).strip()
+        return Preview(_("Pause this offer?"), [title, (_("when"), _pause_period(body))])
     if step == "repeat":
         every_s = body["every_s"]
         if not every_s:
-            return _("Let {thing} not come again", thing=name)
-        return _("Offer {thing} again every {span}", thing=name, span=formatting.every(every_s))
-    changes = body["changes"]
-    edited = {**lot, **changes, "remaining": changes.get("amount", lot["remaining"])}
-    old_summary, new_summary = (
-        said_of({**version, "amount": version["remaining"]}) for version in (lot, edited)
-    )
-    return _("Change “{old}” to “{new}”", old=old_summary, new=new_summary)
+            return Preview(_("Stop repeating this offer?"), [title])
+        interval = (_("repeats every"), formatting.every(every_s))
+        return Preview(_("Repeat this offer?"), [title, interval])
+    current = {**lot, "amount": lot["remaining"]}
+    edited = {**current, **body["changes"]}
+    old, new = dict(listing_fields(current)), dict(listing_fields(edited | {"remaining": None}))
+    changes = {
+        label: f"{old.get(label, '–')} → {new.get(label, '–')}"
+        for label in old | new
+        if old.get(label) != new.get(label)
+    }
+    return Preview(_("Save these changes?"), list((dict([title]) | changes).items()))
 
 
 def of_all_offers(step: str, body: Json) -> str:
@@ -124,8 +176,8 @@ def of_all_offers(step: str, body: Json) -> str:
     `step` is "pause" or "resume", and `body` is the API request with the optional pause times.
     """
     if step == "resume":
-        return _("Offer all again that is paused")
-    return _("Pause all that you offer {time}", time=_pause_period(body)).strip()
+        return _("Resume all your paused offers")
+    return _("Pause all your offers {time}", time=_pause_period(body)).strip()
 
 
 def _pause_period(body: Json) -> str:
@@ -135,42 +187,50 @@ def _pause_period(body: Json) -> str:
     return " ".join(phrases)
 
 
-def _describe_trade_step(trade: Json, step: str, body: Json) -> str:
+def _trade_step(trade: Json, step: str, body: Json) -> Preview | None:
     legs, other = seen(trade)
-    other_name, currency = formatting.who(*other), legs[0]["currency"]
-    total = sum(leg["total_minor"] or 0 for leg in legs)
-    amount_override = {"amount": body["amount"]} if "amount" in body else {}
-    placeholders: dict[str, Any] = {
-        "who": other_name,
-        "thing": " + ".join(much_of(leg | amount_override, is_named=True) for leg in legs),
-        "price": formatting.money(body.get("amount_minor", total), currency),
-    }
+    other_name = formatting.who(*other)
+    if step == "say":
+        return _message(other_name, legs[0]["name"], body)
+    question = _step_question(trade, step, body)
+    if not question:
+        return None
+    minor = body.get("amount_minor", sum(leg["total_minor"] or 0 for leg in legs))
+    amount = {"amount": body["amount"]} if "amount" in body else {}
+    has_price = minor and step in ("accept", "queue", "paid", "pay", "refund")
+    fields = [
+        (_("item"), " + ".join(much_of(leg | amount, is_named=True) for leg in legs)),
+        (_("with"), other_name),
+        (_("price"), formatting.money(minor, legs[0]["currency"]) if has_price else ""),
+        (_("new date"), day(body["until_ms"]) if step == "later" else ""),
+        (_("rating"), "★" * body.get("stars", 0)),
+        (_("message"), clean(body.get("text") or body.get("reason") or "")),
+    ]
+    return Preview(question, fields)
+
+
+def _step_question(trade: Json, step: str, body: Json) -> str:
     match step:
-        case "say":
-            return _describe_message(other_name, legs[0]["name"], body)
-        case "accept" | "queue" if total:
-            return _("Say yes to {who}: {thing} for {price}", **placeholders)
         case "accept" | "queue":
-            return _("Say yes to {who}: {thing}", **placeholders)
+            return _("Accept this request?")
         case "cancel" if trade["state"] == "PROPOSED" and trade["role"] != "taker":
-            return _("Say no to {who}: {thing}", **placeholders)
+            return _("Decline this request?")
         case "cancel":
-            return _("Call off {thing} with {who}", **placeholders)
+            return _("Cancel this trade?")
         case "later" if "until_ms" in body:
-            return _("Meet {who} for {thing} by {day}", **placeholders, day=day(body["until_ms"]))
+            return _("Propose this date?")
         case "receive":
-            return _("Confirm that you got {thing} from {who}", **placeholders)
+            return _("Confirm that you received it?")
         case "paid":
-            return _("Confirm that {who} has paid {price} for {thing}", **placeholders)
+            return _("Confirm that you were paid?")
         case "pay":
-            return _("Tell {who} that you have paid {price} for {thing}", **placeholders)
+            return _("Tell them that you have paid?")
         case "refund":
-            return _("Tell {who} that you gave {price} back for {thing}", **placeholders)
-        case "rate" if (
-            trade["state"] in _RATEABLE_STATES
-        ):  # in other states the node explains its refusal
-            stars = "★" * body["stars"] + (f" “{body['text']}”" if "text" in body else "")
-            return _("Give {who} {stars} for {thing}, for all to read", **placeholders, stars=stars)
+            return _("Record this refund?")
+        case "dispute":
+            return _("Open a dispute?")
+        case "rate" if trade["state"] in _RATEABLE_STATES:  # otherwise the node explains why not
+            return _("Publish this rating?")
         case _:
             return ""  # for example a handover, whose code is valid for only one trade
 
@@ -187,49 +247,40 @@ def much_of(one: Json, *, is_named: bool) -> str:
     return f"{quantity} {name}".strip() if is_named else quantity
 
 
-def _describe_message(recipient: str, subject: str | None, body: Json) -> str:
-    placeholders = {"who": recipient, "thing": subject or "?", "text": body["text"]}
-    return _("Only write to {who} about {thing}: “{text}”", **placeholders)
+def _message(recipient: str, subject: str | None, body: Json) -> Preview:
+    fields = [
+        (_("to"), recipient),
+        (_("about"), clean(subject or "")),
+        (_("message"), clean(body["text"])),
+    ]
+    return Preview(_("Send this message?"), fields)
 
 
-def _describe_negotiation(session: Session, resource: str, body: Json) -> str:
+def _negotiation(session: Session, resource: str, body: Json) -> Preview:
     lot = session.get(f"/v1/lots/{body.get('about') or body['lot']}")
     other_name = formatting.who(lot["author_name"], lot["author"])
-    if resource == "questions":
-        return _describe_message(other_name, lot["name"], body)
+    if resource == "questions" or "total_minor" not in body:
+        return _message(other_name, lot["name"], {"text": body.get("text") or ""})
     quantity = body.get("amount")
-    if lot["own"]:  # the quote goes to the bidder in `to`, or else to the latest bidder
-        recipient = body.get("to", "")
-        bids = [
-            candidate
-            for candidate in session.get("/v1/quotes")["bids"]
-            if candidate["about"] == lot["entry"]
-        ]
-        bid = next(
-            (
-                candidate
-                for candidate in bids
-                if candidate["other"].startswith(recipient) or candidate["other_name"] == recipient
-            ),
-            None,
-        )
-        people = session.get("/v1/which", **{"for": "person"}, words="")["found"]
-        known_names = (
-            person["name"] for person in people if recipient and person["id"].startswith(recipient)
-        )
-        other_name = (
-            formatting.who(bid["other_name"], bid["other"])
-            if bid
-            else next(known_names, recipient or "?")
-        )
-        quantity = quantity or (bid and bid["amount"])
-    placeholders = {
-        "who": other_name,
-        "thing": much_of({**lot, "amount": quantity or lot["remaining"]}, is_named=True),
-        "price": formatting.money(
-            body["total_minor"], body.get("currency", lot["price"]["currency"])
-        ),
-    }
-    if resource == "bids":
-        return _("Offer {who} {price} for {thing}", **placeholders)
-    return _("Ask {price} from {who} for {thing}", **placeholders)
+    if lot["own"]:
+        other_name, bid_amount = _bidder(session, lot, body.get("to", ""))
+        quantity = quantity or bid_amount
+    price = formatting.money(body["total_minor"], body.get("currency", lot["price"]["currency"]))
+    fields = [
+        (_("item"), much_of({**lot, "amount": quantity or lot["remaining"]}, is_named=True)),
+        (_("to"), other_name),
+        (_("price"), price),
+        (_("message"), clean(body.get("text") or "")),
+    ]
+    return Preview(_("Send this bid?") if resource == "bids" else _("Send this quote?"), fields)
+
+
+def _bidder(session: Session, lot: Json, recipient: str) -> tuple[str, int | None]:
+    """Return the name and the bid's amount of a quote's recipient, by default the latest bidder."""
+    for bid in session.get("/v1/quotes")["bids"]:
+        is_recipient = bid["other"].startswith(recipient) or bid["other_name"] == recipient
+        if bid["about"] == lot["entry"] and is_recipient:
+            return formatting.who(bid["other_name"], bid["other"]), bid["amount"]
+    people = session.get("/v1/which", **{"for": "person"}, words="")["found"]
+    names = (one["name"] for one in people if recipient and one["id"].startswith(recipient))
+    return next(names, recipient or "?"), None

@@ -1,4 +1,4 @@
-"""Parsing of free-form sentences for the CLI, and the `read` command that shows the result.
+"""Parsing of free-form sentences for the CLI.
 
 A running node parses the sentence, because it knows the names of people and listings. Otherwise the
 parser runs in this process, without those names.
@@ -6,16 +6,15 @@ parser runs in this process, without those names.
 
 from __future__ import annotations
 
-import shlex
 import time
-from typing import TYPE_CHECKING, Any, NamedTuple
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import click
 
-from passby.node.cli.framework import Session, command
-from passby.node.cli.resolve_names import choice_lines
-from passby.protocol.errors import LocalError, UsageError
-from passby.protocol.i18n import gettext as _
+from passby.node.cli.framework import Session
+from passby.node.cli.option_parsers import measure_of
+from passby.protocol.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -36,6 +35,7 @@ class InterpretedLine(NamedTuple):
         do: the recognised intent if no command implements it and the sentence is not an ad, else
             "".
         about: the words that the question refers to.
+        other: a second command line that the sentence may mean, if `line` is not sure.
     """
 
     line: list[str]
@@ -44,6 +44,7 @@ class InterpretedLine(NamedTuple):
     is_sure: bool = True
     do: str = ""
     about: str = ""
+    other: Sequence[str] = ()
 
 
 def heard_line(
@@ -54,6 +55,8 @@ def heard_line(
     `commands` are the names that count as a command at the start of the sentence.
     """
     parsed = heard(session, words, commands)
+    if "lot" in parsed and "line" in parsed and (ctx := click.get_current_context(silent=True)):
+        ctx.meta[_PARSED] = parsed
     return InterpretedLine(
         parsed.get("line", []),
         parsed.get("question", ""),
@@ -61,7 +64,27 @@ def heard_line(
         parsed.get("sure", True),
         "" if "line" in parsed or parsed.get("is_ad") else parsed.get("do", ""),
         " ".join(parsed.get("about", ())),
+        parsed.get("step", ()),
     )
+
+
+_PARSED: Final = "passby.parsed"
+"""Key in click's `Context.meta` for the listing that the node has parsed during routing."""
+
+
+def parsed_listings(command: str, words: Sequence[str]) -> list[dict[str, Any]]:
+    """Return the listings that routing has already parsed for this command line, if any.
+
+    Each has the keys of `Listing.as_json`. They are returned only if all of them have a price.
+    """
+    parsed = click.get_current_context().meta.get(_PARSED)
+    if parsed is None or [word for word in parsed["line"] if word != "--if-none"] != [
+        command,
+        *words,
+    ]:
+        return []
+    listings = [parsed, *parsed.get("more", ())]
+    return listings if all("price" in listing["lot"] for listing in listings) else []
 
 
 def heard(
@@ -89,8 +112,17 @@ def heard(
             return response
     from passby.node.nlu.dispatch import as_json, meant
 
-    reference_time = now or _now()
-    return as_json(meant(words, commands, reference_time, _parser_context(session)))
+    known = _parser_context(session)
+    action = meant(words, commands, now or _now(), known)
+    return as_json(action, lambda listing: listing.as_json(partial(_cell, session), known.currency))
+
+
+def _cell(session: Session, place: str) -> str:
+    from passby.node.home.named_places import OwnPlaces
+
+    if not (session.path / "config.toml").exists():
+        return ""  # without a home, there is nothing to measure a place's distance from
+    return OwnPlaces.of(session.home).find(place).cell
 
 
 def choices_of(part: dict[str, Any]) -> list[tuple[str, list[str]]]:
@@ -119,79 +151,5 @@ def _parser_context(session: Session) -> KnownHere:
     if not (session.path / "config.toml").exists():
         return KnownHere()
     config = session.home.config()
-    return KnownHere(config.currency, habits_of(config.language, config.currency))
-
-
-# `read`: show how a sentence is parsed, without acting on it.
-
-
-@command(
-    "read",
-    "passby read sell three folding chairs, 4 euro each",
-    "passby read --json buy 2 jars of jam from anna",
-)
-@click.argument("words", nargs=-1, required=True)
-@click.option("--now", metavar="TIME", help="From when to count, as 2026-12-24T18:00.")
-def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -> None:
-    """Show what passby understands of a sentence. Nothing is done.
-
-    You see what you want to do, and which of your words stand for what. If a word is left over that
-    may change something, or a sentence may mean two things, it is a question.
-    """
-    parsed = heard(
-        session, words, now=None if now is None else _parse_reference_time(now), steps=True
-    )
-    session.out(parsed, lambda: _lines(session, parsed))
-
-
-def _parse_reference_time(typed: str) -> Now:
-    from datetime import datetime
-
-    from passby.node.parsing.datetime_grammar import Now
-    from passby.node.parsing.epoch_ms import to_ms
-    from passby.node.parsing.times import local_zone
-
-    zone = local_zone()
-    try:
-        parsed_time = datetime.fromisoformat(typed)
-    except ValueError:
-        raise UsageError(
-            _('"{text}" is not a time.', text=typed), "Write it like 2026-12-24T18:00."
-        ) from None
-    return Now(to_ms(parsed_time if parsed_time.tzinfo else parsed_time.replace(tzinfo=zone)), zone)
-
-
-_METADATA_KEYS = frozenset(
-    {
-        "do",
-        "words",
-        "unused",
-        "line",
-        "sure",
-        "lot",
-        "every_s",
-        "notes",
-        "understood",
-        "steps",
-        "besides",
-    }
-)
-
-
-def _lines(session: Session, parsed: dict[str, Any]) -> list[str]:
-    if parts := parsed.get("steps"):
-        return [line for part in parts for line in choice_lines(session, choices_of(part))]
-    line = session.line(shlex.join(parsed["line"])) if "line" in parsed else ""
-    if "do" not in parsed:
-        return [parsed["question"]] if not line else [line]
-    values = {key: value for key, value in parsed.items() if key not in _METADATA_KEYS}
-    key_width = max(map(len, values), default=0)
-    source_words = parsed["words"]
-    value_lines = [
-        f"  {key:<{key_width}}  {value}"
-        + (f'  "{source_words[key]}"' if key in source_words else "")
-        for key, value in values.items()
-    ]
-    if parsed["unused"]:
-        value_lines.append(_("Without a meaning here: {words}", words=" ".join(parsed["unused"])))
-    return [parsed["do"].replace("_", " "), *value_lines, *([line] if line else [])]
+    habits = habits_of(config.language, config.currency)
+    return KnownHere(config.currency, habits, measure=measure_of(session, None))

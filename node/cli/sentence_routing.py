@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import re
+from itertools import dropwhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -26,6 +27,7 @@ from passby.node.cli.command_suggestions import (
 from passby.node.cli.command_table import COMMANDS, UNLISTED
 from passby.node.cli.file_arguments import file_typed
 from passby.node.cli.framework import Session
+from passby.node.parsing.ids import is_id
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -63,6 +65,15 @@ def is_sentence(args: list[str]) -> bool:
         return not (first in ALIASES and _has_id(args))
     is_exact = "--json" in args or _options(args[end:]) - SAID_BESIDES or _has_id(args)
     return first in _SENTENCE_COMMANDS and not is_exact
+
+
+def has_free_text(line: list[str]) -> bool:
+    """Return whether a command line has words that need parsing, and not just ids and options."""
+    arguments = list(dropwhile(_LEADING_FLAGS.__contains__, line[1:]))
+    return not all(is_id(word.rstrip("…")) for word in arguments[: words_end(arguments)])
+
+
+_LEADING_FLAGS: Final = frozenset({"--said", "--if-none", "--money", "--lent", "--asked", "--ask"})
 
 
 def line_to_run(args: list[str], home: Path | None) -> list[str]:
@@ -174,7 +185,8 @@ def _parse_to_command(first: str, words: list[str], home: Path | None) -> list[s
         from passby.node.nlu.tokenizer import words_of
 
         is_time_question = not parsed.is_left and any(map(tells_time, words_of(parsed.about)))
-        raise CommandSuggestionError(parsed.line, parsed.question if is_time_question else "")
+        question = parsed.question if is_time_question else ""
+        raise CommandSuggestionError(parsed.line, question, parsed.other)
     is_command = first in COMMANDS or first in UNLISTED
     if parsed.line[:1] in (["book"], ["buy"]) and is_rule(words):
         return ["rule", "add", *words]  # "coffee under 200 g, buy more"
@@ -208,15 +220,9 @@ def _is_open(command: str, words: list[str], parsed: InterpretedLine) -> bool:
         return True
     if not parsed.question:
         return False
-    from passby.node.nlu.dispatch import is_plain, leaves_open
+    from passby.node.nlu.dispatch import is_plain
 
-    if command in BINDING:
-        return not is_plain(" ".join(rest))
-    if command not in PUBLISHING:
-        return False
-    unrecognised = " ".join(word for word in parsed.about.split() if word != words[0])
-    is_name = not rest or rest[0].casefold() not in NO_NAME
-    return not is_name or (parsed.is_left and leaves_open(unrecognised))
+    return command in BINDING and not is_plain(" ".join(rest))
 
 
 NO_NAME: Final = frozenset({"to", "why", "how", "when", "if", "or", "whether"})

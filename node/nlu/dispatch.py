@@ -37,6 +37,7 @@ from passby.node.parsing.listing_cues import (
     without_verb,
 )
 from passby.node.parsing.listing_terms import take_side_terms
+from passby.node.parsing.sentence_money import money_in
 from passby.node.parsing.sentence_to_lot import each_priced
 from passby.node.parsing.word_table_loader import words as listed
 from passby.protocol.errors import UsageError
@@ -141,7 +142,11 @@ def _resolve_listing(
     """Resolve a sentence, and parse its listings if it publishes any."""
     rest, verb = take_verb(text)
     label = None if is_question(text.split()) or _is_spoken(text) else take_label(rest)[1]
-    bare = _without_side_terms(text, now, known.currency) if _CONDITIONAL.isdisjoint(_plain_words(text)) else text
+    bare = (
+        _without_side_terms(text, now, known.currency)
+        if _CONDITIONAL.isdisjoint(_plain_words(text))
+        else text
+    )
     resolved = _resolve(bare.split(), commands, now, known)
     if resolved.line[:1] == ("book",) and resolved.question and says_one_of(bare, _WANTED_INTENTS):
         resolved = ResolvedAction(("request", "--if-none"))
@@ -156,6 +161,7 @@ def _resolve_listing(
         command = verb or label
         resolved = resolved._replace(line=(str(command), *rest.split()), is_sure=True)
     elif command:
+        command = "offer" if command == "give" and money_in(bare) else command
         resolved = resolved._replace(line=(command, *options, *without_verb(text).split()))
     elif not resolved.line and _is_listing(bare, resolved):
         command = as_listing_command(LISTING_INTENTS[likely_deed(bare)])
@@ -164,6 +170,8 @@ def _resolve_listing(
             resolved = resolved._replace(is_sure=True)
     if command is None:
         return resolved
+    if command == "give" and not resolved.line and money_in(bare):
+        command = "offer"
     words = " ".join(resolved.line[1:]).removeprefix("--if-none ") if resolved.line else text
     items = (each_priced(words) if command == "offer" and bare == text else ()) or [words]
     try:

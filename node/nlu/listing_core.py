@@ -10,10 +10,11 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from passby.node.nlu.listing_title import split_title, without_opening
+from passby.node.nlu.listing_title import is_framing, split_title, without_opening
 from passby.node.nlu.listing_values import parts_of
 from passby.node.nlu.parse_result import ReadSentence
 from passby.node.nlu.parser import labelled_values, read
+from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.calendar_words import NEXT
 from passby.node.parsing.money_words import FOR
 from passby.node.parsing.offer_sentence import (
@@ -77,7 +78,11 @@ def _by_grammar(
 ) -> ListingParts:
     """Run the grammar, with the conventions that the sentence's language implies."""
     habits = known.habits
-    if habits.mark is None and re.search(r"\d[.,]\d{3}\b", text) and "price" in labelled.reading.values:
+    if (
+        habits.mark is None
+        and re.search(r"\d[.,]\d{3}\b", text)
+        and "price" in labelled.reading.values
+    ):
         habits = habits._replace(mark="." if re.search(r"\d,\d{3}\b", text) else ",")
     try:
         return read_parts(text, now, known.currency, known.measure, habits, lend=lend)
@@ -124,7 +129,9 @@ def _with_tagged_values(
     is_price = stated.per_person is None and not _may_be_in_name(reading, text)
     if price and stated.price is None and is_price and take("price"):
         take("per")
-        stated = stated._replace(price=price if "per" in reading.values else price._replace(per=None))
+        stated = stated._replace(
+            price=price if "per" in reading.values else price._replace(per=None)
+        )
     elif price and stated.price and stated.price.per is None and take("per"):
         stated = stated._replace(price=stated.price._replace(per=price.per))
     has_amount = parts.has_amount
@@ -134,7 +141,11 @@ def _with_tagged_values(
     if stated.per_person is None and tagged.stated.per_person and is_limit and take("at_most"):
         stated = stated._replace(per_person=tagged.stated.per_person)
     times = parts.times
-    if _has_more_times(tagged.times, times) and _is_time(reading, text) and _take_time(reading, name):
+    if (
+        _has_more_times(tagged.times, times)
+        and _is_time(reading, text)
+        and _take_time(reading, name)
+    ):
         name, times = _take_time(reading, name), tagged.times
     if name == parts.open_name:
         return parts
@@ -144,7 +155,11 @@ def _with_tagged_values(
     if not name:
         return parts
     price_words = reading.words.get("price", "")
-    if stated.price and stated.price.per is None and re.search(rf"(?i)\b(?:{'|'.join(FOR)}) {re.escape(price_words)}", text):
+    if (
+        stated.price
+        and stated.price.per is None
+        and re.search(rf"(?i)\b(?:{'|'.join(FOR)}) {re.escape(price_words)}", text)
+    ):
         stated = stated._replace(price=stated.price._replace(per="all"))
     if price_words:
         check_price_scope(stated, price_words, has_amount=has_amount)
@@ -175,14 +190,15 @@ def _is_count(reading: ReadSentence, tagged: ListingParts, name: str) -> bool:
     match = _find(words, name) if tagged.has_amount and words else None
     if match is None:
         return False
-    before = name[: match.start()]
-    follows_name = before.rstrip(" ").endswith(reading.words.get("thing", GAP))
-    is_clause = before.endswith(", ") and name[match.end() : match.end() + 1] in ("", ",")
-    is_pieces = tagged.stated.amount.unit is Unit.PIECE
-    is_sold_by_measure = reading.values.get("per_unit") == reading.values.get("unit", "")
-    if not before or follows_name or before.casefold().endswith((" of ", " de ")):
-        return is_sold_by_measure
-    return is_sold_by_measure or (is_pieces and not (is_clause and " " in words))
+    if reading.values.get("per_unit") == reading.values.get("unit", ""):
+        return True  # "2 euro a kilo, I have 30 kg"
+    before, after = name[: match.start()].rpartition(", ")[2], name[match.end() :].partition(",")[0]
+    if match.start() == 0 or tagged.stated.amount.unit is not Unit.PIECE or not is_framing(before):
+        return False
+    if after.startswith(f" {reading.words.get('thing')}"):
+        return not before.casefold().endswith(("of ", "de "))  # unlike "set of 4 tyres"
+    counted = words.split()[1:]
+    return is_framing(after) and all(word.casefold() in CONTAINERS | UNITS.keys() for word in counted)
 
 
 def _has_more_times(tagged: Times, parsed: Times) -> bool:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _NAME_LABELS: Final = words("thing for who name place")
 _ASIDE_OPENERS: Final = words("""
     is are has have can could may must needs need so if that which who i i'm we they you anyone
-    anybody someone to for from by up off away out left again please now
+    anybody someone available to for from by up off away out left again please now
     ist sind hat muss kann zu ab weg te moet à a se
 """)
 """Words that end a name within its clause, as in "my bike is for sale"."""
@@ -35,7 +35,7 @@ def without_opening(text: str, spans: Sequence[Tagged]) -> str:
     if len(spans) < 2 or spans[0].label or spans[1].label not in ("thing", "amount"):
         return text
     opening, rest = text[: spans[1].start], text[spans[1].start :]
-    if not _is_framing(opening) or _starts_name(opening, rest):
+    if not is_framing(opening) or _starts_name(opening, rest):
         return text
     return f"free, {rest}" if says_free(text) and not says_free(rest) else rest
 
@@ -48,7 +48,8 @@ def _starts_name(opening: str, rest: str) -> bool:
     return word.isalpha() and word.istitle() and opening.endswith(" ") and rest[:1].isupper()
 
 
-def _is_framing(text: str) -> bool:
+def is_framing(text: str) -> bool:
+    """Return whether `text` has only filler words, and no negation."""
     return all(is_filler(word) and word.low not in NEGATIONS for word in words_of(text))
 
 
@@ -66,7 +67,9 @@ def split_title(
     title: list[str] = []
     remarks: list[str] = []
     position = 0
-    for clause in re.split(r", |(?<=\w{3})[.?!:] (?=\D)| [-–] ", name) if name == open_name else [name]:
+    for clause in (
+        re.split(r", |(?<=\w{3})[.?!:] (?=\D)| [-–] ", name) if name == open_name else [name]
+    ):
         start = text.find(clause, position)
         if start < 0 or name != open_name:
             title.append(clause)
@@ -82,7 +85,9 @@ def split_title(
             title.append(_name_in(text, inside, named, remarks))
         elif any(span.label not in ("", "why", "left", "old", "who") for span in inside):
             title.append(clause)
-        elif any(span.label for span in inside) or not _is_framing(clause):
+        elif clause.casefold() in _ASIDE_OPENERS:
+            continue  # the rest of "must collect"
+        elif any(span.label for span in inside) or not is_framing(clause):
             remarks.append(clause)
     if not any(span.label == "thing" for span in spans) or not title:
         return name, ()
@@ -95,7 +100,7 @@ def _name_in(text: str, inside: list[Tagged], named: list[Tagged], remarks: list
     start, end = named[0].start, max(span.end for span in inside if span.label in _NAME_LABELS)
     before, after = text[first:start].strip(), text[end:last].strip()
     labels_before = {span.label for span in inside if span.end <= start}
-    if before and not (labels_before == {""} and _is_framing(before)):
+    if before and not (labels_before == {""} and is_framing(before)):
         if labels_before <= {"", "why"} and len(before.split()) > 2:
             remarks.append(before)
         else:
@@ -104,7 +109,7 @@ def _name_in(text: str, inside: list[Tagged], named: list[Tagged], remarks: list
         start = first
     if after and words_of(after)[:1] and words_of(after)[0].low in _ASIDE_OPENERS:
         labels_after = {span.label for span in inside if span.start >= end}
-        if labels_after == {""} and _is_framing(after):
+        if labels_after == {""} and is_framing(after):
             after = ""
         elif labels_after <= {"", "why"} and words_of(after)[0].low not in ("for", "to", "from"):
             remarks.append(after)

@@ -65,6 +65,7 @@ def take_side_terms(
     rest, haggling, __ = take_haggling(rest)
     rest = _with_currency(rest, currency, is_request=is_request)
     rest = _without_price_range(_rejoined(rest), is_request=is_request)
+    rest = _PER_WEEK.sub(r"\1 per 7 days", rest)
     pickup = _PICKUP_TERMS.search(quotes_masked(rest))
     if pickup and pickup["cash"]:  # the grammar removes the others, and infers a sale from them
         rest = _rejoined(cut(rest, *pickup.span()))
@@ -72,6 +73,11 @@ def take_side_terms(
     return SideTerms(rest, shelf_life, deposit, remarks, on_the_way)
 
 
+_PER_WEEK: Final = re.compile(
+    r"(\d|[€$£]|euros?|eur|pounds?|dollars?)(?:\s?/\s?|\s(?:per|a|pro|die|par|por)\s)"
+    r"(?:week|woche|semaine|semana)\b",
+    re.IGNORECASE,
+)
 _PICKUP_TERMS: Final = re.compile(
     r"\b(?:(?P<cash>cash (?:only )?(?:on|at|upon) (?:collection|pick[ -]?up))"
     r"|(?:collection|pick ?up) only|buyer (?:to collect|collects)|nur abholung"

@@ -18,15 +18,16 @@ from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import (
     TYPED,
     Session,
-    agree,
     clean,
     command,
     command_hooks,
     run_instead,
 )
+from passby.node.cli.listing_preview import listing_fields
 from passby.node.cli.option_parsers import amount_option, limit_option
-from passby.node.cli.render_lots import named, price_of, said_of, taking
+from passby.node.cli.render_lots import named, price_of, taking
 from passby.node.cli.resolve_names import which
+from passby.node.cli.sentence_confirmation import Preview, confirm
 from passby.node.features.rides.api import RidesFeature
 from passby.node.features.rides.ride import RIDE_SPEED_MIN_KM_H, TRIPS_MAX
 from passby.node.features.rides.ride_input import (
@@ -169,7 +170,7 @@ def ride_command(session: Session, **given: Any) -> None:
         )
         return
     body = {**ride_body(session, given), **way_body(session, given)}
-    if "rooms" in body and session.can_ask and not given["yes"]:
+    if body.keys() & {"rooms", "wish"} and session.can_ask and not given["yes"]:
         _confirm_offers(body, given)
     added = _add_ride(session, body, query)
     session.out(added, lambda: ride_lines(session, added))
@@ -193,12 +194,19 @@ def _save_as_route(session: Session, given: dict[str, Any]) -> None:
 
 
 def _confirm_offers(body: dict[str, Any], given: dict[str, Any]) -> None:
-    """Show the seats and boot space that a ride would publish, and ask for confirmation."""
-    offers = "; ".join(map(said_of, body["rooms"]))
+    """Show the offers and the request that a ride would publish, and ask for confirmation."""
+    fields = [field for lot in body.get("rooms", ()) for field in listing_fields(lot)]
     if given["goal"] and "depart_ms" in body:
-        journey = f"{given['start']} → {given['goal']}, {formatting.hour(body['depart_ms'])}"
-        click.echo(clean(journey))
-    agree(clean(_("Offer to all neighbours: {what}", what=offers)) + "?")
+        departure = formatting.hour(body["depart_ms"])
+        if "until_ms" in body:
+            departure = formatting.window(
+                {"from_ms": body["depart_ms"], "until_ms": body["until_ms"]}
+            )
+        route = (_("route"), clean(f"{given['start']} → {given['goal']}"))
+        fields = [route, (_("departure"), departure), *fields]
+    if "wish" in body:
+        fields += listing_fields(body["wish"])
+    confirm(Preview(_("Publish this ride?"), fields))
 
 
 def _saved_route_lines(session: Session) -> list[str]:

@@ -1,0 +1,108 @@
+"""Shows an unpublished listing: as labelled fields, and as a command with explicit options."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.cli import formatting
+from passby.node.cli.framework import clean
+from passby.node.cli.render_lots import is_single, loan, price_of
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.parsing.json_value import Json
+
+
+def listing_fields(lot: Json, every_s: int | None = None) -> list[tuple[str, str]]:
+    """Return a label and a value for each field of `lot`, which is a body for `POST /v1/lots`."""
+
+    def amount(field: str) -> str:
+        return formatting.amount(lot[field], lot["unit"]) if lot.get(field) else ""
+
+    def time(field: str) -> str:
+        return formatting.until(lot[field]) if lot.get(field) else ""
+
+    def text(field: str) -> str:
+        value = lot.get(field) or ""
+        return clean(value if isinstance(value, str) else ", ".join(value))
+
+    is_request = lot["side"] == "request"
+    fields = [
+        (_("title"), text("name")),
+        (_("amount"), amount("amount")),
+        (_("maximum price") if is_request else _("price"), _price(lot)),
+        (_("loan"), loan(lot) if lot.get("lent_s") else ""),
+        (_("per person"), amount("per_person")),
+        (_("per day"), amount("per_day")),
+        (_("at least"), amount("minimum")),
+        (_("in steps of"), amount("step")),
+        (_("when"), formatting.window(lot["window"]) if lot.get("window") else ""),
+        (_("repeats every"), formatting.every(every_s) if every_s else ""),
+        (_("best before"), time("best_before_ms")),
+        (_("needed until"), time("needed_until_ms")),
+        (_("ends"), time("until_ms")),
+        (_("trusted only until"), time("trusted_until_ms")),
+        (_("place"), formatting.place(lot["cell"]) if lot.get("cell") else ""),
+        (_("destination"), formatting.place(lot["carry_to"]) if lot.get("carry_to") else ""),
+        (_("fits"), text("fits")),
+        (_("brand"), text("brand")),
+        (_("condition"), text("condition")),
+        (_("category"), formatting.category(lot["category"]) if lot.get("category") else ""),
+        (_("photos"), str(len(lot["pictures"])) if lot.get("pictures") else ""),
+        (_("description"), text("text")),
+    ]
+    return [(label, value) for label, value in fields if value]
+
+
+def _price(lot: Json) -> str:
+    """Format the price, with the total if the listing has more than the price covers."""
+    from passby.protocol.price import Price
+
+    if (price := lot.get("price")) is None:
+        return _("not set yet")
+    shown = price_of(lot)
+    if price["minor"] in (0, ANY_PRICE_MINOR) or is_single(lot):
+        return shown
+    terms = Price(price["minor"], price["per_amount"], price["currency"])
+    total = formatting.money(terms.total_minor(lot["amount"], 0), price["currency"])
+    return _("{price}, {total} for all", price=shown, total=total)
+
+
+def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None:
+    """Return a command line that publishes `lot` without parsing a sentence.
+
+    Returns None if options can't express the listing exactly: it has no price yet, a falling price
+    or a place, whose name is no longer known.
+    """
+    from passby.node.parsing.amounts import TypedAmount, show_amount
+    from passby.node.parsing.datetime_grammar import Span
+    from passby.node.parsing.prices import show_price
+    from passby.node.parsing.sentence_parts import every_said
+    from passby.node.parsing.times import local_zone, show_span, show_until, show_window
+    from passby.protocol.i18n import use_catalogue
+    from passby.protocol.price import Price
+    from passby.protocol.units import Unit
+
+    price, unit, zone = lot.get("price"), Unit(lot["unit"]), local_zone()
+    if price is None or price.get("knots") or lot.keys() & {"cell", "carry_to", "swap", "pictures"}:
+        return None
+    options: list[tuple[str, str | None]] = [("title", lot["name"])]
+    with use_catalogue(None):  # options are read in English
+        if not is_single(lot):
+            options.append(("amount", show_amount(TypedAmount(lot["amount"], unit))))
+        if price["minor"] != ANY_PRICE_MINOR:
+            terms = Price(price["minor"], price["per_amount"], price["currency"])
+            options.append(("price", show_price(terms, unit, 0)))
+        if lot.get("per_person"):
+            options.append(("per-person", show_amount(TypedAmount(lot["per_person"], unit))))
+        if lot.get("window"):
+            options.append(("window", show_window(Span(**lot["window"]), zone)))
+        if lot.get("lent_s"):
+            options.append(("lend", show_span(lot["lent_s"] * 1000)))
+        for name in ("until", "best-before", "trusted-until"):
+            if at_ms := lot.get(f"{name.replace('-', '_')}_ms"):
+                options.append((name, show_until(at_ms, zone)))
+        options.append(("every", every_said(every_s).removeprefix("every ") if every_s else None))
+    options += [*(("fits", model) for model in lot.get("fits", ())), ("text", lot.get("text"))]
+    return [lot["side"], *(f"--{name}={value}" for name, value in options if value)]

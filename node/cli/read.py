@@ -1,0 +1,143 @@
+"""The `read` command, which shows what a sentence would do.
+
+If the node is running, the sentence's command is run up to its first request that would change
+anything. That request is shown with the preview that the command would have shown.
+"""
+
+from __future__ import annotations
+
+import io
+import shlex
+from contextlib import redirect_stderr, redirect_stdout
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+
+from passby.node.cli.command_table import PREVIEWED
+from passby.node.cli.framework import Session, clean, command, dry_run, run_line
+from passby.node.cli.listing_preview import listing_arguments
+from passby.node.cli.resolve_names import choice_lines
+from passby.node.cli.sentence_confirmation import listings_preview, preview_of
+from passby.node.cli.sentence_parsing import choices_of, heard
+from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.parsing.datetime_grammar import Now
+
+_DRY_RUN_COMMANDS: Final = PREVIEWED | {"say", "ask", "answer", "propose", "ride"}
+"""The commands that change nothing except through the API, and so can be stopped in time."""
+
+
+@command(
+    "read",
+    "passby read sell three folding chairs, 4 euro each",
+    "passby read --json buy 2 jars of jam from anna",
+)
+@click.argument("words", nargs=-1, required=True)
+@click.option("--now", metavar="TIME", help="From when to count, as 2026-12-24T18:00.")
+def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -> None:
+    """Show what a sentence would do, without doing it.
+
+    If a word may change the meaning but fits no field, or the sentence has two meanings, you see
+    the question that passby would ask.
+    """
+    parsed = heard(session, words, now=None if now is None else _reference_time(now), steps=True)
+    if now is None and session.is_running:
+        parsed |= _planned(session, list(words))
+    session.out(parsed, lambda: _lines(session, parsed))
+
+
+def _planned(session: Session, words: list[str]) -> dict[str, Any]:
+    """Return the `request` and `preview` that a sentence leads to, or the `error` that stops it."""
+    from passby.node.api.dry_run_client import PlannedRequestError
+
+    root = click.get_current_context().find_root()
+    assert isinstance(root.command, click.Group)
+    home = ["--home", str(session.told)] if session.told else []
+    if words[0] == "read":
+        return {}
+    try:
+        with dry_run(), redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
+            name, __, arguments = root.command.resolve_command(root, [*words, "--yes", *home])
+            if name in _DRY_RUN_COMMANDS:
+                run_line(session, [name, *arguments])
+    except PlannedRequestError as planned:
+        result: dict[str, Any] = {"request": {"path": planned.path, "body": planned.body}}
+        if shown := preview_of(session, planned.path, planned.body):
+            fields = [[label, value] for label, value in shown.fields if value]
+            result["preview"] = {"question": shown.question, "fields": fields}
+        return result
+    except LocalError as error:
+        return {"error": {"message": _(error.message), "hint": session.addressed(_(error.hint))}}
+    except (click.ClickException, click.exceptions.Exit):
+        pass  # such as `help`
+    return {}
+
+
+def _reference_time(typed: str) -> Now:
+    from datetime import datetime
+
+    from passby.node.parsing.datetime_grammar import Now
+    from passby.node.parsing.epoch_ms import to_ms
+    from passby.node.parsing.times import local_zone
+
+    zone = local_zone()
+    try:
+        parsed_time = datetime.fromisoformat(typed)
+    except ValueError:
+        raise UsageError(
+            _('"{text}" is not a time.', text=typed), "Write it like 2026-12-24T18:00."
+        ) from None
+    return Now(to_ms(parsed_time if parsed_time.tzinfo else parsed_time.replace(tzinfo=zone)), zone)
+
+
+def _lines(session: Session, parsed: dict[str, Any]) -> list[str]:
+    from passby.node.cli.formatting import facts
+
+    request = parsed.get("request", {})
+    is_listing = request.get("path") == "/v1/lots" or not (request or "error" in parsed)
+    if "lot" in parsed and is_listing:
+        return _listing_lines(session, parsed)
+    if preview := parsed.get("preview"):
+        return [
+            *facts(preview["fields"]),
+            _("passby would ask: {question}", question=preview["question"]),
+        ]
+    if error := parsed.get("error"):
+        return [clean(line) for line in (error["message"], *error["hint"].splitlines())]
+    if parts := parsed.get("steps"):
+        return [line for part in parts for line in choice_lines(session, choices_of(part))]
+    if "question" in parsed and (parsed.get("hint") or "line" not in parsed):
+        return [clean(line) for line in (parsed["question"], *parsed.get("hint", "").splitlines())]
+    line = [session.line(shlex.join(parsed["line"]))] if "line" in parsed else []
+    return [*(_value_lines(parsed) if "do" in parsed else ()), *line]
+
+
+def _listing_lines(session: Session, parsed: dict[str, Any]) -> list[str]:
+    listings = [(one["lot"], one["every_s"]) for one in (parsed, *parsed.get("more", ()))]
+    preview = listings_preview(listings)
+    commands = filter(None, (listing_arguments(*listing) for listing in listings))
+    return [
+        *preview.lines(),
+        *parsed["notes"],
+        _("passby would ask: {question}", question=preview.question),
+        *(session.line(shlex.join(arguments)) for arguments in commands),
+    ]
+
+
+_METADATA_KEYS: Final = frozenset(
+    {"do", "words", "unused", "line", "sure", "step", "steps", "besides", "request", "is_ad"}
+)
+
+
+def _value_lines(parsed: dict[str, Any]) -> list[str]:
+    values = {key: value for key, value in parsed.items() if key not in _METADATA_KEYS}
+    width, typed = max(map(len, values), default=0), parsed["words"]
+    lines = [
+        f"  {key:<{width}}  {value}" + (f'  "{typed[key]}"' if key in typed else "")
+        for key, value in values.items()
+    ]
+    if parsed["unused"]:
+        lines.append(_("Not used: {words}", words=" ".join(parsed["unused"])))
+    return [parsed["do"].replace("_", " "), *lines]
