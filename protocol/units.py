@@ -72,7 +72,7 @@ TO_BASE: Final[dict[str, tuple[Unit, int, int]]] = {
 }
 """Maps a UN/CEFACT unit code to (base unit, numerator, denominator).
 
-Multiplying an amount by numerator / denominator converts it to the base unit. Every factor is exact.
+Multiplying an amount by numerator / denominator converts it to the base unit exactly.
 """
 
 
@@ -105,3 +105,10 @@ def rescale(amount: int, source: Unit, target: Unit) -> int | None:
     if target is Unit.MILLIMETRE:
         return amount * MM_PER_METRE
     return None if amount % MM_PER_METRE else amount // MM_PER_METRE
+
+
+def covering_amount(amount: int, source: Unit, target: Unit) -> int | None:
+    """Convert `amount` like `rescale`, but round millimetres up to whole metres."""
+    if (source, target) == (Unit.MILLIMETRE, Unit.METRE):
+        return -(-amount // MM_PER_METRE)
+    return rescale(amount, source, target)
