@@ -20,7 +20,7 @@ from passby.protocol.errors import (
     NotRunningError,
     RecalledError,
 )
-from passby.protocol.i18n import current_language
+from passby.protocol.i18n import current_formats, current_language
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -260,7 +260,7 @@ class Client:
         head = (
             f"{method} {path} HTTP/1.1\r\nHost: passby\r\nConnection: close\r\n"
             f"Accept-Language: {current_language()}\r\n"
-            f"{HEADER}: {current_region().header}\r\n"
+            f"{HEADER}: {current_region().header if current_formats() else ''}\r\n"
             + (f"Idempotency-Key: {key}\r\n" if key else "")
             + f"Content-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n"
         )

@@ -106,12 +106,21 @@ def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
         return paid + final_price
     if is_single:
         return paid + final_price
-    per = amount(terms["per_amount"], unit)
+    per = _priced_amount(terms, unit)
     return (
         _("{paid} each", paid=paid)
         if per == amount(1, "H87")
         else _("{paid} per {per}", paid=paid, per=per.removeprefix("1 "))
     ) + final_price
+
+
+def _priced_amount(terms: dict[str, Any], unit: str) -> str:
+    from passby.node.parsing.amounts import TypedAmount
+    from passby.protocol.units import Unit
+
+    if unit not in list(Unit):
+        return amount(terms["per_amount"], unit)
+    return formats.priced_amount(TypedAmount(terms["per_amount"], Unit(unit)), terms.get("sold_in"))
 
 
 def category(path: str | None) -> str:

@@ -436,8 +436,9 @@ def command(name: str, *examples: str) -> Callable[[F], Command]:
             session = Session(home_path or ctx.find_object(Path), as_json=as_json)
             if as_json:
                 _silence_logging()
+            region = Region.in_home(session.path)
             try:
-                with use_formats(None if as_json else Region.in_home(session.path)):
+                with use_formats(region.neutral() if as_json else region):
                     return function(session, **given)
             except LocalError as error:
                 error.hint = session.addressed(error.hint)

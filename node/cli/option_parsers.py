@@ -14,10 +14,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 import click
 
 from passby.node.parsing.ids import SHOWN_DIGITS, is_surely_id
-from passby.node.parsing.region import current_region, notation_of
+from passby.node.parsing.region import local_notation
 from passby.node.parsing.times import local_zone, parse_until, parse_window, zone_name
 from passby.protocol.errors import LocalError, UsageError
-from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -137,8 +136,7 @@ def best_before_option(text: str) -> int:
 
 def _month_first() -> bool | None:
     """Return whether dates in the user's country have the month first, or None without one."""
-    country = current_region().country
-    notation = notation_of(current_language().partition("-")[0], country) if country else None
+    notation = local_notation()
     return notation.month_first if notation else None
 
 

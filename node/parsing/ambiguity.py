@@ -7,6 +7,7 @@ from typing import Final, Literal, NamedTuple
 
 from passby.node.parsing.region import current_region, notation_of
 from passby.protocol.errors import UsageError
+from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
 Mark = Literal[".", ","]
@@ -81,3 +82,8 @@ def habits_of(language: str | None, currency: str | None = None) -> LocaleConven
     if mark == "," and code == "en" and not named_country:
         mark = None
     return LocaleConventions(mark, notation.month_first, notation.group.isspace())
+
+
+def local_decimal_mark() -> Mark | None:
+    """Return the decimal separator of the current language and country, or None if unknown."""
+    return habits_of(current_language()).mark if current_region().country else None

@@ -131,13 +131,28 @@ def show_amount(amount: TypedAmount) -> str:
     value, unit = amount
     if (isinstance(amount, amounts.Counted) and amount.words) or unit is Unit.MINUTE:
         return amounts.show_amount(amount)
-    is_grouped = not conventions().is_neutral
     if unit is Unit.PIECE:
-        return _("{value} pc", value=integer(value) if is_grouped else value)
+        return _("{value} pc", value=value if conventions().is_neutral else integer(value))
     if unit is Unit.SEAT:
         return gettext_plural(value, "{value} seat", "{value} seats", value=value)
-    shown = in_user_units(amount)
-    digits = number(shown.value, _QUANTITY_DIGITS, grouped=is_grouped)
+    return _measured(in_user_units(amount))
+
+
+def priced_amount(amount: TypedAmount, sold_in: str | None) -> str:
+    """Format the amount that a price is for. It stays in the seller's unit, so it is never rounded.
+
+    `sold_in` is the code of the price's US or imperial unit, if it has one.
+    """
+    from passby.node.parsing.unit_table import in_customary_unit
+
+    if sold_in:
+        return _measured(in_customary_unit(amount.value, sold_in))
+    with use_formats(current_region()._replace(measure=None)):
+        return show_amount(amount)
+
+
+def _measured(shown: DisplayQuantity) -> str:
+    digits = number(shown.value, _QUANTITY_DIGITS, grouped=not conventions().is_neutral)
     return f"{'' if shown.is_exact else '≈'}{digits} {shown.symbol}"
 
 

@@ -11,9 +11,9 @@ from datetime import tzinfo
 from fractions import Fraction
 from typing import Final, Literal, NamedTuple
 
-from passby.node.parsing.ambiguity import AmbiguousInput, Mark
+from passby.node.parsing.ambiguity import AmbiguousInput, Mark, local_decimal_mark
 from passby.node.parsing.amount_words import NUMBERS, PARTS
-from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount, show_amount
+from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
 from passby.node.parsing.currency_words import currencies_named, is_currency_word, word_key
 from passby.node.parsing.limits import TYPED_MAX
 from passby.node.parsing.money_words import (
@@ -29,6 +29,7 @@ from passby.node.parsing.money_words import (
 )
 from passby.node.parsing.numbers import DIGITS, ascii_digits, meanings, parse_number, shown
 from passby.node.parsing.times import parse_moment
+from passby.node.parsing.unit_prices import show_per, unit_price
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
@@ -86,21 +87,7 @@ class TypedPrice(NamedTuple):
         Raises:
             UsageError: the price is per a different unit from that of `amount`.
         """
-        if self.per is None:
-            is_per_piece = amount.unit in (Unit.PIECE, Unit.SEAT)
-            return Price(self.minor, 1 if is_per_piece else amount.value, self.currency, self.knots)
-        if self.per == "all":
-            return Price(self.minor, amount.value, self.currency, self.knots)
-        if self.per.unit is not amount.unit:
-            raise UsageError(
-                _(
-                    "the price is per {per}, the amount is {amount}",
-                    per=show_amount(self.per),
-                    amount=show_amount(amount),
-                ),
-                "give the price for an amount of the same kind, or for all of it: 4EUR in all",
-            )
-        return Price(self.minor, self.per.value, self.currency, self.knots)
+        return unit_price(Price(self.minor, 1, self.currency, self.knots), self.per, amount)
 
 
 def parse_price(
@@ -115,10 +102,10 @@ def parse_price(
     hour", "2 for 5 EUR", "4EUR each", "4EUR in all", "free" and "0", in any letter case, and
     every sum that `parse_money` accepts.
     `default_currency` applies to a bare number and resolves shared symbols such as "$". `mark` is
-    the decimal separator.
+    the decimal separator, and defaults to that of the current region.
 
     Raises:
-        AmbiguousInput: the number is ambiguous, as in "2.500 EUR", and `mark` is None.
+        AmbiguousInput: the number is ambiguous, as in "2.500 EUR", and no separator is known.
         UsageError: the currency is unknown or missing, or the price has too many decimals or is too
             large.
         AmbiguousMeasure: the price is per quart, pint, gallon or fluid ounce, and `measure` is
@@ -245,6 +232,9 @@ def _minor_units(money: Money, currency: str, mark: Mark | None) -> int:
         mark = None  # "¥1,500" cannot be one and a half yen, whatever the user's separator is
     if mark is None:
         exact = [value for value in (point, comma) if (value * 10**decimals).denominator == 1]
+        local_mark = local_decimal_mark() if len(exact) == 2 else None
+        if local_mark is not None:
+            return to_minor(point if local_mark == "." else comma, currency)
         if len(exact) == 2:
             larger, smaller = max(exact), min(exact)
             readings = (str(larger), f"{float(smaller):.{decimals}f}")
@@ -341,8 +331,7 @@ def parse_terms(
         raise UsageError(
             _("a price moves at most {value} times", value=KNOTS_MAX - 1), "name fewer times"
         )
-    base = first.price(amount)
-    return Price(base.minor, base.per_amount, base.currency, tuple(knots))
+    return first._replace(knots=tuple(knots)).price(amount)
 
 
 def _later(text: str, first: TypedPrice, measure: Measure | None, mark: Mark | None) -> int:
@@ -426,7 +415,7 @@ def show_price(price: Price, unit: Unit, at_ms: int) -> str:
         return money
     if price.per_amount == 1 and unit is Unit.PIECE:
         return f"{money} each"
-    return f"{money} per {show_amount(TypedAmount(price.per_amount, unit)).removeprefix('1 ')}"
+    return f"{money} per {show_per(price, unit)}"
 
 
 # Locating a sum of money in text: a number next to a currency symbol, code or word.

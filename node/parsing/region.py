@@ -34,7 +34,8 @@ _M_PER_YARD: Final = 0.9144
 class Region(NamedTuple):
     """The settings `country` and `measure`. Either is None if it is not set.
 
-    With `is_neutral`, the neutral formats apply in every language, as exported files need.
+    With `is_neutral`, the neutral formats apply in every language, as exports and JSON need.
+    The country then only decides how ambiguous input is read.
     """
 
     country: str | None = None
@@ -60,9 +61,15 @@ class Region(NamedTuple):
         except (OSError, UnicodeDecodeError):
             return cls()
 
+    def neutral(self) -> Region:
+        """Return a region that reads input like this one, but uses the neutral formats."""
+        return Region(self.country, is_neutral=True)
+
     @property
     def header(self) -> str:
-        """The value of the `HEADER` request header."""
+        """The value of the `HEADER` request header. It is empty for the neutral formats."""
+        if self.is_neutral:
+            return ""
         return f"country={self.country or ''}; measure={self.measure or ''}"
 
     def integer(self, value: int) -> str:
@@ -89,7 +96,7 @@ class Region(NamedTuple):
 
 
 def current_region() -> Region:
-    """Return the region that the front end has selected, or the neutral one."""
+    """Return the region that the front end has selected, or one without a country."""
     formats = current_formats()
     return formats if isinstance(formats, Region) else Region()
 
@@ -175,6 +182,12 @@ def notation_of(language: str, country: str | None) -> Notation | None:
         return None
     symbols, order = locale.number_symbols["latn"], _date_order(locale)
     return Notation(symbols["decimal"], symbols["group"], order.index("m") < order.index("d"))
+
+
+def local_notation() -> Notation | None:
+    """Return the notation of the current language and country, or None without a country."""
+    country = current_region().country
+    return notation_of(current_language().partition("-")[0], country) if country else None
 
 
 def currency_sign(currency: str) -> str:

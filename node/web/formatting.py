@@ -117,7 +117,11 @@ def price_tag(lot: dict[str, Any], now_ms: int) -> str:
         if unit in {Unit.PIECE.value, Unit.SEAT.value} and per_amount == 1:
             label = _("{price} each", price=label)
         elif unit != Unit.PIECE.value or per_amount != 1:
-            label = _("{price} for {amount}", price=label, amount=amount(per_amount, unit))
+            priced = amount(per_amount, unit)
+            if unit in set(Unit) - {Unit.PIECE}:
+                sold_in = terms.get("sold_in")
+                priced = formats.priced_amount(TypedAmount(per_amount, Unit(unit)), sold_in)
+            label = _("{price} for {amount}", price=label, amount=priced)
     return label + (" ↓" if will_fall else "")
 
 

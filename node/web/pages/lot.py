@@ -92,7 +92,8 @@ async def ask(visit: RequestContext) -> Response:
     """Propose a trade at the current price, or bid the price for a chosen later pickup time."""
     lot = visit.node.lots.lot(visit.part("id"))
     amount, snapshot = _validated_amount(visit, lot), lot_in(visit.form)
-    seen = {} if snapshot is None else {"seen": snapshot.seen(_typed_amount(visit))}
+    typed = str(amount) if "customary" in visit.form else _typed_amount(visit)
+    seen = {} if snapshot is None else {"seen": snapshot.seen(typed)}
     text = visit.form.get("text", "").strip() or None
     pickup = visit.form.get("come", "")
     pickup_ms = int(pickup) if re.fullmatch(r"[0-9]{1,15}", pickup) else 0

@@ -6,8 +6,13 @@ from datetime import UTC, datetime
 
 import pytest
 
+from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.offer_sentence import Sentence, read_offer
-from passby.node.parsing.shelf_life import total_original_minor
+from passby.node.parsing.shelf_life import (
+    parse_best_before,
+    parse_future_best_before,
+    total_original_minor,
+)
 from passby.protocol.errors import UsageError
 
 NOW_MS = int(datetime(2026, 12, 26, 12, tzinfo=UTC).timestamp() * 1000)
@@ -83,7 +88,7 @@ def test_other_uses_of_the_keywords_are_no_date(text: str) -> None:
         ("end 03/2027", "2027-03-31"),
         ("early February", "2027-02-05"),
         ("mid March", "2027-03-15"),
-        ("mid-December", "2027-12-15"),
+        ("mid-September", "2027-09-15"),
         ("Mitte März", "2027-03-15"),
         ("next month", "2027-01-31"),
         ("03/2027", "2027-03-31"),
@@ -201,3 +206,34 @@ def test_a_date_in_the_past_is_rejected() -> None:
 def test_an_impossible_remainder_is_refused(text: str) -> None:
     with pytest.raises(UsageError, match="what is left of 5 l"):
         read(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "day"),
+    [
+        ("24 December", "2026-12-24"),
+        ("24.12.", "2026-12-24"),
+        ("12月24日", "2026-12-24"),
+        ("November", "2026-11-30"),
+        ("mid December", "2026-12-15"),
+        ("26 December", "2026-12-26"),
+        ("2 January", "2027-01-02"),
+        ("15 September", "2027-09-15"),
+        ("24 December 2027", "2027-12-24"),
+        ("12 months", "2027-12-26"),
+    ],
+)
+def test_a_date_that_has_just_passed_is_not_moved_to_next_year(text: str, day: str) -> None:
+    now = Now(NOW_MS, UTC)
+    at_ms = parse_best_before(text, now)
+    assert f"{datetime.fromtimestamp(at_ms // 1000, UTC):%Y-%m-%d}" == day
+    if day < "2026-12-26":
+        with pytest.raises(UsageError, match=f"has passed: {day}"):
+            parse_future_best_before(text, now)
+        with pytest.raises(UsageError):
+            read(f"oat milk, best before {text}")
+
+
+def test_a_date_that_has_just_passed_may_be_in_last_year() -> None:
+    january_3_ms = NOW_MS + 8 * 86_400_000
+    assert parse_best_before("30 December", Now(january_3_ms, UTC)) < january_3_ms

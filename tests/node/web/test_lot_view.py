@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from tests.node.web.browsers import Browser, listed, seen
 
 from passby.geo.lexicon.classify import listed_categories, listed_text, shipped_names
 from passby.geo.lexicon.name_index import read_lines
@@ -54,3 +55,21 @@ def test_quarters_come_before_postcodes_and_no_postcode_stands_for_a_whole_town(
     hamburg = [place.name for place in known_around((53.56, 9.96), 2)]
     assert hamburg.index("St. Pauli") < hamburg.index("20357")
     assert not any(place.name.startswith("201") for place in known_around((45.464, 9.19), 1))
+
+
+@pytest.mark.e2e
+def test_with_us_units_the_amount_is_asked_for_in_pounds(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    for key, value in (("country", "US"), ("measure", "us")):
+        bo.home.post("/v1/settings", {"key": key, "value": value})
+    per_lb = {"minor": 200, "per_amount": 454, "currency": "USD", "sold_in": "LBR"}
+    hay = seen(bo, listed(anna, name="hay", unit="GRM", amount=45_359, price=per_lb))
+    assert "$2 for 1 lb" in bo.read(hay)
+    assert 'max="100" step="any" value="1"' in bo.get(hay).page
+    for typed in ("100.5", "", "1e1"):
+        assert bo.post(f"{hay}/ask", customary="LBR", amount=typed).status == 422
+    assert "10 lb, $20" in bo.read(bo.post(f"{hay}/ask", customary="LBR", amount="10").goes_to)
+
+    plums = seen(bo, listed(anna, name="plums", unit="GRM", amount=5000))
+    trade = bo.post(f"{plums}/ask", customary="LBR", amount="11.02").goes_to.rpartition("/")[2]
+    assert bo.home.get(f"/v1/trades/{trade}")["legs"][0]["amount"] == 5000

@@ -85,6 +85,7 @@ def test_three_answers_make_a_home_and_lead_to_its_first_page(home: Path) -> Non
     assert "Marta" in first.page
     assert "Somebody gave you a link?" in first.page
     assert Home.open(home).config().name == "Marta"
+    assert Home.open(home).config().country == "NL"
     assert not Home.open(home).config().public_discovery, "a form without an answer means no"
     assert 'class="main" href="/offer"' in first.page
     offer = ask(origin, "/offer", {"what": "a garden chair"}, Cookie=done.cookie)
