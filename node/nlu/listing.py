@@ -1,0 +1,186 @@
+"""Parses the description of an offer or a request into a `Listing`, the action that is published.
+
+Every entry point calls `read_listing` on the user's own words: the CLI commands, `passby read` and
+the web app's preview. It cuts out the side terms, reads the remaining values, and rejects any value
+that fits no field.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+
+from passby.node.nlu.listing_core import read_core
+from passby.node.nlu.listing_values import iso_time, values_of
+from passby.node.nlu.parse_result import ReadSentence
+from passby.node.nlu.parser import KnownHere, says_one_of
+from passby.node.nlu.phrase_commands import is_question
+from passby.node.parsing.am_pm import with_clear_hour
+from passby.node.parsing.journey_phrases import on_the_way_note
+from passby.node.parsing.leftovers import check_leftovers, check_opening
+from passby.node.parsing.listing_cues import take_label
+from passby.node.parsing.listing_terms import SideTerms, take_side_terms
+from passby.node.parsing.offer_sentence import (
+    check_length,
+    complete_sentence,
+    with_shelf_life,
+)
+from passby.node.parsing.prices import TypedPrice, parse_price, show_money
+from passby.node.parsing.sentence_audience import check_trust
+from passby.node.parsing.sentence_to_lot import CellOf, joined_text, loan_notes, lot_of_sentence, price_of_sentence, with_hour
+from passby.node.parsing.sentence_parts import until_said
+from passby.node.parsing.times import show_span
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.parsing.datetime_grammar import Now
+    from passby.node.parsing.listing_cues import ListingCommand
+    from passby.node.parsing.sentence_parts import Sentence
+
+
+class Listing(NamedTuple):
+    """An offer or a request that is ready to be previewed and published.
+
+    Attributes:
+        command: the command that publishes it.
+        sentence: its fields, including inferred ones.
+        reading: the stated values, in the form that `passby read` reports.
+    """
+
+    command: ListingCommand
+    sentence: Sentence
+    reading: ReadSentence
+
+    @property
+    def side(self) -> Literal["offer", "request"]:
+        return "request" if self.command == "request" else "offer"
+
+    def as_json(self, cell_of: CellOf, currency: str) -> dict[str, Any]:
+        """Return the listing as `POST /v1/understand` does. `lot` is the body that publishes it.
+
+        Raises:
+            UsageError: a place is unknown, or the price is for another unit than the amount.
+        """
+        sentence, side = self.sentence, self.side
+        lot = lot_of_sentence(side, sentence, cell_of)
+        if price := price_of_sentence(side, sentence, sentence.amount, currency):
+            lot["price"] = price
+        return {
+            "lot": lot,
+            "every_s": sentence.every_s if side == "offer" else None,
+            "notes": [*sentence.notes, *loan_notes(side, sentence)],
+            "understood": list(sentence.understood),
+        }
+
+
+def read_listing(
+    text: str,
+    command: ListingCommand,
+    now: Now,
+    known: KnownHere,
+    *,
+    lend: bool | None = None,
+    is_dated: bool = False,
+) -> Listing:
+    """Parse the description of a listing.
+
+    Args:
+        text: the user's words, without the command's name. Text in double quotes is part of the
+            title, whatever it looks like.
+        command: the kind of listing. An `offer` may turn out to be a gift or a loan.
+        now: the reference time for expressions such as "tomorrow".
+        known: the home's currency and conventions.
+        lend: whether the listing is a loan, or None to infer that from the text.
+        is_dated: the goods have a best-before date, even if the text has none.
+
+    Raises:
+        AmbiguousInput, AmbiguousMeasure: a phrase has two meanings. The error carries both.
+        LeftoverError: a value fits no field.
+        UsageError: the text is too long, has no name or has an invalid value.
+    """
+    check_length(text)
+    text = " ".join(text.split())
+    unlabelled, label = take_label(text)
+    if label and not is_question(text.split()) and (label == "request") is (command == "request"):
+        text, command = unlabelled, label if command == "offer" else command
+    terms = take_side_terms(
+        text, now, known.currency, is_request=command == "request", is_dated=is_dated
+    )
+    rest = with_clear_hour(with_hour(terms.rest))
+    intent = _likely_intent(text, command)
+    if command == "lend" or (lend is None and intent in ("lend", "borrow")):
+        lend = True
+    parts, remarks, words = read_core(rest, intent, now, known, lend=lend)
+    check_opening(text)
+    check_trust(" ".join(remarks), text)
+    check_leftovers(parts.open_name, remarks, now, known.currency)
+    price = parts.stated.price
+    if command == "give" and price is None:
+        parts = parts._replace(stated=parts.stated._replace(price=TypedPrice(0, known.currency)))
+    elif command == "give" and price is not None and price.minor and price.per is None:
+        raise UsageError(
+            _("A gift has no price, but {price} is named.", price=show_money(*price[:2])),
+            _("To sell it, use `passby offer`. To give it away, leave the price out."),
+        )
+    values = values_of(parts, now)
+    words = {field: phrase for field, phrase in words.items() if field in values}
+    reading = ReadSentence(intent, values, words, because=remarks)
+    sentence = complete_sentence(parts, now)
+    sentence = with_shelf_life(
+        sentence, terms.shelf_life, now, known.currency, known.measure, known.habits
+    )
+    return _with_side_terms(Listing(command, sentence, reading), terms, now, known)
+
+
+def _with_side_terms(listing: Listing, terms: SideTerms, now: Now, known: KnownHere) -> Listing:
+    sentence, reading = listing.sentence, listing.reading
+    values, remarks = dict(reading.values), [*reading.because, *terms.remarks]
+    if listing.command == "request" and sentence.is_lent:
+        remarks.insert(0, _loan_request_text(sentence, now))
+    if sentence.price is not None and terms.shelf_life.price_phrase:
+        remarks.append(terms.shelf_life.price_phrase)
+    if terms.deposit:
+        currency = sentence.price.currency if sentence.price else known.currency
+        deposit = parse_price(terms.deposit, currency, known.measure, known.habits.mark)
+        values["deposit"] = deposit.minor
+        remarks.append(_("Deposit: {money}", money=show_money(deposit.minor, deposit.currency)))
+    if sentence.to is not None:
+        values["place"] = sentence.to
+    if sentence.best_before_ms is not None:
+        values["best_before"] = iso_time(sentence.best_before_ms, now)
+    notes = (*sentence.notes, *([on_the_way_note(terms.on_the_way)] if terms.on_the_way else ()))
+    return listing._replace(
+        sentence=sentence._replace(description=joined_text(*remarks), notes=notes),
+        reading=reading._replace(do=_intent(listing), values=values),
+    )
+
+
+def _loan_request_text(sentence: Sentence, now: Now) -> str:
+    """Return "to borrow for 3 days" or the like, because a request has no field for a loan."""
+    if sentence.lent_s is None:
+        return _("to borrow")
+    if sentence.window is not None and sentence.window.until_ms == sentence.until_ms:
+        return _("to borrow {until}", until=until_said(sentence.window.until_ms, now.tz))
+    return _("to borrow for {span}", span=show_span(sentence.lent_s * 1000))
+
+
+def _intent(listing: Listing) -> str:
+    sentence = listing.sentence
+    if listing.command == "request":
+        is_ride = sentence.to is not None or listing.reading.do == "ride"
+        return "ride" if is_ride else "borrow" if sentence.is_lent else "request"
+    return "lend" if sentence.is_lent else "give" if sentence.is_free else "sell"
+
+
+_INTENTS: Final = {
+    "offer": ("sell", "give", "lend"),
+    "give": ("give", "sell", "lend"),
+    "lend": ("lend",),
+    "request": ("request", "borrow", "ride"),
+}
+"""The tagger's intents that each command can publish. The first is the default."""
+
+
+def _likely_intent(text: str, command: ListingCommand) -> str:
+    default, *others = _INTENTS[command]
+    return next((intent for intent in others if says_one_of(text, (intent,))), default)
