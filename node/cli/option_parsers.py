@@ -14,10 +14,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 import click
 
 from passby.node.parsing.ids import SHOWN_DIGITS, is_surely_id
-from passby.node.parsing.region import current_region, notation_of
+from passby.node.parsing.region import local_notation
 from passby.node.parsing.times import local_zone, parse_until, parse_window, zone_name
 from passby.protocol.errors import LocalError, UsageError
-from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -137,8 +136,7 @@ def best_before_option(text: str) -> int:
 
 def _month_first() -> bool | None:
     """Return whether dates in the user's country have the month first, or None without one."""
-    country = current_region().country
-    notation = notation_of(current_language().partition("-")[0], country) if country else None
+    notation = local_notation()
     return notation.month_first if notation else None
 
 
@@ -329,3 +327,23 @@ def _split_amount(
         return words, None
     rest = (*extracted.text.split(), *ids)
     return (rest, extracted.amount) if rest else (words, None)
+
+
+_INTERVAL_UNITS: Final = frozenset({"day", "week", "month", "year"})
+_WEEKLY: Final = frozenset(
+    {"weekly", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
+)
+"""Words for a weekly interval. A weekday means 7 days, not the time until that day next occurs."""
+
+
+def interval_option(text: str) -> int:
+    """Parse a repeat interval such as "2 weeks", "every month" or "saturday" into seconds."""
+    from datetime import UTC
+
+    from passby.node.parsing.month_arithmetic import MONTH_S, months_said
+
+    length = " ".join(text.casefold().split()).removeprefix("every ")
+    if length in _WEEKLY or length in _INTERVAL_UNITS:
+        length = "1 week" if length in _WEEKLY else f"1 {length}"
+    months, now_ms = months_said(length), time.time_ns() // 1_000_000
+    return months * MONTH_S if months else (parse_until(length, now_ms, UTC) - now_ms) // 1000

@@ -11,7 +11,7 @@ from datetime import tzinfo
 from fractions import Fraction
 from typing import Final, Literal, NamedTuple
 
-from passby.node.parsing.ambiguity import AmbiguousInput, Mark
+from passby.node.parsing.ambiguity import AmbiguousInput, Mark, local_decimal_mark
 from passby.node.parsing.amount_words import NUMBERS, PARTS
 from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
 from passby.node.parsing.currency_words import currencies_named, is_currency_word, word_key
@@ -102,10 +102,10 @@ def parse_price(
     hour", "2 for 5 EUR", "4EUR each", "4EUR in all", "free" and "0", in any letter case, and
     every sum that `parse_money` accepts.
     `default_currency` applies to a bare number and resolves shared symbols such as "$". `mark` is
-    the decimal separator.
+    the decimal separator, and defaults to that of the current region.
 
     Raises:
-        AmbiguousInput: the number is ambiguous, as in "2.500 EUR", and `mark` is None.
+        AmbiguousInput: the number is ambiguous, as in "2.500 EUR", and no separator is known.
         UsageError: the currency is unknown or missing, or the price has too many decimals or is too
             large.
         AmbiguousMeasure: the price is per quart, pint, gallon or fluid ounce, and `measure` is
@@ -232,6 +232,9 @@ def _minor_units(money: Money, currency: str, mark: Mark | None) -> int:
         mark = None  # "¥1,500" cannot be one and a half yen, whatever the user's separator is
     if mark is None:
         exact = [value for value in (point, comma) if (value * 10**decimals).denominator == 1]
+        local_mark = local_decimal_mark() if len(exact) == 2 else None
+        if local_mark is not None:
+            return to_minor(point if local_mark == "." else comma, currency)
         if len(exact) == 2:
             larger, smaller = max(exact), min(exact)
             readings = (str(larger), f"{float(smaller):.{decimals}f}")
