@@ -566,10 +566,10 @@ def _quantifies(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
     if code == "":
         if not rest:
             return first.low in PARTS
-        is_plural = last.low.endswith("s") and last.low != "glass"
+        is_several = last.low.endswith("s") and last.low != "glass"
         is_foreign = first.low in _ARTICLES - {"a", "an"} or last.low not in ENGLISH_CONTAINERS
         is_foreign |= last.text == "Sack"
-        return is_foreign or first.low in PARTS or (is_plural and not is_one)
+        return is_foreign or first.low in PARTS or (is_several and not is_one)
     if _base_unit(last) is Unit.MILLIMETRE or _unit_name(last) in _RARELY_QUANTITIES:
         return False
     if not rest or code in ("PR", "IE", "DAY"):

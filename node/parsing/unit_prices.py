@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from fractions import Fraction
 from typing import Any, Final, Literal
@@ -13,7 +14,7 @@ from passby.node.parsing.amounts import (
     show_amount,
     show_quantity,
 )
-from passby.node.parsing.unit_table import in_sold_unit
+from passby.node.parsing.unit_table import base_unit_of, in_sold_unit
 from passby.protocol.customary_units import CUSTOMARY_CODES
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -88,9 +89,10 @@ def coded_per(price: Price, unit: Unit) -> tuple[int | float, str]:
     return int(value) if value.denominator == 1 else float(value), quantity.code
 
 
-def in_finest_unit(amount: TypedAmount, others: Iterable[TypedAmount]) -> TypedAmount:
-    """Convert metres to millimetres if another length needs them, such as a step of 50 cm."""
-    if all(converted(other, amount.unit) for other in others):
+def in_finest_unit(amount: TypedAmount, others: Iterable[TypedAmount], price: str) -> TypedAmount:
+    """Convert metres to millimetres if a step of 50 cm or a price text "per ft" needs them."""
+    is_fine = base_unit_of(re.split(r"[\s/0-9]", price)[-1]) is Unit.MILLIMETRE
+    if not is_fine and all(converted(other, amount.unit) for other in others):
         return amount
     return converted(amount, Unit.MILLIMETRE) or amount
 

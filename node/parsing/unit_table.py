@@ -111,6 +111,8 @@ _SMALLER_UNITS: Final = {
     "STI": "LBR", "LBR": "ONZ", "YRD": "INH", "FOT": "INH",
     "GLL": "OZA", "QT": "OZA", "PT": "OZA", "GLI": "OZI", "QTI": "OZI", "PTI": "OZI",
 }  # fmt: skip
+_SMALLER_UNIT_BELOW: Final = 10
+"""Number of a large unit below which a smaller one may be used: "67 in", but not "787 in"."""
 _MM_PER_CM: Final = 10
 _CENTIMETRES_FROM_MM: Final = 100
 """Shortest length that is displayed with a decimal in centimetres ("12.5 cm", but "35 mm")."""
@@ -133,7 +135,7 @@ def display_quantity(
     fitting = [quantity for quantity in quantities if quantity.value >= 1]
     if not fitting:
         return _metric_quantity(amount, unit)
-    return next(filter(_is_short, fitting), fitting[0])
+    return _most_usual(fitting)
 
 
 def in_sold_unit(amount: int, code: str) -> DisplayQuantity:
@@ -142,11 +144,18 @@ def in_sold_unit(amount: int, code: str) -> DisplayQuantity:
     For example, 85 g of goods that are sold by the pound is "3 oz" and not "0.1875 lb".
     """
     quantity = in_customary_unit(amount, code)
-    if _is_short(quantity) and quantity.value >= 1:
-        return quantity
     small = in_customary_unit(amount, _SMALLER_UNITS.get(code, code))
-    is_better = small.is_exact and (small.value.denominator == 1 or not _is_short(quantity))
-    return small if is_better or not quantity.value else quantity
+    is_part = quantity.value < 1 and (small.value.denominator == 1 or not _is_short(quantity))
+    return small if is_part else _most_usual([quantity, small])
+
+
+def _most_usual(quantities: list[DisplayQuantity]) -> DisplayQuantity:
+    """Return the first of `quantities` (largest unit first), unless a later one reads better."""
+    largest, *smaller = quantities
+    if _is_short(largest):
+        return largest
+    whole = (q for q in smaller if q.is_exact and q.value.denominator == 1)
+    return next(whole, largest) if largest.value < _SMALLER_UNIT_BELOW else largest
 
 
 def _is_short(quantity: DisplayQuantity) -> bool:

@@ -1,0 +1,42 @@
+"""A node that knows neither `sold_in` nor millimetres trades with one that uses both."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from tests.mixed_versions.former_node import FormerNode, audited
+from tests.mixed_versions.test_previous_release import Lane
+from tests.node.networks import Libp2pMaker, eventually
+from tests.node.street import HOME, Household, street
+
+from passby.node.participant import NETWORK_ID
+from passby.protocol.trade import TradeState
+
+pytestmark = pytest.mark.e2e
+
+
+async def test_an_older_node_buys_by_the_pound_and_skips_millimetres(
+    sources: Path, tmp_path: Path
+) -> None:
+    bo = FormerNode(sources, tmp_path / "bo", "Bo", "52.377,4.884")
+    async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
+        ann, cleo = (Household(here, name, HOME, NETWORK_ID) for name in ("ann", "cleo"))
+        for household in (ann, cleo):
+            await household.start()
+        await cleo.join(ann)
+        lane = Lane(here, ann, cleo, bo)
+        await lane.meet_bo(ann, cleo)
+        per_metre = {"minor": 100, "per_amount": 1000, "currency": "USD"}
+        per_pound = {"minor": 200, "per_amount": 454, "currency": "USD", "sold_in": "LBR"}
+        cable = await ann.list(name="Cable", unit="MMT", amount=20_000, step=1, price=per_metre)
+        await eventually(lambda: cleo.has_lot(cable))
+        await cleo.participant.desk.propose(cable, 4500)
+        hay = await ann.list(name="Hay", unit="GRM", amount=45_359, step=1, price=per_pound)
+        await lane.bo_finds(("Hay", 45_359, 200))
+        trade = await lane.bo_asks(hay, 4536)  # for 19.99, where a new node computes 20.00
+        await ann.participant.desk.accept(trade)
+        await lane.both_see(trade, TradeState.RESERVED)
+        await lane.nobody_minds()
+    assert not bo.complaints()
+    assert audited(bo.ledger, here.clock(), sources).exit_code == 0

@@ -1,0 +1,88 @@
+"""Totals and stock stay exact although pounds, gallons and feet are signed as metric integers."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from math import ceil
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from passby.protocol.codec import encode
+from passby.protocol.customary_units import (
+    CUSTOMARY_CODES,
+    exact_amount,
+    fit_to_stock,
+    nearest,
+    size_of,
+)
+from passby.protocol.payloads import Offer, decode_payload, encode_payload, to_value
+from passby.protocol.price import CustomaryPrice, Price
+from passby.protocol.units import Unit
+
+# The fractions of each unit that people order: ounces or inches, and decimals.
+PARTS = {
+    "ONZ": (4,), "OZA": (4,), "OZI": (4,), "INH": (8,), "LBR": (16, 100), "STI": (14, 100),
+    "PT": (16, 100), "QT": (32, 100), "GLL": (128, 100), "PTI": (20, 100), "QTI": (40, 100),
+    "GLI": (160, 100), "FOT": (12, 10), "YRD": (36, 10),
+}  # fmt: skip
+GRIDS = st.sampled_from([(code, parts) for code in PARTS for parts in PARTS[code]])
+
+
+def test_every_customary_unit_is_tested() -> None:
+    assert PARTS.keys() == CUSTOMARY_CODES
+
+
+@given(GRIDS, st.integers(1, 100_000), st.integers(0, 10**7), st.integers(1, 50))
+def test_the_total_is_that_of_the_typed_quantity(
+    grid: tuple[str, int], count: int, minor: int, per: int
+) -> None:
+    code, parts = grid
+    quantity = Fraction(count, parts)
+    price = CustomaryPrice(minor, nearest(per * size_of(code)), "USD", (), code)
+    assert price.total_minor(nearest(quantity * size_of(code)), 0) == ceil(quantity * minor / per)
+
+
+@given(st.sampled_from(sorted(CUSTOMARY_CODES)), st.integers(1, 2**53 - 1) | st.integers(1, 2000))
+def test_an_amount_stands_for_a_quantity_less_than_one_unit_away(code: str, amount: int) -> None:
+    assert abs(exact_amount(amount, code) - amount) < 1
+
+
+@given(GRIDS, st.lists(st.integers(1, 400), min_size=1, max_size=60))
+def test_selling_out_in_parts_leaves_nothing(grid: tuple[str, int], counts: list[int]) -> None:
+    code, parts = grid
+    part = size_of(code) / parts
+    remaining = nearest(sum(counts) * part)
+    for count in counts:
+        order = fit_to_stock(nearest(count * part), remaining, code)
+        assert exact_amount(order, code) == count * part
+        remaining -= order
+    assert remaining == 0
+
+
+def test_a_hundred_single_pounds_use_up_100_lb() -> None:
+    remaining = 45_359
+    for _ in range(100):
+        remaining -= fit_to_stock(454, remaining, "LBR")
+    assert remaining == 0
+
+
+def hay(price: Price) -> Offer:
+    return Offer(name="Hay", category="garden", unit=Unit.GRAM, price=price, cell=1)
+
+
+def test_the_unit_is_a_payload_key_and_the_price_array_is_unchanged() -> None:
+    offer = hay(CustomaryPrice(200, 454, "USD", (), "LBR"))
+    plain = to_value(hay(Price(200, 454, "USD")))
+    assert isinstance(plain, dict)
+    assert encode_payload(offer) == encode({**plain, "sold_in": "LBR"})
+    assert decode_payload(encode_payload(offer), Offer) == offer
+
+
+@pytest.mark.parametrize("code", ["GLL", "KGM", "", 7, ["LBR"]])
+def test_an_unknown_or_unsuitable_unit_is_ignored(code: str) -> None:
+    offer = hay(Price(200, 454, "USD"))
+    plain = to_value(offer)
+    assert isinstance(plain, dict)
+    assert decode_payload(encode({**plain, "sold_in": code}), Offer) == offer
