@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from contextlib import suppress
+from typing import Final, NamedTuple, get_args
 
 from passby.node.nlu import slot_values
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.amount_words import OF
+from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
 from passby.node.parsing.unit_table import base_unit_of
+from passby.protocol.errors import UsageError
 from passby.protocol.units import LENGTH_UNITS, Unit
 
 _WORDS_MAX: Final = 5
@@ -48,3 +51,13 @@ def measured_amounts(text: str) -> Iterator[MeasuredSpan]:
 def _is_measured(phrase: str) -> bool:
     parsed = slot_values.amount(phrase)
     return parsed is not None and base_unit_of(parsed.fields.get("unit", "")) in _MEASURED_UNITS
+
+
+def is_size_in(name: str, amount: TypedAmount) -> bool:
+    """Return whether a listing's name has `amount` as a size, as "6 ft ladder" has 6 ft."""
+    for start, end, __ in measured_amounts(name):
+        for measure in get_args(Measure):
+            with suppress(UsageError):
+                if parse_amount(name[start:end], measure) == amount:
+                    return True
+    return False

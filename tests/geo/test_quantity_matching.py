@@ -20,7 +20,7 @@ def matches(lot: BookLot, other: BookLot, count: int) -> set[tuple[int, int]]:
     for number in range(count):
         book.insert(replace(other, id=number.to_bytes(32)))
     search = matches_for_request if lot.side is Side.REQUEST else matches_for_offer
-    return {(match.amount, match.total_minor) for match in search(book, lot, NOW_MS)}
+    return {(match.amount, match.total_minor) for match in search(book, lot, NOW_MS, count)}
 
 
 @COUNTS

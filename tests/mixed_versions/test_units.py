@@ -11,7 +11,6 @@ from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import HOME, Household, street
 
 from passby.node.participant import NETWORK_ID
-from passby.protocol.trade import TradeState
 
 pytestmark = pytest.mark.e2e
 
@@ -36,7 +35,9 @@ async def test_an_older_node_buys_by_the_pound_and_skips_millimetres(
         await lane.bo_finds(("Hay", 45_359, 200))
         trade = await lane.bo_asks(hay, 4536)  # for 19.99, where a new node computes 20.00
         await ann.participant.desk.accept(trade)
-        await lane.both_see(trade, TradeState.RESERVED)
+        path = f"/v1/trades/{trade.hex()}"
+        await bo.until(lambda: bo.client.call("GET", path)["legs"][0]["reserved"])
+        assert not (await bo.get(path))["faults"]
         await lane.nobody_minds()
     assert not bo.complaints()
     assert audited(bo.ledger, here.clock(), sources).exit_code == 0

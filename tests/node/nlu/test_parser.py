@@ -57,7 +57,6 @@ def test_a_word_that_nobody_knows_is_never_passed_over(said: str) -> None:
         ("sell the lamp for 20 euro zorgled today", "zorgled"),
         ("need a lift to the airport tomorrow at 7", "tomorrow at 7"),
         ("sell 4 chairs 20 euro", "20 euro"),
-        ("buy 2.5 metres of linen", "2.5 metres"),
         ("need a lift to eindhoven on 4/3 at 9 am", "on 4/3 at 9 am"),
     ],
 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from passby.node.nlu import slot_values
-from passby.node.nlu.measured_amounts import measured_amounts
+from passby.node.nlu.measured_amounts import is_size_in, measured_amounts
 from passby.node.parsing.amounts import TypedAmount, parse_amount, show_quantity
 from passby.node.parsing.quantity_phrase import take_amount
 from passby.node.parsing.unit_table import Measure, display_quantity, is_unit
@@ -57,6 +57,11 @@ def test_a_size_or_a_noun_is_not_a_measured_amount(text: str, count: int | None)
 def test_a_price_per_length_makes_the_longest_length_the_amount() -> None:
     amount, name = take_amount("4 mm rope, 20 m", None, None, M)
     assert (amount, name.strip(" ,\n")) == ((20, M), "4 mm rope")
+
+
+def test_a_size_is_recognised_in_a_name() -> None:
+    assert is_size_in("6 ft ladder", parse_amount("6 feet"))
+    assert not is_size_in("6 ft ladder", parse_amount("8 ft"))
 
 
 def test_is_unit() -> None:
