@@ -86,7 +86,7 @@ def buy_command(
         )
     elif most is not None:
         raise UsageError(
-            _("--price and --most work only with --every."),
+            _("Use --price and --most only with --every."),
             _("To suggest a price for an offer: `passby bid sofa 30 euro`"),
         )
     elif not words:

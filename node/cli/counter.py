@@ -83,12 +83,12 @@ def counter_command(
         )
     if session.can_ask and not yes:
         fields = [
-            (_("to"), _sender(theirs)),
+            (_("recipient"), _sender(theirs)),
             (_("listing"), clean(theirs["name"] or "?")),
             (_("quantity"), formatting.amount(quantity, theirs["unit"])),
             (_("their price"), formatting.money(theirs["total_minor"], typed.currency)),
             (_("your price"), formatting.money(total_minor, typed.currency)),
-            (_("message"), clean(text or "")),
+            (_("your message"), clean(text or "")),
         ]
         click.echo("\n".join(formatting.facts(fields)))
         agree(_("Send this counter-offer?"), default=True)
@@ -142,9 +142,9 @@ def _message_to_answer(session: Session, words: Sequence[str]) -> dict[str, Any]
         raise RefusedError(
             _("Nothing here is called “{text}”.", text=clean(" ".join(words))), known(candidates)
         )
-    unanswered = {price["id"]: price for price in messages if not price.get("answered")} or {
-        price["id"]: price for price in messages
-    }
+    unanswered: dict[str, dict[str, Any]] = {
+        price["id"]: price for price in messages if not price.get("answered")
+    } or {price["id"]: price for price in messages}
     if len(unanswered) == 1 and not is_guess:
         return next(iter(unanswered.values()))
     prompt = {

@@ -404,7 +404,7 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
                     + _(" in {count}", count=formatting.count(status["chains"], "chain")),
                 ),
                 (
-                    _("in the area"),
+                    _("nearby"),
                     formatting.count(status["lots_open"], "offer")
                     + f", {formatting.count(status['requests_open'], 'request')}",
                 ),

@@ -178,12 +178,10 @@ def bid_command(
     deal = deal_in(session, lot)
     lot_id = which(session, "take", deal.words)
     if (listing := session.get(f"/v1/lots/{lot_id}"))["own"]:
-        from passby.node.cli.counter import counter_command
-
         if amount is None and deal.amount is not None:
             amount = formatting.amount(*deal.amount[:2])
         options = {"price": price, "amount": amount, "text": text, "measure": measure}
-        run_instead(session, counter_command, words=(listing["entry"],), **options)
+        run_instead(session, ["counter"], words=(listing["entry"],), **options)
         return
     quantity = terms.get("amount")
     if quantity is None and deal.amount is not None:

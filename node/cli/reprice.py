@@ -13,7 +13,6 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean
 from passby.node.cli.render_lots import price_of
 from passby.node.nlu.phrase_matcher import plain
-from passby.node.parsing.word_table_loader import words as word_set
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -27,14 +26,19 @@ _PERCENT_MAX: Final = 1000
 """Largest increase. Anything above it is far more likely to be a typo."""
 _PAGE: Final = 1000
 """Maximum number of listings that the local API returns per request."""
-_ALL: Final = word_set("all everything alle alles")
-_UP: Final = word_set("up raise increase higher more dearer teurer hoch rauf erhohe erhohen")
-_DOWN: Final = word_set("""
-    down lower reduce cut cheaper less off discount billiger gunstiger runter senke senken rabatt
-""")
-_FILLER: Final = word_set("""
-    my the of by on make put price prices offers expensive meine die um auf preis preise angebote
-""")
+_ALL: Final = frozenset({"all", "everything", "alle", "alles"})
+_UP: Final = frozenset(
+    {"up", "raise", "increase", "higher", "more", "dearer"}
+    | {"teurer", "hoch", "rauf", "erhohe", "erhohen"}
+)
+_DOWN: Final = frozenset(
+    {"down", "lower", "reduce", "cut", "cheaper", "less", "off", "discount"}
+    | {"billiger", "gunstiger", "runter", "senke", "senken", "rabatt"}
+)
+_FILLER: Final = frozenset(
+    {"my", "the", "of", "by", "on", "make", "put", "price", "prices", "offers", "expensive"}
+    | {"meine", "die", "um", "auf", "preis", "preise", "angebote"}
+)
 
 
 def names_all(words: Sequence[str]) -> bool:

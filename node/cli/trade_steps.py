@@ -428,7 +428,7 @@ def receive_command(
     if money and amount is not None:
         raise click.UsageError("--amount is for goods. With --money, use --paid.")
     if every and (not money or paid is not None):
-        raise click.UsageError("--all needs --money, and cannot be combined with --paid.")
+        raise click.UsageError("Use --all only with --money, and without --paid.")
     if money:
         if text is None and _settle_several(session, trade, paid, every=every, yes=yes):
             return
@@ -577,7 +577,7 @@ def cancel_command(
     If you name a request or offer of yours that has no open trade, the listing is closed.
     """
     if relist and not no_show:
-        raise click.UsageError("--relist works only with --no-show.")
+        raise click.UsageError("Use --relist only with --no-show.")
     if no_show:
         tell_nobody_came(session, which(session, "later", trade), relist=relist, yes=yes)
         return

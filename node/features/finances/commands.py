@@ -55,7 +55,7 @@ def totals_command(
         _write_deals(session, totals, only)
         return
     if only:
-        raise click.UsageError("--only works only with --csv.")
+        raise click.UsageError("Use --only together with --csv.")
     session.out(
         totals,
         lambda: [

@@ -28,7 +28,7 @@ _OFFERS_MAX: Final = 1000
 def thing_link(
     session: Session, *, thing: tuple[str, ...], offer: str | None, anyway: bool, yes: bool
 ) -> None:
-    """Add an item's history to an offer that you have already published."""
+    """Add an item's history to an existing offer."""
     item = session.get(f"/v1/things/{which(session, 'owned', thing)}")
     lot_id = which(session, "offer", offer) if offer else _plain_offer_id(session, item)
     lot = session.get(f"/v1/lots/{lot_id}")
