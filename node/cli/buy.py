@@ -18,6 +18,7 @@ from passby.node.cli.option_parsers import (
     deal_in,
     in_unit,
     measure_option,
+    price_option,
     text_option,
 )
 from passby.node.cli.quotes import check_price, command_to_take, offer_price, price_line
@@ -53,7 +54,7 @@ if TYPE_CHECKING:
 @click.option("--yes", is_flag=True, help="Ask for it at once, if only one thing is called so.")
 @click.option("--every", metavar="DAYS", help='Buy it regularly: 7, "2 weeks", month.')
 @click.option(
-    "--most", "--price", metavar="PRICE", help="With --every: your limit. Default: today's price."
+    "--most", "--price", metavar="PRICE", help="Your limit. Below the asking price, it is a bid."
 )
 @click.option("--lent", is_flag=True, hidden=True, help="Only what comes back to its owner.")
 @anyway_option
@@ -84,15 +85,12 @@ def buy_command(
         order_regularly(
             session, words, every=every, price=most, amount=amount, measure=measure, yes=yes
         )
-    elif most is not None:
-        raise UsageError(
-            _("Use --price and --most only with --every."),
-            _("To suggest a price for an offer: `passby bid sofa 30 euro`"),
-        )
-    elif not words:
+    elif not words and most is None:
         _take_answer(session, text, anyway=anyway)
     else:
-        _buy_once(session, words, amount, text, measure, yes=yes, lent=lent, anyway=anyway)
+        _buy_once(
+            session, words, amount, text, measure, most=most, yes=yes, lent=lent, anyway=anyway
+        )
 
 
 def _buy_once(
@@ -102,6 +100,7 @@ def _buy_once(
     text: str | None,
     measure: str | None,
     *,
+    most: str | None,
     yes: bool,
     lent: bool,
     anyway: bool,
@@ -118,6 +117,7 @@ def _buy_once(
     dates = _time_expression(words)
     words = _without_loan_period(session, words) if lent else words
     deal = deal_in(session, words)
+    deal = deal if most is None else deal._replace(price=price_option(session, most))
     lot = _lot(session, deal.words, is_sure=yes, is_lent=lent)
     acknowledged = tell_known(session, lot["id"], anyway=anyway)
     typed_amount = deal.amount if amount is None else amount_option(session, amount, measure)
@@ -456,23 +456,30 @@ _SWAP_SEPARATORS: Final = frozenset(
 
 @command("swap", "passby swap my lamps for his plum jam", "passby swap my plant for yours")
 @click.argument("words", nargs=-1, required=True, metavar="MINE for THEIRS")
+@click.option("--for", "wanted", metavar="ITEM", help="What you want for it.")
+@click.option("--amount", metavar="AMOUNT", help="How much you give.")
+@click.option("--for-amount", metavar="AMOUNT", help="How much you want.")
 @anyway_option
 @text_option
 def swap_command(
-    session: Session, *, words: tuple[str, ...], anyway: bool, text: str | None
+    session: Session,
+    *,
+    words: tuple[str, ...],
+    anyway: bool,
+    text: str | None,
+    wanted: str | None = None,
+    amount: str | None = None,
+    for_amount: str | None = None,
 ) -> None:
     """Ask for something, and give something of yours for it. Nobody owes money then."""
-    separator_index = next(
-        (index for index, word in enumerate(words) if word.casefold() in _SWAP_SEPARATORS), 0
-    )
-    if not separator_index or separator_index == len(words) - 1:
-        raise UsageError(_("What do you want for it?"), "passby swap my lamps for his plum jam")
     from passby.node.api.fuzzy_name_matching import telling_words
 
-    mine, theirs = (
-        deal_in(session, words[:separator_index]),
-        deal_in(session, words[separator_index + 1 :]),
-    )
+    own_words, other_words = (words, tuple(wanted.split())) if wanted else _swap_sides(words)
+    mine, theirs = deal_in(session, own_words), deal_in(session, other_words)
+    if amount is not None:
+        mine = mine._replace(amount=amount_option(session, amount, None))
+    if for_amount is not None:
+        theirs = theirs._replace(amount=amount_option(session, for_amount, None))
     if not telling_words(" ".join(theirs.words)):
         theirs = theirs._replace(words=mine.words)  # as in "my plant for yours"
     try:
@@ -494,6 +501,14 @@ def swap_command(
     ask_for(session, body | ({"text": text} if text else {}), acknowledged, anyway=anyway)
 
 
+def _swap_sides(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Split "my lamps for his jam" into the words for the user's item and for the other one."""
+    index = next((at for at, word in enumerate(words) if word.casefold() in _SWAP_SEPARATORS), 0)
+    if not index or index == len(words) - 1:
+        raise UsageError(_("What do you want for it?"), "passby swap my lamps for his plum jam")
+    return words[:index], words[index + 1 :]
+
+
 def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) -> bool:
     """Publish `mine` as a swap offer that asks for goods of the same category as `theirs`.
 
@@ -502,6 +517,7 @@ def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) ->
         `mine`. True otherwise.
     """
     from passby.node.cli.lots import offer_command
+    from passby.node.parsing.amounts import show_amount
 
     words = " ".join(theirs.words)
     category = session.post("/v1/understand", {"words": words, "side": "request"})["category"]
@@ -510,9 +526,8 @@ def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) ->
     if can_be_done(session, "take", theirs.words):
         words = session.get(f"/v1/lots/{which(session, 'take', theirs.words)}")["name"]
     quantity = "1 piece" if theirs.amount is None else formatting.amount(*theirs.amount[:2])
-    run_instead(
-        session, offer_command, name=mine.words, swap=(f"{quantity} of {category}",), text=words
-    )
+    swap, amount = (f"{quantity} of {category}",), mine.amount and show_amount(mine.amount)
+    run_instead(session, offer_command, name=mine.words, amount=amount, swap=swap, text=words)
     return True
 
 

@@ -37,6 +37,7 @@ from passby.node.cli.option_parsers import (
     moment_option,
     span_option,
 )
+from passby.node.cli.relative_edits import relative_changes, relative_options
 from passby.node.cli.render_lots import is_single, named, price_of
 from passby.node.cli.reprice import is_increase, names_all, percent_of, reprice_all, scaled_price
 from passby.node.cli.resolve_names import can_be_done, chosen_line, is_named, thing_in, which
@@ -78,6 +79,12 @@ from passby.protocol.units import Unit
 @click.option("--window", metavar="SPAN", help="When to meet: 18:00-20:00.")
 @click.option("--fits", multiple=True, metavar="THING", help='What it fits: "VW Golf 2003-2009".')
 @click.option("--at", "place", metavar="PLACE", help="A town, postcode, place of yours or degrees.")
+@click.option("--per-person", metavar="AMOUNT", help="The most that one person can have.")
+@click.option(
+    "--trusted-until", metavar="TIME", help="Until then only people you trust can have it."
+)
+@click.option("--lend", metavar="TIME", help='You lend it, and want it back after "1 day".')
+@relative_options
 @photo_option
 @click.option("--said", is_flag=True, hidden=True, help="The line begins with no command.")
 @click.option("--moved", is_flag=True, hidden=True, help="It may be another day that is meant.")
@@ -116,15 +123,16 @@ def edit_command(
     listing = session.get(f"/v1/lots/{target.id}")
     new_price = {}
     if percent is not None or is_increase(target.rest):
-        if given["price"]:
+        if given["price"] or given["unit_price"] or given["price_by"]:
             raise UsageError(_("Give either --price or --percent."))
         new_price = {"price": scaled_price(listing["price"], percent_of(target.rest, percent))}
         target = target._replace(rest=[])
     update = read_news(session, target, listing)
-    if update is None:
+    relative = relative_changes(session, listing, given)
+    if update is None or (given["amount_by"] and relative["amount"] <= 0):
         close_if_sure(session, str(listing["id"]))
         return
-    changes = {**update.changes, **new_price, **_changes(session, listing, given)}
+    changes = {**update.changes, **new_price, **relative, **_changes(session, listing, given)}
     if photo:
         changes["pictures"] = taken_photos(session, photo)
     if not changes and not update.every_s:
@@ -171,19 +179,35 @@ _ALL_OPTION = click.option("--all", "every", is_flag=True, help="All that you of
 )
 @click.argument("lot", nargs=-1, metavar="[LOT] [WHEN]")
 @_ALL_OPTION
+@click.option("--from", "start", metavar="TIME", help="Start the pause then, instead of now.")
 @click.option("--until", metavar="TIME", help="Offer it again then by itself.")
 def pause_command(
-    session: Session, *, lot: tuple[str, ...], every: bool, until: str | None
+    session: Session,
+    *,
+    lot: tuple[str, ...],
+    every: bool,
+    until: str | None,
+    start: str | None = None,
 ) -> None:
     """Take an offer of yours off the market for a while. What is agreed stays agreed.
 
     With a time and no LOT it is all that you offer, for a holiday.
     """
     words, body = _split_pause_times(_OPEN_END.sub("", " ".join(lot)).split())
+    if start:
+        body["from_ms"] = _start_of(start)
     if until:
         body["until_ms"] = moment_option(until)
     every = every or bool(lot and not words)
     _pause_or_resume(session, "pause", tuple(words), body, every=every)
+
+
+def _start_of(time: str) -> int:
+    """Parse a time into Unix milliseconds. A day means its start, not its end."""
+    try:
+        return int(span_option(time)["from_ms"])
+    except UsageError:
+        return moment_option(time)
 
 
 _OPEN_END: Final = re.compile(
@@ -342,7 +366,8 @@ def _changes(session: Session, lot: dict[str, Any], options: dict[str, Any]) -> 
         amount = amount_option(session, options["amount"], None)
         changes["amount"] = in_unit(amount, lot["unit"])
     if options["price"]:
-        changes["price"] = _price(session, lot, remaining, options["price"])
+        amount = remaining._replace(value=changes.get("amount") or remaining.value)
+        changes["price"] = _price(session, lot, amount, options["price"])
     return changes
 
 

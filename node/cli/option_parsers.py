@@ -347,3 +347,10 @@ def interval_option(text: str) -> int:
         length = "1 week" if length in _WEEKLY else f"1 {length}"
     months, now_ms = months_said(length), time.time_ns() // 1_000_000
     return months * MONTH_S if months else (parse_until(length, now_ms, UTC) - now_ms) // 1000
+
+
+def price_option(session: Session, text: str, currency: str | None = None) -> TypedPrice:
+    """Parse a fixed price. A bare number is in `currency`, or else in the home's currency."""
+    from passby.node.parsing.prices import parse_price
+
+    return parse_price(text, currency or session.home.config().currency, measure_of(session, None))

@@ -12,7 +12,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.messages import payment_lines
-from passby.node.cli.option_parsers import price_in
+from passby.node.cli.option_parsers import price_in, price_option
 from passby.node.cli.resolve_names import can_be_done, which
 from passby.node.cli.settle_all import is_total, names_person, pay_all, without_all
 from passby.node.cli.trade_state_text import seen
@@ -29,16 +29,23 @@ if TYPE_CHECKING:
 
 @command("pay", "passby pay bike", "passby pay anna 40 euro", "passby pay anna --all")
 @click.argument("words", nargs=-1, metavar="[WHOM OR WHAT]")
+@click.option("--amount", metavar="PRICE", help="The sum, if it covers several trades.")
 @click.option("--all", "every", is_flag=True, help="Everything that you owe one person.")
 @click.option("--yes", is_flag=True, help="With --all: tell them that you have paid.")
 def pay_command(
-    session: Session, *, words: tuple[str, ...], every: bool = False, yes: bool = False
+    session: Session,
+    *,
+    words: tuple[str, ...],
+    every: bool = False,
+    yes: bool = False,
+    amount: str | None = None,
 ) -> None:
     """Show how to pay for what you got.
 
     passby moves no money. Whoever gets it says that it has come.
     """
-    name_words, price, __ = price_in(session, words, bare=True)
+    name_words, price, __ = price_in(session, words, bare=amount is None)
+    price = price if amount is None else price_option(session, amount)
     person, has_all = without_all(name_words)
     is_sum = price is not None and is_total(session, person, price, to_you=False)
     if is_sum or (price is None and (every or (has_all and names_person(session, person)))):
@@ -130,13 +137,20 @@ def _trade_with_price(session: Session, words: Sequence[str], price: TypedPrice)
 
 @command("refund", "passby refund ida 10 euro", "passby refund sledge 5 euro")
 @click.argument("words", nargs=-1, metavar="[WHOM OR WHAT] PRICE")
-@click.option("--reason", metavar="TEXT", hidden=True, help="What it is for.")
-def refund_command(session: Session, *, words: tuple[str, ...], reason: str | None = None) -> None:
+@click.option("--amount", metavar="PRICE", help="The sum that you gave back.")
+@click.option("--reason", metavar="TEXT", help="What it is for.")
+def refund_command(
+    session: Session,
+    *,
+    words: tuple[str, ...],
+    reason: str | None = None,
+    amount: str | None = None,
+) -> None:
     """Say how much money you have given back.
 
     passby moves no money. Both of you find it among the messages of the trade, and in your totals.
     """
-    parsed = price_in(session, words, bare=True)
+    parsed = price_in(session, words, bare=amount is None)
     trade_id, typed_reason = _resolve_refund(session, parsed.rest)
     reason = reason or typed_reason
     trade = session.get(f"/v1/trades/{trade_id}")
@@ -147,11 +161,8 @@ def refund_command(session: Session, *, words: tuple[str, ...], reason: str | No
     currency = paid_legs[0]["currency"]
     if not refundable_minor:
         raise RefusedError(_("You have given all of it back."))
-    if (
-        (price := parsed.price) is None
-        or price.minor > refundable_minor
-        or price.currency != currency
-    ):
+    price = parsed.price if amount is None else price_option(session, amount)
+    if price is None or price.minor > refundable_minor or price.currency != currency:
         # A recorded refund cannot be retracted, so never guess the sum.
         line = session.line(
             f"refund {formatting.short(trade['id'])} {formatting.money(refundable_minor, currency)}"

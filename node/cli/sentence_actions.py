@@ -82,7 +82,7 @@ def last_line(
             session, [remark for remark in parsed["besides"] if remark in part["words"]], line
         )
         show_first(is_needed=not (is_seen or has_yes))
-        return _line(session, line, options, line_to_run)
+        return _line(session, line, options, line_to_run, is_resolved=line != part["words"].split())
 
     for number, part in enumerate(earlier_steps, 1):
         run_line(session, line_of(number, part))
@@ -101,13 +101,16 @@ def _line(
     words: list[str],
     options: list[str],
     line_to_run: _LineToRun,
+    *,
+    is_resolved: bool = False,
 ) -> list[str]:
     """Resolve words to a command line, accepting an uncertain guess only with user confirmation.
 
-    `--yes` is removed for a command that does not have that option.
+    `is_resolved` means that the words are a command line already. `--yes` is removed for a command that does not have that option.
     """
     try:
-        line = line_to_run([*words, *options], session.told)
+        line = [*words, *options]
+        line = line if is_resolved else line_to_run(line, session.told)
     except CommandSuggestionError as error:
         if error.question or not session.can_ask or "--yes" in options:
             raise

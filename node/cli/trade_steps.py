@@ -507,8 +507,11 @@ def _settle_several(
     "passby later 5c77aa01",
 )
 @click.argument("words", nargs=-1, metavar="[TRADE] [WHEN, WHY]")
+@click.option("--to", metavar="TIME", help='The new date: "friday 18:00".')
 @text_option
-def later_command(session: Session, *, words: tuple[str, ...], text: str | None) -> None:
+def later_command(
+    session: Session, *, words: tuple[str, ...], text: str | None, to: str | None = None
+) -> None:
     """Ask for another day to meet, or say yes to the one that they ask for.
 
     WHEN is the last moment to hand over. Without it, you agree to what they ask for; "another day"
@@ -516,7 +519,9 @@ def later_command(session: Session, *, words: tuple[str, ...], text: str | None)
     The goods stay set aside until then, once all have agreed.
     """
     tokens, is_any_day = without_asking(words)
-    name_words, when, why = (list(tokens), "", "") if is_any_day else _with_moment(tokens)
+    name_words, when, why = (
+        (list(tokens), to or "", "") if is_any_day or to else _with_moment(tokens)
+    )
     mentioned_id = meant_in(session, why) if when and why and not name_words else None
     target = thing_in(session, "later", [mentioned_id] if mentioned_id else name_words)
     why = reason_in(" ".join((*target.rest, why)))

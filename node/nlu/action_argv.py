@@ -229,7 +229,9 @@ def _listing_action(action: str, context: _ActionContext) -> StepLine | None:
     if deferred := line_for_then(line or [], clause.text.split(), context.now):
         return context.told(
             deferred,
-            " ".join([_(_LISTING_ACTION_LABELS[deferred[0]]), *deferred[2:]]),
+            " ".join([_(_LISTING_ACTION_LABELS[deferred[0]]), *deferred[2:]]).replace(
+                "--until=", "until "
+            ),
             is_sure=False,
         )
     if not line:  # parsed without context, the clause may mean another action
@@ -442,7 +444,9 @@ def _later(context: _ActionContext) -> StepLine | None:
     label = _("ask for another day: {day}", day=day)
     # The `later` command words its own request, so a bare question need not be forwarded.
     text_option = [] if is_bare and context.said.is_question else context.with_time
-    return context.told(["later", context.one.id, day, *text_option], label, is_theirs=is_theirs)
+    return context.told(
+        ["later", context.one.id, f"--to={day}", *text_option], label, is_theirs=is_theirs
+    )
 
 
 def _take(context: _ActionContext) -> StepLine | None:
@@ -601,11 +605,12 @@ def _state(context: _ActionContext) -> StepLine | None:
 
 def _refund(context: _ActionContext) -> StepLine:
     clause = context.said
-    price = context.money(clause.prices[0]).split() if clause.prices else []
+    price = context.money(clause.prices[0]) if clause.prices else ""
     described = (thing for thing in clause.things if " " in thing and thing not in context.one.name)
     reason = " ".join(clause.labels.get("why") or described)  # "for the missing egg"
-    line = ["refund", context.one.id, *price, *([f"--reason={reason}"] if reason else [])]
-    return context.told(line, _("{price} back", price=" ".join(price)).strip())
+    line = ["refund", context.one.id, *([f"--amount={price}"] if price else [])]
+    line += [f"--reason={reason}"] if reason else []
+    return context.told(line, _("{price} back", price=price).strip())
 
 
 def _rate(context: _ActionContext) -> StepLine | None:

@@ -44,9 +44,8 @@ def line_for_then(line: Sequence[str], said: Sequence[str], now: Now) -> list[st
     if line[0] in _LATER and moment:
         return [
             _LATER[line[0]],
-            *(word for word in rest if word != "--all"),
-            "until",
-            *moment.split(),
+            *rest,
+            f"--until={moment}",
         ]
     return [line[0], *rest]
 

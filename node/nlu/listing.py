@@ -27,6 +27,7 @@ from passby.node.parsing.offer_sentence import (
 from passby.node.parsing.prices import TypedPrice, parse_price, show_money
 from passby.node.parsing.sentence_audience import check_trust
 from passby.node.parsing.sentence_parts import until_said
+from passby.node.parsing.sentence_per_person_limits import take_lending
 from passby.node.parsing.sentence_to_lot import (
     CellOf,
     joined_text,
@@ -36,7 +37,6 @@ from passby.node.parsing.sentence_to_lot import (
     with_hour,
 )
 from passby.node.parsing.times import show_span
-from passby.node.parsing.sentence_per_person_limits import take_lending
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -116,7 +116,9 @@ def read_listing(
     )
     rest = with_clear_hour(with_hour(terms.rest))
     intent = _likely_intent(text, command)
-    if command == "lend" or (lend is None and (intent in ("lend", "borrow") or take_lending(rest)[1])):
+    if command == "lend" or (
+        lend is None and (intent in ("lend", "borrow") or take_lending(rest)[1])
+    ):
         lend = True
     parts, remarks, words = read_core(rest, intent, now, known, lend=lend)
     check_opening(text)

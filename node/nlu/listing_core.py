@@ -198,7 +198,9 @@ def _is_count(reading: ReadSentence, tagged: ListingParts, name: str) -> bool:
     if after.startswith(f" {reading.words.get('thing')}"):
         return not before.casefold().endswith(("of ", "de "))  # unlike "set of 4 tyres"
     counted = words.split()[1:]
-    return is_framing(after) and all(word.casefold() in CONTAINERS | UNITS.keys() for word in counted)
+    return is_framing(after) and all(
+        word.casefold() in CONTAINERS | UNITS.keys() for word in counted
+    )
 
 
 def _has_more_times(tagged: Times, parsed: Times) -> bool:

@@ -1,7 +1,7 @@
 """Converts a parsed sentence to the command line that carries it out.
 
-Values are written in an unambiguous form, so that the command interprets them as the parser did. A
-sentence with a field that its command cannot express generally yields no command.
+Names are the only arguments. Every value is an explicit option, so no command parses a sentence a
+second time. A sentence with a field that its command has no option for yields no command.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ def _line(parsed: ReadSentence, unconsumed: set[str], text: str) -> list[str] | 
     ):
         return ["close", *_thing(parsed.values)]
     if parsed.do == "bid" and _BUYING_VERBS.issuperset(first) and first:
-        price = ["for", *_price(parsed.values).split()]
+        price = ["--price", _price(parsed.values)]
         return [
             "buy",
             *_target_args(parsed),
@@ -219,19 +219,16 @@ LISTING_INTENTS: Final = {
 
 def _swap(parsed: ReadSentence) -> list[str]:
     values = parsed.values
-    mine = [*_counted(values, "amount", "unit"), *_thing(values)]
-    theirs = [*_counted(values, "for_amount", "for_unit"), *str(values["for"]).split()]
-    if who := values.get("who"):
-        theirs.append(str(who))
-    return ["swap", *mine, "for", *theirs]
-
-
-def _counted(values: dict[str, Any], field: str, unit: str) -> list[str]:
-    """Return the arguments for an amount, with its unit unless it is pieces: "3", "2000 g"."""
-    name = values.get(unit, "piece")
-    if field not in values:
-        return []
-    return [str(values[field])] if name == "piece" else amount_typed(values[field], name).split()
+    wanted = " ".join(filter(None, (str(values["for"]), values.get("who"))))
+    line = ["swap", *_thing(values), "--for", wanted]
+    for option, field, unit in (
+        ("--amount", "amount", "unit"),
+        ("--for-amount", "for_amount", "for_unit"),
+    ):
+        unit_name = values.get(unit)
+        if field in values:
+            line += [option, amount_typed(values[field], unit_name)]
+    return line
 
 
 def _journey(parsed: ReadSentence, text: str) -> list[str] | None:
@@ -292,10 +289,10 @@ def _later(parsed: ReadSentence) -> list[str]:
 
     If the user named only an hour, the date is omitted, so that the command keeps the agreed day.
     """
-    when = _format_time(parsed.values).split()
+    when = _format_time(parsed.values).rpartition(" - ")[2].split()
     time_text = parsed.words.get("at", "")
     keeps_date = len(when) != _DAY_AND_HOUR or has_day(time_text) or not time_text
-    return ["later", *_target_args(parsed), *(when if keeps_date else when[1:])]
+    return ["later", *_target_args(parsed), "--to", " ".join(when if keeps_date else when[1:])]
 
 
 _DAY_AND_HOUR: Final = 2
@@ -326,42 +323,38 @@ def _quote(parsed: ReadSentence) -> list[str]:
 
 
 def _edit(parsed: ReadSentence) -> list[str]:
-    """Build an `edit` command that describes the changes in words.
-
-    Relative changes are left to the command, because it knows the offer's current values.
-    """
-    values, changes = parsed.values, []
+    """Build an `edit` command. It applies a relative change, since it knows the current values."""
+    values, options = parsed.values, []
     if "name" in values:
         return ["edit", str(values["thing"]), "--name", str(values["name"])]
     if "price" in values:
-        changes.append(f"to {_price(values)}")
+        options.append(f"--{'price' if 'per' in values else 'unit-price'}={_price(values)}")
     if "price_by" in values:
         delta = values["price_by"]
         money = _price({"price": abs(delta), "currency": values.get("currency", "EUR")})
-        changes.append(f"{money} {'cheaper' if delta < 0 else 'dearer'}")
+        options.append(f"--price-by={'-' * (delta < 0)}{money}")
     if "percent" in values:
-        delta = values["percent"]
-        changes.append(f"{abs(delta)}% {'cheaper' if delta < 0 else 'dearer'}")
+        options.append(f"--percent={values['percent']}")
     if "amount" in values:
-        changes.append(f"only {amount_typed(values['amount'], values.get('unit'))} left")
+        options.append(f"--amount={amount_typed(values['amount'], values.get('unit'))}")
     if "amount_by" in values:
         delta = values["amount_by"]
-        quantity = _counted({**values, "amount_by": abs(delta)}, "amount_by", "unit")
-        values.get("unit")
-        changes.append(" ".join([*quantity, "gone" if delta < 0 else "more"]))
+        options.append(
+            f"--amount-by={'-' * (delta < 0)}{amount_typed(abs(delta), values.get('unit'))}"
+        )
     if "lasts" in values:
-        changes.append(f"{values['lasts'] / 24:g} days longer")
+        options.append(f"--extend={values['lasts'] / 24:g} days")
     if when := _format_time(values):
-        changes.append(f"until {when}")
-    return ["edit", *_thing(values), *", ".join(changes).split()]
+        options.append(f"--{'window' if ' - ' in when else 'until'}={when}")
+    return ["edit", *_thing(values), *options]
 
 
 def _pause(parsed: ReadSentence) -> list[str]:
     """Build a `pause` command for the named offer, or for all offers if none is named."""
-    thing, when = _thing(parsed.values), _format_time(parsed.values).split()
-    if when and "from" not in parsed.values:
-        when = ["until", *when]
-    return ["pause", *thing, *when] if thing or when else ["pause", "--all"]
+    values = parsed.values
+    times = (("--from", values.get("from")), ("--until", values.get("until") or values.get("at")))
+    options = [f"{option}={_clock(moment)}" for option, moment in times if moment]
+    return ["pause", *(_thing(values) or ["--all"]), *options]
 
 
 def _repeat(parsed: ReadSentence) -> list[str]:
@@ -377,7 +370,7 @@ def _got_paid(parsed: ReadSentence) -> list[str]:
 
 def _with_price(command: str) -> Callable[[ReadSentence], list[str]]:
     def build(parsed: ReadSentence) -> list[str]:
-        price = _price(parsed.values).split() if "price" in parsed.values else []
+        price = ["--amount", _price(parsed.values)] if "price" in parsed.values else []
         return [command, *_target_args(parsed), *price]
 
     return build
@@ -431,14 +424,16 @@ def _close(parsed: ReadSentence) -> list[str]:
     """
     amount = _amount_option(parsed)[1:]
     if amount:
-        return ["edit", *_thing(parsed.values), *amount[0].removesuffix(" pieces").split(), "gone"]
+        return ["edit", *_thing(parsed.values), f"--amount-by=-{amount[0]}"]
     return ["close", "--ask", *_thing(parsed.values)]
 
 
 def _find(parsed: ReadSentence) -> list[str]:
     if "who" in parsed.values and "thing" not in parsed.values:
         return ["book", f"--of={parsed.values['who']}"]
-    return ["book", *_target_args(parsed)]
+    values = parsed.values
+    limit = ["up", "to", *_price({**values, "per": None}).split()] if values.get("price") else []
+    return ["book", *_target_args(parsed), *limit]
 
 
 def _step(*command: str, behind: tuple[str, ...] = ()) -> Callable[[ReadSentence], list[str]]:
