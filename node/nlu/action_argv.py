@@ -652,7 +652,7 @@ _BUILDERS: Final[dict[str, Callable[[_ActionContext], StepLine | None]]] = {
     "counter": _counter,
     "refuse": _refuse,
     "nobody_came": lambda asked: asked.told(
-        ["cancel", asked.one.id, "nobody", "came"], _("nobody came")
+        ["cancel", asked.one.id, "--no-show"], _("nobody came")
     ),
     "handover": _transfer_builder("handover", lambda: _("handed over")),
     "receive": _transfer_builder("receive", lambda: _("it has come")),

@@ -346,7 +346,7 @@ def _resolve(
         return ResolvedAction(tuple(phrase_match.line), reading=parsed)
     if phrase_match and phrase_match.line[0] != line[0]:
         return _reconciled(phrase_match, parsed, tuple(line))
-    is_irreversible = bool(_IRREVERSIBLE.intersection(line[:1])) and line[-2:] != ["nobody", "came"]
+    is_irreversible = bool(_IRREVERSIBLE.intersection(line[:1])) and "--no-show" not in line
     is_sure = bool(phrase_match) or first in _IRREVERSIBLE or not is_irreversible
     return ResolvedAction(tuple(line), reading=parsed, is_sure=is_sure)
 

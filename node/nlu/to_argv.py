@@ -459,7 +459,7 @@ _BUILDERS: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
     "decline": _step("cancel", "--asked"),
     "later": _later,
     "cancel": _step("cancel"),
-    "nobody_came": _step("cancel", behind=("nobody", "came")),
+    "nobody_came": _step("cancel", behind=("--no-show",)),
     "handover": lambda found: [
         "handover",
         *_target_args(found),
