@@ -27,11 +27,11 @@ else:
 
 # pathlib would slow down every command
 _DATA: Final = os.path.join(os.path.dirname(__file__), "data")  # noqa: PTH118, PTH120
-with open(f"{_DATA}/former_modules.txt") as _file:  # noqa: PTH123
+with open(f"{_DATA}/former_modules.txt", encoding="utf-8") as _file:  # noqa: PTH123
     MODULES: Final = dict(line.split() for line in _file)
 """Maps each old module path to the current one. Both omit the leading `passby.`."""
 
-with open(f"{_DATA}/former_names.txt") as _file:  # noqa: PTH123
+with open(f"{_DATA}/former_names.txt", encoding="utf-8") as _file:  # noqa: PTH123
     ROOMS, JOINED, NAMES, PACKAGES, LIMITS, PARTS, CALLS, ANSWERS = (
         dict(line.split(" ", 1) for line in table.splitlines()[1:] if line)
         for table in _file.read().split("\n[")[1:]
@@ -60,7 +60,7 @@ def former_part(participant: object, name: str) -> Any:
 @cache
 def service_parts() -> dict[str, list[str]]:
     """Map each removed attribute of `Service` to its new location, per `former_service.txt`."""
-    with open(f"{_DATA}/former_service.txt") as file:  # noqa: PTH123
+    with open(f"{_DATA}/former_service.txt", encoding="utf-8") as file:  # noqa: PTH123
         return {name: location for name, *location in map(str.split, file) if name != "#"}
 
 

@@ -27,6 +27,7 @@ SECRET_BYTES: Final = 16
 CODE_WORDS: Final = 4
 _WORDLIST: Final = tuple(Mnemonic("english").wordlist)
 _WORD_SET: Final = frozenset(_WORDLIST)
+_TYPED_WORDS: Final = frozenset(word[:length] for word in _WORDLIST for length in range(4, 9))
 
 
 def secret_hash(propose: bytes, giver: bytes, holder: bytes, secret: bytes) -> bytes:
@@ -55,6 +56,11 @@ def _complete_word(typed: str) -> str:
         else [candidate for candidate in _WORDLIST if candidate.startswith(word)]
     )
     return candidates[0] if len(candidates) == 1 else word
+
+
+def is_code_word(word: str) -> bool:
+    """Return whether `word` is a BIP-39 word, or at least the first four letters of one."""
+    return word.lower() in _TYPED_WORDS
 
 
 def is_code(words: Sequence[str], wrong_max: int = 0) -> bool:

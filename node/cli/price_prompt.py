@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from typing import TYPE_CHECKING, Any, Final
 
 import click
@@ -11,6 +10,7 @@ from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import words_end
 from passby.node.cli.framework import TYPED, F, clean
 from passby.node.cli.option_parsers import measure_of
+from passby.node.home.shell_quoting import shell_line
 from passby.node.parsing.times import local_zone, show_until
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -119,7 +119,7 @@ def accept_hint(session: Session, label: str) -> str:
     if '"' in (sentence := " ".join(arguments[: words_end(arguments)])):
         arguments[: words_end(arguments)] = [sentence]  # quote it once, not word by word
     command = context.command_path.split()[1:]
-    line = shlex.join([*command, *arguments, "--accept-price", label])
+    line = shell_line([*command, *arguments, "--accept-price", label])
     return _("To accept it: {command}", command=session.line(line))
 
 

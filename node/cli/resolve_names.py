@@ -9,13 +9,13 @@ each candidate.
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterable, Sequence
 from typing import Any, Final, NamedTuple
 
 import click
 
 from passby.node.cli.framework import TYPED, Session, clean
+from passby.node.home.shell_quoting import shell_line, shell_text
 from passby.node.nlu.phrase_commands import is_question
 from passby.node.parsing.ids import SHOWN_DIGITS, is_id, is_surely_id
 from passby.protocol.errors import Exit, LocalError, UsageError
@@ -217,7 +217,7 @@ def chosen_line(
 def choice_lines(session: Session, found: Iterable[tuple[str, list[str]]]) -> list[str]:
     """Format `(description, arguments)` pairs as copyable command lines with short ids."""
     return [
-        session.line(shlex.join(word[:8] if is_id(word) else word for word in line))
+        session.line(shell_line(word[:8] if is_id(word) else word for word in line))
         + f"  {clean(description)}"
         for description, line in found
     ]
@@ -257,7 +257,7 @@ def retyped(session: Session, words: Sequence[str], better: Sequence[str]) -> st
         for word in set(words).intersection(typed):
             typed.remove(word)
         typed[:0] = better
-    return session.line(shlex.join([*ctx.command_path.split()[1:], *typed]))
+    return session.line(shell_line([*ctx.command_path.split()[1:], *typed]))
 
 
 # Splitting a subject from a message typed with it: `ask kommode is it still there`.
@@ -337,7 +337,7 @@ def _question_subject(session: Session, purpose: str, words: Sequence[str]) -> s
         name = word.strip(" ,.;:!?")
         if len(name) > _SHORT_WORD_MAX and can_be_done(session, purpose, [name]):
             return which(session, purpose, name)
-    text = " ".join(words)
+    text = shell_text(words)
     raise UsageError(
         _("What do you ask about?"),
         "\n".join(session.line(line) for line in (f"ask LADDER {text}", f"say {text}")),

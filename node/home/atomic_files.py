@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import IO, Final, Generic, ParamSpec, Protocol, TypeVar
 
 from passby.node.home.corrupt_files import is_run_here, make_way, read_or_begin, set_aside
+from passby.node.home.shell_quoting import shell_path
 from passby.protocol.errors import ConfigError, Exit, LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.utf8_conversion import in_utf_8
@@ -144,7 +145,7 @@ def is_there(path: Path) -> bool:
             _("{parent} is not open to you.", parent=path.parent),
             _(
                 "Use a folder of your own with --home, or: sudo chown -R $USER {parent}",
-                parent=path.parent,
+                parent=shell_path(path.parent),
             ),
         ) from None
     except OSError:
@@ -161,7 +162,7 @@ def check_no_link(path: Path) -> None:
     if path.is_symlink():
         raise ConfigError(
             _("{path} is a link, which another user may have put there.", path=path),
-            _("Remove it, or use a home with a shorter path: rm {path}", path=path),
+            _("Remove it, or use a home with a shorter path: rm {path}", path=shell_path(path)),
         )
 
 
@@ -174,14 +175,14 @@ def check_private(path: Path) -> None:
     if status.st_uid != os.geteuid():
         raise ConfigError(
             _("{path} belongs to another user (uid {st_uid}).", path=path, st_uid=status.st_uid),
-            _("sudo chown -R $USER {path}", path=path),
+            _("sudo chown -R $USER {path}", path=shell_path(path)),
         )
     mode = stat.S_IMODE(status.st_mode)
     if mode & 0o077:
         private_mode = "700" if stat.S_ISDIR(status.st_mode) else "600"
         raise ConfigError(
             _("{path} is open to other users (mode {mode:04o}).", path=path, mode=mode),
-            _("chmod {wanted} {path}", wanted=private_mode, path=path),
+            _("chmod {wanted} {path}", wanted=private_mode, path=shell_path(path)),
         )
 
 
@@ -244,7 +245,10 @@ class PrivateFile(Generic[T]):
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise ConfigError(
                 _("{path} does not hold what it should: {error}.", path=path, error=error),
-                _("Repair it, or remove it to start with an empty one: rm {path}", path=path),
+                _(
+                    "Repair it, or remove it to start with an empty one: rm {path}",
+                    path=shell_path(path),
+                ),
             ) from error
 
     def _has_unknown_format(self, data: bytes) -> bool:
@@ -326,7 +330,7 @@ class PrivateLog(Generic[T]):
                 ),
                 _(
                     "Shorten it, or remove it to start with an empty one: rm {path}",
-                    path=self._path,
+                    path=shell_path(self._path),
                 ),
             )
         records: list[T] = []

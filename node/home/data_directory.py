@@ -91,6 +91,7 @@ from passby.node.home.atomic_files import (
     write_private,
 )
 from passby.node.home.corrupt_files import make_way
+from passby.node.home.shell_quoting import shell_path
 from passby.protocol.errors import ConfigError, DamagedError, LocalError, RemoteError
 from passby.protocol.i18n import gettext as _
 
@@ -242,7 +243,7 @@ class Home:
         if not (is_there(home.config_path) or is_there(home.worked_path)):
             raise ConfigError(
                 _("There is no passby home in {path}.", path=path),
-                _("Make one: passby init --home {path}", path=path),
+                _("Make one: passby init --home {path}", path=shell_path(path)),
             )
         for secret in (path, path / "keys", *home.key_paths):
             check_private(secret)

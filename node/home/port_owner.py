@@ -7,7 +7,6 @@ are root, it can only see processes of the current user.
 from __future__ import annotations
 
 import os
-import shlex
 import socket
 import struct
 import subprocess
@@ -16,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.home.data_directory import Home
+from passby.node.home.shell_quoting import shell_path
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -81,7 +81,7 @@ def explain_port_in_use(host: str, port: int, remedy: str) -> tuple[str, str]:
         ),
         _(
             "Stop that node with `{stop}`, or choose another port: `{remedy}`",
-            stop=f"passby down --home {shlex.quote(str(directory))}",
+            stop=f"passby down --home {shell_path(directory)}",
             remedy=remedy,
         ),
     )

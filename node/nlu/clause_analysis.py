@@ -16,12 +16,12 @@ from passby.node.nlu import slot_values
 from passby.node.nlu.keyword_intents import times_in
 from passby.node.nlu.parser import is_for_all, writing_of
 from passby.node.nlu.phrase_matcher import plain
+from passby.node.nlu.pickup_code import split_code
 from passby.node.nlu.slot_label_correction import relabelled
 from passby.node.nlu.tagger import TOKEN, network
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS
 from passby.node.parsing.money_words import CURRENCIES
-from passby.protocol.handover_secret import CODE_WORDS, is_code
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -245,42 +245,7 @@ def _amounts(labelled: Iterable[str]) -> Iterator[tuple[int, str]]:
             yield parsed.fields["amount"], parsed.fields.get("unit", "piece")
 
 
-_TO_ME: Final = frozenset({"me", "us", "mir", "uns"})
-_COPULAS: Final = frozenset(
-    {"is", "are", "was", "were", "ist", "sind", "war", "waren", "lauten", "zijn", "sont", "son"}
-)
-"""Forms of "to be", which introduce a handover code only after a word such as "code".
-
-Otherwise "it is *worth more than that*" would be taken for a code.
-"""
-
-
 def without_code(text: str) -> tuple[str, list[str]]:
-    """Split a four-word handover code off a sentence, and return the rest and the code.
-
-    If there is no code, returns the unchanged text and an empty list. Any four common words may
-    form a valid code, so they count only after an introduction such as "she says", or at the end of
-    the sentence after a comma or colon.
-    """
-    tokens = text.split()
-    bare = [plain(word) for word in tokens]
-    for start in range(len(tokens) - CODE_WORDS, 0, -1):
-        end = start + CODE_WORDS
-        has_cue = set(bare[max(start - 2, 0) : start]) & (known.TELLING - _COPULAS)
-        is_introduced = (
-            bare[start - 1] in known.TELLING | _TO_ME | _COPULAS
-            and has_cue
-            and (end == len(tokens) or tokens[end - 1][-1] in ",.;")
-        )
-        is_last = end == len(tokens) and tokens[start - 1][-1] in ",:"
-        if not (is_introduced or is_last) or not is_code(bare[start:end]):
-            continue
-        preceding = tokens[:start]
-        if not is_introduced and is_for_all(" ".join(preceding)):
-            break  # a listing's description: "I need a tent: large blue family good"
-        if is_introduced:  # also drop the introduction: "…, her words are", "… and he said"
-            parts = re.split(r"(?i)[,;.] | (?:and|und|en|et) ", " ".join(preceding))
-            preceding = preceding[: -len(parts[-1].split())] if parts[1:] else preceding[:-1]
-        rest = " ".join([*preceding, *tokens[end:]])
-        return re.sub(r"(?i)(?:[ ,;:.]+(?:and|und|en|et)?)$", "", rest), bare[start:end]
-    return text, []
+    """Return a sentence without its handover code, and the code. See `pickup_code.split_code`."""
+    split = split_code(text)
+    return split.rest, list(split.code)

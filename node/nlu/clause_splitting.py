@@ -15,10 +15,11 @@ from passby.node.nlu import reply_words as known
 from passby.node.nlu import slot_values
 from passby.node.nlu.action_argv import StepLine, line_for
 from passby.node.nlu.action_ranking import StepChoice, choices
-from passby.node.nlu.clause_analysis import Clause, clause_of, without_code
+from passby.node.nlu.clause_analysis import Clause, clause_of
 from passby.node.nlu.parse_result import Question
-from passby.node.nlu.parser import PUBLISHED, read
+from passby.node.nlu.parser import PUBLISHED, is_for_all, read
 from passby.node.nlu.phrase_matcher import plain
+from passby.node.nlu.pickup_code import CODE_STEPS, bare_code, split_code, step_of
 from passby.node.nlu.slot_values import ARTICLES
 from passby.node.nlu.time_slots import when
 from passby.node.parsing.limits import SENTENCE_MAX
@@ -26,7 +27,7 @@ from passby.node.parsing.word_table_loader import words
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from passby.node.nlu.action_ranking import Situation
     from passby.node.nlu.dialogue_context import Subject
@@ -98,18 +99,25 @@ def steps_in(text: str, around: Situation) -> list[Part]:
     if len(text) > SENTENCE_MAX:
         return []
     around = around._replace(same=cache(around.same))
-    if parts := _per_person(text, around):
+    names = {name for subject in around.subjects for name in (subject.name, subject.who)}
+    awaited = [subject for subject in around.subjects if subject.steps & CODE_STEPS]
+    text, code, step, is_sure = split_code(
+        text, names, lambda rest: _step_of(rest, awaited, around)
+    )
+    if code and step != "receive":
+        # Without a trade that awaits a code, the command for the step explains what is wrong.
+        parts = _with_code(text, code, step, around) if awaited else []
+    elif not is_sure:
+        return []
+    elif parts := _per_person(text, around):
         return parts
-    code: list[str] = []
-    if any(subject.steps & _CODE_ACTIONS for subject in around.subjects):
-        text, code = without_code(text)
-    parts = _split(text, around, None, JOINTS_MAX)
-    if code:
-        parts = _with_code(parts, text, code, around)
+    else:
+        parts = _split(text, around, None, JOINTS_MAX)
+        if awaited and parts and (code := bare_code(text, names)):
+            return [_code_or_sentence(parts, code, around)]
     return [expanded for part in parts for expanded in _expanded(part, parts, around)]
 
 
-_CODE_ACTIONS: Final = words("handover return")
 PEOPLE_MAX: Final = 6
 """Maximum length of a list of names. The sentence is parsed once for each name."""
 _LISTED: Final = re.compile(
@@ -483,49 +491,82 @@ _COMMAND_VERBS: Final = words(
 )
 
 
-def _with_code(parts: list[Part], text: str, code: list[str], situation: Situation) -> list[Part]:
-    """Add the handover code to the `handover` and `return` candidates of a sentence.
+def _step_of(text: str, awaited: list[Subject], situation: Situation) -> str:
+    """Return the step that a sentence reports, like `step_of`, but considering the open trades.
+
+    `awaited` are the trades that wait for a code. Naming just the person or item of one is enough.
+    """
+    if (step := step_of(text)) or not awaited or not text or is_told_to(text):
+        return step
+    typed = set(map(plain, text.split())) - ARTICLES - _BETWEEN
+    for subject in awaited:
+        if typed and typed <= set(map(plain, f"{subject.who} {subject.name}".split())):
+            return min(subject.steps & CODE_STEPS)
+    steps = (part.found[0].step for part in _split(text, situation, None, JOINTS_MAX))
+    return next((step for step in steps if step in CODE_STEPS), "")
+
+
+def _with_code(text: str, code: Sequence[str], step: str, situation: Situation) -> list[Part]:
+    """Interpret a sentence from which a handover code was removed, and add the code to it.
 
     If no clause is clearly a handover or return, the whole sentence is reinterpreted as one. Only
-    payments, ratings and actions on other items are then kept as further clauses.
+    payments, ratings and actions on other items are then kept as further clauses. Returns [] if no
+    open trade can take the code.
+
+    Args:
+        text: the rest of the sentence, which may be empty.
+        code: the code's words.
+        step: the step that `text` reports, or "" if it reports none.
+        situation: the user's trades, conversations and listings.
     """
-    if not any(part.is_sure and part.found[0].step in _CODE_ACTIONS for part in parts):
-        clause = clause_of(text or code[0], situation.home)
+    parts = _split(text, situation, None, JOINTS_MAX)
+    if not any(part.is_sure and part.found[0].step in CODE_STEPS for part in parts):
+        clause = clause_of(text, situation.home) or clause_of("code", situation.home)
         assert clause is not None
         forced = clause._replace(
-            deeds=dict.fromkeys(clause.deeds, 0.0) | dict.fromkeys(_CODE_ACTIONS, 1.0)
+            deeds=dict.fromkeys(clause.deeds, 0.0) | dict.fromkeys(CODE_STEPS, 1.0),
+            things=clause.things if parts else [],
         )
-        handover_part = _interpret_clause(
-            forced._replace(things=clause.things if text else []), situation, None
-        )
-        if (
-            not handover_part.is_sure
-            and len(clause.people) == 1
-            and handover_part.found[0].step == "handover"
-        ):
+        candidates = choices(forced, situation, None)
+        found = [
+            candidate
+            for candidate in candidates
+            if candidate.step in CODE_STEPS and candidate.subject and candidate.told.line
+        ][:CHOICES_MAX]
+        if not found:
+            return []
+        rivals = [rival for rival in found[1:] if rival.likely * AHEAD > found[0].likely]
+        handover_part = Part(clause, [found[0], *rivals], is_sure=not rivals)
+        if rivals and len(clause.people) == 1 and found[0].step == "handover":
             # If the person has several trades, the command finds the one that matches the code.
-            command = StepLine(
-                ["handover", *min(clause.people).split(), *code], handover_part.found[0].told.about
-            )
+            line = ["handover", *min(clause.people).split(), *code]
+            command = StepLine(line, found[0].told.about)
             handover_part = Part(
-                clause,
-                [handover_part.found[0]._replace(step="at_door", told=command)],
-                is_sure=True,
+                clause, [found[0]._replace(step="at_door", told=command)], is_sure=True
             )
         others = [
             part
             for part in parts
-            if part.found[0].step in _AFTER_HANDOVER or _is_about_other_item(part, handover_part)
+            if part.found[0].step in _AFTER_HANDOVER
+            or (len(parts) > 1 and _is_about_other_item(part, handover_part))
         ]
         covers_all_items = len(clause.things) <= 1 + sum(len(part.said.things) for part in others)
-        parts = [
-            handover_part._replace(is_sure=handover_part.is_sure and covers_all_items),
-            *others,
-        ]
+        # "sell the lamp, code …" and "tell Bo the code is …" ask for something else.
+        is_other_action = not step and bool(parts) and (is_told_to(text) or is_for_all(text))
+        if is_other_action:
+            return []
+        is_sure = handover_part.is_sure and covers_all_items
+        parts = [handover_part._replace(is_sure=is_sure), *others]
     return [
         part._replace(found=[_with_code_option(candidate, code) for candidate in part.found])
         for part in parts
     ]
+
+
+def _code_or_sentence(parts: list[Part], code: Sequence[str], situation: Situation) -> Part:
+    """Let the user choose whether four list words without any other text are a code."""
+    as_code = [found for part in _with_code("", code, "", situation) for found in part.found]
+    return Part(parts[0].said, [*as_code, parts[0].found[0]], is_sure=False)
 
 
 _AFTER_HANDOVER: Final = words("got_paid rate")
@@ -538,8 +579,8 @@ def _is_about_other_item(part: Part, handover_part: Part) -> bool:
     return is_other and best.said >= SAID_MIN and not best.told.is_words
 
 
-def _with_code_option(candidate: StepChoice, code: list[str]) -> StepChoice:
-    if candidate.step not in _CODE_ACTIONS or not candidate.told.line:
+def _with_code_option(candidate: StepChoice, code: Sequence[str]) -> StepChoice:
+    if candidate.step not in CODE_STEPS or not candidate.told.line:
         return candidate
     return candidate._replace(
         told=candidate.told._replace(line=[*candidate.told.line, "--code", " ".join(code)])

@@ -13,8 +13,8 @@ from passby.node.nlu.clause_splitting import ANSWERING, ASKING, EXCEPT, SAID_SUR
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS
 from passby.node.nlu.dispatch import OF_THE_READER
 from passby.node.nlu.phrase_matcher import plain
+from passby.node.nlu.pickup_code import CODE_STEPS
 from passby.node.parsing.word_table_loader import words
-from passby.protocol.handover_secret import CODE_WORDS, is_code
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -33,12 +33,13 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
         parts: the contextual interpretation, from `steps_in`.
         commands: the names of all CLI commands.
     """
-    if _would_drop_code(found, parts):
-        return []
     if len(parts) != 1:
         return parts
     (part,), command = parts, found.line[0] if found.line else ""
     best, first = part.found[0], plain(part.words.split()[0])
+    if "--code" in best.told.line:
+        # The command itself tries the code on every trade that fits the typed name.
+        return [] if first in CODE_STEPS and first in commands and found.is_sure else parts
     if EXCEPT.search(part.words) and best.step in ("accept", "decline"):
         return parts  # a context-free command would act on the person who is excluded
     if is_told_to(part.words):
@@ -58,8 +59,6 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
             )
         )
         return parts if part.said.people and (may_be_answer or is_named) else []
-    if "--code" in best.told.line:
-        return [] if first in commands else parts
     is_lot = best.subject is not None and best.subject.kind in STEPS_OF_LOTS
     has_text = is_lot and "--text" in best.told.line[2:3]
     if part.is_sure and (has_text or best.step in ("matches", "state")):
@@ -90,20 +89,6 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
         candidate.told.line for candidate in (part.found[:1] if part.is_sure else part.found)
     )
     return parts if has_line else []
-
-
-def _would_drop_code(action: ResolvedAction, parts: list[Part]) -> bool:
-    """Return whether the contextual parse would lose a handover code that the user typed.
-
-    Applies if the sentence is clearly a `handover` or `return` command. A code consists of random
-    words, which can make the sentence look like a message or a date.
-    """
-    return (
-        action.is_sure
-        and action.line[:1] in (("handover",), ("return",))
-        and is_code(action.line[1:][-CODE_WORDS:])
-        and not any("--code" in part.found[0].told.line for part in parts)
-    )
 
 
 _AMBIGUOUS_COMMANDS: Final = words("give say")

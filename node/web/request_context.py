@@ -24,6 +24,7 @@ from passby.node.idle_scheduling import collect_when_idle
 from passby.node.manifest import Slot, web_uis
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
+from passby.node.parsing.typed_text import escape_undecodable
 from passby.node.trust.invite_link import Invite
 from passby.node.web.form_html_rewriting import refill_rejected_form, without_forbidden
 from passby.node.web.http_base import SentForm
@@ -222,6 +223,7 @@ class RequestContext:
             status = status_of(self.refused)
             error_html = self.piece("refusal", error=shown_error(self.refused))
             text = refill_rejected_form(text, self.sent_to, self.form, error_html)
+        text = escape_undecodable(text)  # a page may show the data directory's path
         return HTMLResponse(text if self.is_owner else without_forbidden(text, self.may), status)
 
     async def call(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:

@@ -5,7 +5,6 @@ The kind of a file is recognised by its content, not by its name. No private key
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
@@ -23,6 +22,7 @@ from passby.node.features.audit.options import DATABASE_NAME
 from passby.node.features.audit.proof_bundle import MAGIC as BUNDLE_MAGIC
 from passby.node.features.audit.read_only_database import InspectionReader, open_database
 from passby.node.home.data_directory import Home
+from passby.node.home.shell_quoting import shell_path
 from passby.protocol.errors import DamagedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
 
@@ -158,4 +158,4 @@ def _damage_hint(file: Path, source: LedgerSource | None) -> str:
 
 def command_on(command: str, *paths: Path) -> str:
     """Return a command line for a hint, with `paths` quoted for the shell and without `--home`."""
-    return " ".join([program(), command, *(shlex.quote(str(path)) for path in paths)])
+    return " ".join([program(), command, *map(shell_path, paths)])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -13,6 +12,7 @@ from passby.node.cli.file_arguments import FILE
 from passby.node.cli.framework import Session, clean, command
 from passby.node.features.audit.bundle_file import read_bundle
 from passby.node.features.audit.options import refuse_overwriting, source_option
+from passby.node.home.shell_quoting import shell_path
 from passby.protocol.errors import DamagedError, RefusedError, RemoteError
 from passby.protocol.i18n import gettext as _
 
@@ -112,7 +112,7 @@ def _summary_lines(result: dict[str, Any]) -> list[str]:
             proofs=proofs,
             bytes=result["bytes"],
         ),
-        _("Anybody can check it: passby audit --bundle {file}", file=shlex.quote(result["file"])),
+        _("Anybody can check it: passby audit --bundle {file}", file=shell_path(result["file"])),
     ]
 
 

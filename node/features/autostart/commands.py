@@ -17,6 +17,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, command
+from passby.node.cli.text_streams import use_utf8_output
 from passby.node.features.autostart.service_files import (
     DAEMON_MEMORY_MAX,
     HOST_MEMORY_MAX,
@@ -61,6 +62,7 @@ def autostart_command(session: Session, *, what: str, system: bool) -> None:
     if _is_mac():
         _manage_launchd(session, what)
         return
+    use_utf8_output()
     name = unit_name(home.path, default_path())
     text = unit_text(
         Path(sys.executable), home.path, _systemd_version(), memory_max=_memory_max(home)

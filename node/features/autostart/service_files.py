@@ -55,7 +55,7 @@ def unit_name(home: Path, default: Path) -> str:
     """
     if home == default:
         return "passby.service"
-    return f"passby-{hashlib.sha256(str(home).encode()).hexdigest()[:8]}.service"
+    return f"passby-{hashlib.sha256(os.fsencode(home)).hexdigest()[:8]}.service"
 
 
 def unit_text(
@@ -94,6 +94,13 @@ def _unit(kind: str, python: Path, home: Path, version: int, memory_max: int) ->
 
     If a guest's node uses too much memory, only that process is killed, not the whole service.
     """
+    try:
+        home = Path(os.fsencode(home).decode())  # a unit file is UTF-8 in any locale
+    except UnicodeDecodeError:
+        raise LocalError(
+            _("systemd needs a path in UTF-8, and {path} is not.", path=home),
+            _("Rename the folder, and try again."),
+        ) from None
     argv = [str(python), "-P", "-m", "passby.node.cli", "up", "--json", "--home", str(home)]
     restart_policy = (
         "RestartSec=2\nRestartSteps=8\nRestartMaxDelaySec=300"

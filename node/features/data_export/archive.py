@@ -15,7 +15,6 @@ from __future__ import annotations
 import csv
 import json
 import os
-import shlex
 import shutil
 import tempfile
 import time
@@ -41,9 +40,11 @@ from passby.node.features.data_export.record_text import (
 )
 from passby.node.features.data_export.trade_receipt import receipt
 from passby.node.home.atomic_files import place_to_write
+from passby.node.home.shell_quoting import shell_path
 from passby.node.parsing.csv_escaping import cell, text_cell
 from passby.node.parsing.lot_row_export import photo_name
 from passby.node.parsing.times import local_zone
+from passby.node.parsing.typed_text import escape_undecodable
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -120,9 +121,7 @@ def _export_path(session: Session, target: Path | None) -> Path:
         path_in_cwd = Path.cwd() / name
         question = _("Write it into the folder where you are, as {path}?", path=path_in_cwd)
         if not session.can_ask:
-            raise UsageError(
-                question, session.line(shlex.join(["export", "everything", str(path_in_cwd)]))
-            )
+            raise UsageError(question, session.line(f"export everything {shell_path(path_in_cwd)}"))
         click.confirm(question, abort=True)
         return path_in_cwd
     return target
@@ -150,7 +149,10 @@ def _write_zip(folder: Path, path: Path) -> None:
         ZipFile(out, "w", ZIP_DEFLATED) as archive,
     ):
         for file in files:
-            archive.write(file, Path(path.stem) / file.relative_to(folder))
+            archive.write(
+                file,
+                Path(escape_undecodable(path.stem).replace("\\", "_")) / file.relative_to(folder),
+            )
     zip_path.replace(path)
 
 

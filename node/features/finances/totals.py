@@ -22,6 +22,7 @@ from passby.ledger.open_lots import said_in
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_json import own_debts, own_trades, shown_debt
+from passby.node.home.shell_quoting import shell_text
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.prices import show_money
 from passby.node.parsing.times import from_ms as moment_at
@@ -119,7 +120,7 @@ class TotalsApi(ApiComponent):
         short_id = trade.id.hex()[:8]
         if debt.is_refund and not is_creditor:
             money = show_money(debt.minor, debt.currency)
-            command = f"passby refund {short_id} {money}"
+            command = f"passby refund {short_id} {shell_text(money)}"
         elif not is_creditor or debt.is_refund:
             command = f"passby trade show {short_id}"
         elif debt.is_due:

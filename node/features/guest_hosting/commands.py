@@ -12,6 +12,7 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean
 from passby.node.features.autostart.commands import has_unit
 from passby.node.features.autostart.service_files import SYSTEM_HOME
+from passby.node.home.shell_quoting import shell_word
 from passby.node.home.tls_certificate import guests_origin
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
@@ -312,7 +313,10 @@ def host_remove(session: Session, *, name: tuple[str, ...]) -> None:
         if time.monotonic() > deadline_s:
             raise LocalError(
                 _("{name}’s node has not ended yet.", name=guest_name),
-                _("Try it again: {command}", command=session.line(f"host remove {guest_name}")),
+                _(
+                    "Try it again: {command}",
+                    command=session.line(f"host remove {shell_word(guest_name)}"),
+                ),
             )
         time.sleep(_POLL_INTERVAL_S)
     archive_path = guests.put_away(guest_name, formatting.now_ms())

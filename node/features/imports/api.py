@@ -10,7 +10,6 @@ database records which listing each imported row became.
 from __future__ import annotations
 
 import os
-import shlex
 from collections.abc import AsyncIterable  # needed at run time: routes are bound from annotations
 from functools import partial
 from typing import TYPE_CHECKING, Annotated
@@ -19,7 +18,9 @@ from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
+from passby.node.home.shell_quoting import shell_path
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
+from passby.node.parsing.typed_text import escape_undecodable
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import use_catalogue
@@ -136,9 +137,9 @@ class ImportsFeature(NodeFeature):
         with use_catalogue(catalogue(self._service.language())):
             text = _(
                 "Nothing of {file} is published. {doubt} If it is goods: `passby import {path}`",
-                file=file.name,
+                file=escape_undecodable(file.name),
                 doubt=_(doubt),
-                path=shlex.quote(str(file)),
+                path=shell_path(file),
             )
         identifier = notice_id("file", os.fsencode(file), doubt)
         self._service.notices.add(Notice(identifier, "rule", shortened(text), self._node.clock()))

@@ -15,6 +15,8 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, taken_photos, unreadable
 from passby.node.cli.framework import Session, clean, command, used_alone
 from passby.node.features.items.document_commands import document_in, take_in_document
+from passby.node.home.shell_quoting import shell_path
+from passby.node.parsing.typed_text import escape_undecodable
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
@@ -129,18 +131,18 @@ def _load_export(
                 "The program asks for an API key.",
                 _(
                     "Make one in its settings, and put it into a file: {command}",
-                    command=session.line(f"thing import {clean(files[0])} --key-file FILE"),
+                    command=session.line(f"thing import {shell_path(files[0])} --key-file FILE"),
                 ),
             )
         endpoint = resolve_endpoint(files[0], at_home=at_home)
         return download_export(endpoint, _read_bytes(key_file).decode("ascii", "replace").strip())
     paths = [Path(file).expanduser() for file in files]
     if len(paths) == 1:
-        return paths[0].name, _read_bytes(paths[0])
+        return escape_undecodable(paths[0].name), _read_bytes(paths[0])
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         for number, path in enumerate(paths):
-            archive.writestr(f"{number}/{path.name}", _read_bytes(path))
+            archive.writestr(f"{number}/{escape_undecodable(path.name)}", _read_bytes(path))
     return "export.zip", buffer.getvalue()
 
 

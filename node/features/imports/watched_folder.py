@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import logging
+import os
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, Final, NamedTuple, cast
+from urllib.parse import unquote_to_bytes
 
 import trio
 
@@ -29,6 +31,7 @@ from passby.node.home.config import Config
 from passby.node.market.limits import LISTED_FOR_S
 from passby.node.parsing.amounts import Measure
 from passby.node.parsing.times import local_zone
+from passby.node.parsing.typed_text import escape_undecodable, is_undecodable
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -142,7 +145,7 @@ class WatchedFolders:
         # Treat a file as deleted only after two polls, by when a renamed file has been imported.
         for path in self._imported.keys() - files.keys() - previous.keys():
             del self._imported[path]
-            await self._stock.sync(str(path), [], whole=True)
+            await self._stock.sync(escape_undecodable(str(path)), [], whole=True)
 
     async def _import_file(self, path: Path, config: Config) -> None:
         try:
@@ -160,9 +163,9 @@ class WatchedFolders:
             self._on_withheld(path, parsed.doubt)
             return
         await self._add_photos(path, parsed)
-        beginning = await self._stock.begin(str(path), keys)
+        beginning = await self._stock.begin(escape_undecodable(str(path)), keys)
         results = await self._stock.sync(
-            str(path),
+            escape_undecodable(str(path)),
             parsed.rows,
             whole=parsed.whole,
             still=parsed.still,
@@ -195,12 +198,23 @@ class WatchedFolders:
     look = poll
 
 
+_FILE_URI: Final = "file://"
+
+
+def folder_setting(folder: Path) -> str:
+    """Return a folder as a `stock_folder` value: a path, or a file URI if TOML cannot hold it."""
+    path = folder.absolute()
+    return path.as_uri() if is_undecodable(str(path)) else str(path)
+
+
 def stock_files_in(named: str) -> dict[Path, FileStamp] | None:
     """Return the stock files in the folder `named` with their modification times and sizes.
 
     Returns at most the first `STOCK_FILES_MAX` files by name, or None if the folder is unreadable.
     """
-    folder = Path(named).expanduser()
+    is_uri = named.startswith(_FILE_URI)
+    folder = Path(os.fsdecode(unquote_to_bytes(named[len(_FILE_URI) :])) if is_uri else named)
+    folder = folder.expanduser()
     try:
         paths = sorted(
             path

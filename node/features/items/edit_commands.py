@@ -21,6 +21,7 @@ from passby.node.cli.resolve_names import thing_in, which
 from passby.node.features.items.input_vocabulary import FILLING, OF, TOWARDS
 from passby.node.features.items.standards.item_draft import bought_thing
 from passby.node.features.items.terminal_output import fact_lines, much_of, name_of
+from passby.node.home.shell_quoting import shell_word
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -88,7 +89,10 @@ def _item_from_code(session: Session, words: Sequence[str]) -> dict[str, Any] | 
     if not rest and not scan["facts"]:
         raise UsageError(
             "It is not known what this is called.",
-            _("Say it yourself: {command}", command=session.line(f"thing add jam '{clean(code)}'")),
+            _(
+                "Say it yourself: {command}",
+                command=session.line(f"thing add jam {shell_word(code)}"),
+            ),
         )
     return _item_from_scan(scan | {"facts": {"name": rest.strip(" ,")} if rest else scan["facts"]})
 

@@ -10,6 +10,7 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.resolve_names import thing_in, which
 from passby.node.features.makers.api import MakersFeature
+from passby.node.home.shell_quoting import shell_text
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -80,7 +81,9 @@ def _item_lines(session: Session, notice: dict[str, Any], thing: dict[str, Any])
         line += f"\n      {caveat}"
     answer = thing["answer"]
     if answer is None:
-        answer_command = session.line(f"thing answer {short_id} {_('Where can I bring it?')}")
+        answer_command = session.line(
+            f"thing answer {short_id} {shell_text(_('Where can I bring it?'))}"
+        )
         return (
             [line, f"      {_('to answer:')} {answer_command}"]
             if notice["takes_answers"]

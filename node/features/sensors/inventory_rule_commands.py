@@ -11,6 +11,7 @@ from passby.node.cli.framework import CommandGroup, Session, agree, clean
 from passby.node.cli.price_prompt import accept_hint, accept_price_option
 from passby.node.cli.resolve_names import can_be_done
 from passby.node.features.sensors.api import rule_json
+from passby.node.home.shell_quoting import shell_text
 from passby.protocol.errors import NotRunningError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -77,7 +78,7 @@ def _missing_item_hint(session: Session, added: dict[str, Any]) -> list[str]:
         return []
     if can_be_done(session, "owned", thing.split()):
         return []
-    line = session.line(f"thing add {thing}")
+    line = session.line(f"thing add {shell_text(thing)}")
     return [_("It watches nothing yet. Write down what you have: {line}", line=line)]
 
 
