@@ -10,6 +10,7 @@ from __future__ import annotations
 import codecs
 import io
 import sys
+from contextlib import suppress
 from typing import Final
 
 _APPROXIMATE: Final = "passby-approximate"
@@ -38,7 +39,8 @@ def configure_streams() -> None:
         (sys.stderr, _APPROXIMATE),
     ):
         if isinstance(stream, io.TextIOWrapper):
-            stream.reconfigure(errors=handler)
+            with suppress(io.UnsupportedOperation):  # the caller has already read from stdin
+                stream.reconfigure(errors=handler)
 
 
 def use_utf8_output() -> None:
@@ -58,7 +60,7 @@ def _approximate(error: UnicodeError) -> tuple[str | bytes, int]:
     replacement = "".join(
         part if part.isascii() else _ASCII_FORMS.get(part, "?")
         for part in unicodedata.normalize("NFKD", char)
-        if unicodedata.category(part) not in ("Mn", "Cf")
+        if part.isprintable() and not unicodedata.combining(part)
     )
     return replacement, error.start + 1
 

@@ -98,7 +98,7 @@ def _unit(kind: str, python: Path, home: Path, version: int, memory_max: int) ->
         home = Path(os.fsencode(home).decode())  # a unit file is UTF-8 in any locale
     except UnicodeDecodeError:
         raise LocalError(
-            _("systemd needs a path in UTF-8, and {path} is not.", path=home),
+            _("The path {path} is not valid UTF-8, which systemd requires.", path=home),
             _("Rename the folder, and try again."),
         ) from None
     argv = [str(python), "-P", "-m", "passby.node.cli", "up", "--json", "--home", str(home)]
