@@ -16,7 +16,7 @@ SENTENCE_MAX: Final = 400
 The name and each of the other parts can have up to 120 characters.
 """
 
-FREE_TEXT_MAX: Final = 4096
+FREE_TEXT_MAX: Final = 8192
 """Maximum length in characters of any typed text, checked before the text is looked at.
 
 It leaves room for the longest description or message and the words around it. Most fields have a

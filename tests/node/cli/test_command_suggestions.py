@@ -213,8 +213,10 @@ def test_the_words_of_the_door_are_never_published(pair: Pair, capsys: Capture) 
     until(lambda: anna.says(capsys, "trade", "show", "tent")["legs"][0]["committed"])
     # "holiday" is also a time, and these are nobody's words.
     line = "give bo the tent, the words are pepper guilt turkey holiday"
-    said, way = refused(anna, capsys, line)[:2]
+    assert "not the receiver's code" in refused(anna, capsys, line)[0]
+    _, way = refused(anna, capsys, "sell tent for 3 euro, code pepper guilt turkey holiday")
+    assert "handover pepper guilt turkey holiday" in way
+    said, way = refused(anna, capsys, "give tent pegs pepper guilt turkey holiday")[:2]
     assert "nothing is published" in said
-    assert "handover" in way
-    assert "pepper guilt turkey holiday" in way
+    assert "handover pepper guilt turkey holiday" in way
     assert "pepper" not in told(bo, capsys, "book")
