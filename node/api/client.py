@@ -11,6 +11,7 @@ import json
 import socket
 from typing import TYPE_CHECKING, Any, Final
 
+from passby.node.parsing.typed_text import check_decodable
 from passby.protocol.errors import (
     ChangedError,
     ConfigError,
@@ -251,11 +252,14 @@ class Client:
             for key, value in (query or {}).items()
             if value is not None
         }
+        check_decodable(" ".join([path, *params.values()]))
         if params:
             from urllib.parse import urlencode
 
             path += "?" + urlencode(params)
         data = body if isinstance(body, bytes) else json.dumps(body).encode() if body else b""
+        if isinstance(body, dict) and b"\\udc" in data:
+            _check_strings(body)
         head = (
             f"{method} {path} HTTP/1.1\r\nHost: passby\r\nConnection: close\r\n"
             f"Accept-Language: {current_language()}\r\n"
@@ -305,6 +309,15 @@ class Client:
                 "It may be overloaded; try again in a moment.",
             ) from None
         return sock
+
+
+def _check_strings(value: Any) -> None:
+    """Raise `UsageError` if a JSON value has an undecodable string, which JSON cannot carry."""
+    if isinstance(value, str):
+        check_decodable(value)
+    elif isinstance(value, dict | list | tuple):
+        for item in value.values() if isinstance(value, dict) else value:
+            _check_strings(item)
 
 
 def _strip_timestamps(body: Any) -> Any:

@@ -22,6 +22,7 @@ from starlette.responses import Response
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.feature import features, int_query_parameters, parameter_types_of, route_of
 from passby.node.parsing.json_value import Json
+from passby.node.parsing.typed_text import check_length
 from passby.node.participant import Participant
 from passby.node.storage.chains import CALL
 from passby.protocol.errors import Exit, LocalError, UsageError
@@ -198,12 +199,26 @@ def validate_arguments(ability: Callable[..., Any], *ids: str, **said: Any) -> d
     body_param = _struct_parameter(
         {name: param_type for name, param_type in param_types.items() if name not in path_args}
     )
+    _check_texts(said)
     with _decode_errors_as_usage():
         if body_param:
             return path_args | {body_param: msgspec.convert(said, param_types[body_param])}
         return path_args | {
             name: msgspec.convert(value, param_types[name]) for name, value in said.items()
         }
+
+
+_ENCODED_FIELDS: Final = frozenset({"statement", "certificate", "found"})
+"""Request fields that hold machine-made data instead of typed text, and have their own limits."""
+
+
+def _check_texts(fields: Mapping[str, Any]) -> None:
+    """Raise `UsageError` if a request has a text that is longer than `FREE_TEXT_MAX`."""
+    for name, value in fields.items():
+        if isinstance(value, msgspec.Struct):
+            _check_texts(msgspec.structs.asdict(value))
+        elif isinstance(value, str) and name not in _ENCODED_FIELDS:
+            check_length(value)
 
 
 def _parse_int(name: str, text: str) -> int:
@@ -274,6 +289,7 @@ def _make_handler(
             param: request.path_params[param]
             for param in param_types.keys() - non_path_types.keys()
         }
+        _check_texts(path_args | arguments)
         answer: HttpAnswer = getattr(find(component), name)(**path_args, **arguments)
         return answer
 

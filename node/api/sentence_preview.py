@@ -58,6 +58,7 @@ from passby.node.parsing.shelf_life import (
     total_original_minor,
 )
 from passby.node.parsing.times import local_zone, parse_until, parse_window
+from passby.node.parsing.typed_text import check_length
 from passby.node.parsing.unknown_price import without_unknown_price
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -131,6 +132,7 @@ class ParsePreviewApi(RunningApiComponent):
 
     def _parse_listing(self, body: UnderstandBody) -> tuple[Json, SuggestPriceBody | None]:
         """Return the response, and the goods to price if the offer needs a suggestion."""
+        check_length(body.words)
         parser = _InputParser(self._running.config(), self._node.clock(), body.measure)
         words = with_hour(" ".join(body.words.split()))
         rest, on_the_way = take_on_the_way(words) if body.side == "request" else (words, "")

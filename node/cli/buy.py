@@ -25,6 +25,7 @@ from passby.node.cli.resolve_names import can_be_done, which
 from passby.node.cli.search_listings import found_otherwise
 from passby.node.cli.trade_prompts import anyway_option, question, tell_known
 from passby.node.cli.trade_steps import ask_for
+from passby.node.home.shell_quoting import shell_text
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.display_formatting import with_weekdays
 from passby.node.parsing.ids import is_id
@@ -173,7 +174,7 @@ def _check_loan_period(session: Session, lot: dict[str, Any], text: str | None) 
         end = (
             formatting.span(times.lent_s) if times.lent_s and not span else formatting.day(until_ms)
         )
-        later_line = shlex.join(["later", lot["name"] or "", end])
+        later_line = f"later {shell_text(lot['name'] or '')} {shlex.quote(end)}"
         session.note(
             _(
                 "It is {loan}, and “{words}” is longer: its owner can agree to that only after "
@@ -282,7 +283,7 @@ def _lot(
     if is_lent and offers:
         for_sale, offers = offers[0], [offer for offer in offers if offer["lent_s"]]
         if not offers:
-            ask_line = f"ask {formatting.short(for_sale['id'])} {_('can I borrow it?')}"
+            ask_line = f"ask {formatting.short(for_sale['id'])} {shell_text(_('can I borrow it?'))}"
             raise RefusedError(
                 _("That is for sale, and not lent: {what}.", what=_line(for_sale)),
                 _("To ask its owner: {command}", command=session.line(ask_line)),
@@ -298,7 +299,7 @@ def _lot(
             if error.exit_code != Exit.REFUSED or not offers or (is_sure and offers[1:]):
                 raise
     if offers[1:]:
-        find_line = session.line(f"find {' '.join(words)}")
+        find_line = session.line(f"find {shell_text(words)}")
         session.note(
             _(
                 "{count} found, the best is below. See all: {more}",
@@ -365,7 +366,7 @@ def _answered(session: Session, lot: dict[str, Any], quantity: int | None) -> di
     if lot["price"]["minor"] == 0 and lot.get("swap"):
         raise RefusedError(
             _("“{name}” is no gift: its owner wants something for it.", name=lot["name"]),
-            session.line(shlex.join(["swap", "YOURS", "for", lot["name"]])),
+            session.line(f"swap YOURS for {shell_text(lot['name'])}"),
         )
     return None
 

@@ -22,8 +22,10 @@ import click
 from passby.node.cli.offer_fast_path import program
 from passby.node.feature import parameter_types_of, route_of
 from passby.node.home.data_directory import Home, default_path, told_by_environment
+from passby.node.home.shell_quoting import shell_path
 from passby.node.i18n.catalogue import ENGLISH
 from passby.node.manifest import CommandHook, manifests
+from passby.node.parsing.typed_text import check_decodable, check_length
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
@@ -145,15 +147,34 @@ def agree(question: str, *, default: bool = False) -> None:
     click.get_current_context().meta[UNSEEN] = None
 
 
+_PATHS_IN_TEXT: Final = re.compile(r"export|watch|maker.mint|sensor.add|thing.(?:export|scan)")
+"""Matches commands whose arguments may be either words or a file's path."""
+_LONG_LISTS: Final = frozenset({"files", "serials"})
+"""Parameters that list paths or serial numbers, and so are not limited like typed text."""
+
+
 class Command(LocalisedCommand):
     """A click command whose help ends with usage examples."""
 
     examples: tuple[str, ...] = ()
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the arguments, saving them under `TYPED` so that hints can repeat the command."""
+        """Parse the arguments, saving them under `TYPED` so that hints can repeat the command.
+
+        Raises:
+            UsageError: a text argument is too long, or is invalid in the locale's encoding.
+        """
         ctx.meta[TYPED] = _without_home(args)
-        return super().parse_args(ctx, args)
+        unparsed = super().parse_args(ctx, args)
+        takes_paths = _PATHS_IN_TEXT.fullmatch(ctx.command_path.partition(" ")[2])
+        for parameter in self.params:
+            if parameter.type is click.STRING and parameter.name not in _LONG_LISTS:
+                value = ctx.params.get(parameter.name or "") or ""
+                text = " ".join(value) if isinstance(value, tuple) else str(value)
+                check_length(text)
+                if not (takes_paths and isinstance(parameter, click.Argument)):
+                    check_decodable(text)
+        return unparsed
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the epilogue and the usage examples below the options."""
@@ -217,6 +238,10 @@ ELSEWHERE: Final = ("init", "backup", "device add", "witness key")
 
 Hints suggest running these commands on a different data directory from the current one.
 """
+_COMMAND_IN_HINT: Final = re.compile(
+    r"(?m)(?<=`)passby ([^`]+)(?=`)|(?:^|(?<=: ))passby (\w(?:(?![.,;] )[^`>|\n])*)(?<!\.)$"
+)
+"""Matches a command in backquotes, or one that ends a line and has no prose or redirection."""
 
 
 class Session:
@@ -349,22 +374,28 @@ class Session:
         directory.
         """
         home = self.told or told_by_environment()
-        return f"{program()} {command}" + (f" --home {home}" if home else "")
+        option = f" --home {shell_path(home)}" if home else ""
+        # Anything after "--" is an argument, so the option then has to come first.
+        if " -- " in command:
+            return f"{program()}{option} {command}"
+        return f"{program()} {command}{option}"
 
     def addressed(self, hint: str) -> str:
-        """Rewrite the backquoted `passby` commands in a hint so that they use this data directory.
+        """Rewrite the `passby` commands in a hint so that they use this data directory.
 
-        Commands that already have `--home`, and those in `ELSEWHERE`, are left unchanged.
+        A command must be in backquotes, or run to the end of its line. Commands that already have
+        `--home`, and those in `ELSEWHERE`, are left unchanged.
         """
-        return re.sub(
-            r"`passby ([^`]+)`",
-            lambda match: (
-                match[0]
-                if match[1].startswith(ELSEWHERE) or " --home " in match[1]
-                else f"`{self.line(match[1])}`"
-            ),
-            hint,
-        )
+        from passby.node.cli.command_table import COMMANDS, UNLISTED
+
+        def rewritten(match: re.Match[str]) -> str:
+            command = match[1] or match[2]
+            is_command = match[1] or command.split()[0] in {*COMMANDS, *UNLISTED}
+            if not is_command or command.startswith(ELSEWHERE) or "--home " in command:
+                return match[0]
+            return self.line(command)
+
+        return _COMMAND_IN_HINT.sub(rewritten, hint)
 
     def out(self, answer: Any, lines: Callable[[], list[str]]) -> None:
         """Print `answer` as one line of JSON with `--json`, or else the text from `lines()`."""
@@ -438,7 +469,7 @@ def command(name: str, *examples: str) -> Callable[[F], Command]:
             try:
                 return function(session, **given)
             except LocalError as error:
-                error.hint = session.addressed(error.hint)
+                error.hint = session.addressed(_(error.hint))
                 raise
 
         click_command = click.command(name, cls=Command)(run)

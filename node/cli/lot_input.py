@@ -31,6 +31,7 @@ from passby.node.cli.price_prompt import agreed_price, typed_price, with_origina
 from passby.node.cli.render_lots import named, price_of
 from passby.node.cli.resolve_names import NamedThing, can_be_done, number_chosen, retyped
 from passby.node.cli.sentence_confirmation import show_first
+from passby.node.home.shell_quoting import shell_text
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.ambiguity import AmbiguousInput, habits_of
 from passby.node.parsing.lot_fields import FIELDS, terms_json
@@ -344,7 +345,7 @@ def _check_can_ask_price(session: Session, words: Sequence[str]) -> None:
         return
     question = _("What does it cost?")
     priced_line = retyped(session, words, [*words, "for", "5", "euro"])
-    raise UsageError(question, f"{priced_line}\n{session.line('give ' + ' '.join(words))}")
+    raise UsageError(question, f"{priced_line}\n{session.line('give ' + shell_text(words))}")
 
 
 def _loan_text(side: str, sentence: Sentence) -> str | None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -27,6 +26,7 @@ from passby.node.cli.price_prompt import suggestion_options
 from passby.node.cli.render_lots import match_lines, price_of, said_of, together_lines
 from passby.node.cli.resolve_names import are_several_ids, is_named, which
 from passby.node.cli.trade_state_text import day
+from passby.node.home.shell_quoting import shell_text
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -245,7 +245,7 @@ def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
         # An inventory item that was never listed, as in "I sold my bike for 40 euro".
         raise RefusedError(
             _("That is not on offer. If it is gone, note it:"),
-            session.line(f"thing sold {shlex.join(lot)}"),
+            session.line(f"thing sold {shell_text(lot)}"),
         )
     if are_several_ids(lot):
         lot_ids = list(dict.fromkeys(map(session.identity, lot)))
@@ -417,7 +417,9 @@ def _for_sale_hint(session: Session, matches: list[dict[str, Any]]) -> str:
         "{who} sells one for {price}. To ask whether it can be borrowed: {command}",
         who=formatting.who(offer.get("author_name"), offer["author"]),
         price=price_of(offer),
-        command=session.line(f"ask {formatting.short(offer['id'])} {_('can I borrow it?')}"),
+        command=session.line(
+            f"ask {formatting.short(offer['id'])} {shell_text(_('can I borrow it?'))}"
+        ),
     )
 
 
@@ -490,7 +492,7 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
             owner=owner,
         )
         if not session.can_ask:
-            retry_line = session.line(f"offer --mine {' '.join(words)}")
+            retry_line = session.line(f"offer --mine {shell_text(words)}")
             raise UsageError(question, _("If so: {command}", command=retry_line))
         agree(question)
         return

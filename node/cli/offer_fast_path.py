@@ -12,6 +12,8 @@ import sys
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
+from passby.node.home.shell_quoting import shell_path
+
 if TYPE_CHECKING:
     from pathlib import Path
 
@@ -85,12 +87,11 @@ def _tell(path: Path, parsed: dict[str, Any], result: dict[str, Any], *, is_told
 
     text = (path / "config.toml").read_text("utf-8")
     language_match = re.search(r'(?m)^language *= *"([^"]+)"', text)
-    home = f" --home {path}" if is_told else ""
-    edit_template = f"{program()} edit {result['id'][:8]} {{}}{home}"
+    home = f" --home {shell_path(path)}" if is_told else ""
     with use_catalogue(catalogue(language_match[1] if language_match else system_language())):
         lines = [
             _("On offer: {what}.", what=", ".join(parsed["understood"])),
             *parsed["notes"],
-            f"  {_('to change it')}  {edit_template.format(_('10% cheaper'))}",
+            f"  {_('to change it')}  {program()} edit {result['id'][:8]} {_('10% cheaper')}{home}",
         ]
     sys.stdout.write("".join(f"{line}\n" for line in lines))

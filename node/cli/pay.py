@@ -15,6 +15,7 @@ from passby.node.cli.messages import payment_lines
 from passby.node.cli.option_parsers import price_in
 from passby.node.cli.resolve_names import can_be_done, which
 from passby.node.cli.trade_state_text import seen
+from passby.node.home.shell_quoting import shell_text
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
@@ -53,7 +54,7 @@ def how_to_pay(session: Session, trade: dict[str, Any]) -> list[str]:
         )
         lines.append(_("You owe {who} {price} for {thing}.", who=seller, price=price, thing=name))
         if not instructions:
-            ask_line = session.line(f"say {formatting.short(trade['id'])} how shall I pay?")
+            ask_line = session.line(f"say {formatting.short(trade['id'])} 'how shall I pay?'")
             lines.append(_("Pay in cash when you meet, or ask: {line}", line=ask_line))
     lines += instructions
     for seller in dict.fromkeys(
@@ -142,7 +143,8 @@ def refund_command(session: Session, *, words: tuple[str, ...], reason: str | No
     ):
         # A recorded refund cannot be retracted, so never guess the sum.
         line = session.line(
-            f"refund {formatting.short(trade['id'])} {formatting.money(refundable_minor, currency)}"
+            f"refund {formatting.short(trade['id'])} "
+            + shell_text(formatting.money(refundable_minor, currency))
         )
         raise UsageError(
             _("You got {money} for it.", money=formatting.money(refundable_minor, currency)), line

@@ -12,6 +12,7 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import Session, clean, command, command_hooks, used_alone
 from passby.node.cli.resolve_names import which_person
+from passby.node.home.shell_quoting import shell_word
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -210,7 +211,7 @@ def invite_command(session: Session, *, drawn: bool, plain: bool, picture: Path 
         import segno
 
         segno.make(link, error="l").terminal(compact=True)
-        click.echo(_("Your neighbour types: passby join {link}", link=link), err=True)
+        click.echo(_("Your neighbour types: passby join {link}", link=shell_word(link)), err=True)
 
 
 @command("vouch", "passby vouch Ben", "passby vouch 4be1f0a2 --off", "passby vouch --list")

@@ -21,6 +21,7 @@ from passby.node.cli.render_lots import (
     together_lines,
 )
 from passby.node.cli.resolve_names import can_be_done, which
+from passby.node.home.shell_quoting import shell_text
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.lot_fields import FIELDS, Kind
@@ -247,7 +248,7 @@ def _book_lines(
 
 def _search_hints(session: Session, words: tuple[str, ...], *, is_there: bool) -> list[str]:
     """Return hints to publish a request and, if the search found nothing, to save the search."""
-    phrase = " ".join(words)
+    phrase = shell_text(words)
     request = session.line(f"request {phrase}")
     if is_there:
         return [_("Not what you look for? Ask your neighbours: {command}", command=request)]
@@ -530,7 +531,7 @@ def carriers_command(session: Session, *, lot: tuple[str, ...]) -> None:
 
 def _lines(session: Session, goods: dict[str, Any], carriers: list[dict[str, Any]]) -> list[str]:
     short_id, owner = formatting.short(goods["id"]), listed_by(goods)
-    ask_line = session.line(f"ask {short_id} {_('can you bring it to me?')}")
+    ask_line = session.line(f"ask {short_id} {shell_text(_('can you bring it to me?'))}")
     return [
         _("To ask {owner} to bring it: {command}", owner=owner, command=ask_line),
         *(

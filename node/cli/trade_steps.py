@@ -368,7 +368,7 @@ def return_command(session: Session, *, words: tuple[str, ...], code: str | None
     if code is None:
         current = session.get(f"/v1/trades/{trade}")
         if current["role"] == "lister":
-            session.out(current, lambda: [said_at_return(current)])
+            session.out(current, lambda: [session.addressed(said_at_return(current))])
             return
         code = asked_at_door(session, current)
     _take_step(session, trade, "return", {"code": " ".join(code.lower().split())})

@@ -26,6 +26,7 @@ from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.root_group import unexpected
 from passby.node.home.atomic_files import is_there
 from passby.node.home.data_directory import Home, default_path
+from passby.node.home.shell_quoting import shell_word
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
@@ -130,7 +131,7 @@ def _refuse_discovery_change(session: Session, options: dict[str, object]) -> No
             typed = typed_value(requested).replace(" ", "")  # one shell word
             raise UsageError(
                 _("This option applies only when passby is set up for the first time."),
-                session.line(f"config set {key} {typed}"),
+                session.line(f"config set {key} {shell_word(typed)}"),
             )
 
 
@@ -189,7 +190,8 @@ def _create_home(session: Session, name: str, place: str, settings: dict[str, ob
 
     if not place:
         place = session.ask(
-            "Where you live (town, quarter or postcode)", session.line(f"start {name} Haarlem")
+            "Where you live (town, quarter or postcode)",
+            session.line(f"start {shell_word(name)} Haarlem"),
         )
     cell = home_cell_at(session, place)
     config = first_config({"name": name, "cell": cell, "language": current_language(), **settings})

@@ -26,6 +26,7 @@ from passby.geo.limits import PLACES_FOUND_MAX
 from passby.geo.places.geocode import find_place, search_places
 from passby.geo.places.reverse_geocode import Place, Point, fold, nearest_place, town_around
 from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.shell_quoting import shell_word
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -99,7 +100,7 @@ class UnnamedPlaceError(UsageError):
     def __init__(self, name: str, typed: str) -> None:
         super().__init__(
             _("Where is {place}?", place=typed),
-            _("Say it once: `passby place add {name} PLACE`", name=name),
+            _("Say it once: `passby place add {name} PLACE`", name=shell_word(name)),
         )
         self.name = name
 

@@ -20,6 +20,7 @@ from passby.node.nlu.parse_result import Question, ReadSentence
 from passby.node.nlu.parser import KnownHere, likely_deed, read, says_one_of
 from passby.node.nlu.phrase_commands import SaidInstead, is_question, said_instead, without_manners
 from passby.node.nlu.phrase_matcher import ARTICLES, plain
+from passby.node.nlu.pickup_code import split_code, with_code
 from passby.node.nlu.time_slots import tells_time, when
 from passby.node.nlu.to_argv import line_of
 from passby.node.nlu.tokenizer import TypedWord, words_of
@@ -27,8 +28,10 @@ from passby.node.parsing.calendar_words import AT
 from passby.node.parsing.epoch_ms import from_ms
 from passby.node.parsing.former_price import split_former_prices
 from passby.node.parsing.journey_phrases import has_route, take_on_the_way
+from passby.node.parsing.limits import SENTENCE_MAX
 from passby.node.parsing.quantity_phrase import has_remainder
 from passby.node.parsing.shelf_life import split_shelf_life
+from passby.node.parsing.typed_text import is_undecodable
 from passby.node.parsing.unknown_price import without_unknown_price
 from passby.node.parsing.word_table_loader import words as listed
 
@@ -100,6 +103,14 @@ def meant(
         known: the node's currency, locale conventions and known names.
     """
     tokens = " ".join(words).split()
+    if is_undecodable(" ".join(tokens)):
+        return ResolvedAction()  # a path, or text that the command will reject
+    if len(" ".join(tokens)) > SENTENCE_MAX:
+        return _resolve_long_text(tokens, commands, now, known)
+    if (split := split_code(" ".join(tokens), (*known.things, *known.people))).code:
+        rest = meant(split.rest.split(), commands, now, known) if split.rest else ResolvedAction()
+        line, is_sure = with_code(rest.line, split)
+        return ResolvedAction(line, reading=rest.reading if is_sure else None, is_sure=is_sure)
     if (unpriced := _resolve_unpriced_offer(tokens, commands, now, known)) is not None:
         return unpriced
     if (verbatim := _resolve_verbatim_listing(tokens)) is not None:
@@ -125,6 +136,23 @@ def meant(
     return resolved
 
 
+def _resolve_long_text(
+    tokens: list[str], commands: Collection[str], now: Now, known: KnownHere
+) -> ResolvedAction:
+    """Resolve text that is too long to parse. Only a message can be, as in "tell Bo …"."""
+    head, tail = tokens[:_MESSAGE_HEAD_WORDS], tokens[_MESSAGE_HEAD_WORDS:]
+    match = said_instead(head, commands) if len(" ".join(head)) <= SENTENCE_MAX else None
+    if match and match.line[0] == "say" and match.line[-1].endswith(head[-1]):
+        return ResolvedAction((*match.line[:-1], " ".join([match.line[-1], *tail])))
+    question = read(" ".join(tokens), now, known)
+    is_command = tokens[0].casefold() in commands
+    return ResolvedAction(
+        question=question if isinstance(question, Question) and not is_command else None
+    )
+
+
+_MESSAGE_HEAD_WORDS: Final = 8
+"""Number of leading words of a long message that are searched for its verb and recipient."""
 _SELLING: Final = listed("offer sell selling verkaufe biete verkoop vends vendo")
 _CONDITIONAL: Final = listed("when whenever if once wenn sobald falls zodra quand cuando")
 """Words that make a sentence a rule, as in "sell the milk when it expires in two days"."""

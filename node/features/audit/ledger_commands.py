@@ -15,6 +15,7 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.option_parsers import change, limit_option
+from passby.node.cli.text_streams import use_utf8_output
 from passby.node.features.audit.compare_commands import compare_command
 from passby.node.features.audit.options import refuse_overwriting, source_option
 from passby.node.home.atomic_files import atomic_output
@@ -317,6 +318,7 @@ def ledger_export(session: Session, *, target: Path | None, source: Path | None 
         else:
             exported = stack.enter_context(closing(_export_offline(session, source)))
         if target is None:
+            use_utf8_output()
             for line in exported:
                 click.echo(line.decode(), nl=False)
             return

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 import sys
 import time
 from contextlib import ExitStack
@@ -17,7 +16,10 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import Session, clean, command, export_all, run_instead, used_alone
 from passby.node.cli.option_parsers import change, measure_of
+from passby.node.cli.text_streams import use_utf8_output
+from passby.node.home.shell_quoting import shell_path
 from passby.node.parsing.times import from_ms, local_zone, parse_until, parse_window
+from passby.node.parsing.typed_text import escape_undecodable
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -125,7 +127,7 @@ def import_command(
             "--all-of-it compares the whole file, and goes with no --from and no --again.",
             _(
                 "Like this: {command}",
-                command=session.line(f"import {shlex.quote(str(file))} --all-of-it"),
+                command=session.line(f"import {shell_path(file)} --all-of-it"),
             ),
         )
     from passby.node.features.imports.limits import STOCK_ROWS_MAX
@@ -174,7 +176,7 @@ def import_command(
     started_s = time.monotonic()
     upload = Upload(
         session,
-        None if again else str(file.absolute()),
+        None if again else escape_undecodable(str(file.absolute())),
         run_of(
             file,
             (mapped, constants, unit, until, reading.currency, reading.measure),
@@ -243,7 +245,9 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
 
         confirm_folder(session, folder)
     if folder is not None or off:
-        change(session, "stock_folder", "none" if off or folder is None else str(folder.absolute()))
+        from passby.node.features.imports.watched_folder import folder_setting
+
+        change(session, "stock_folder", "none" if off or folder is None else folder_setting(folder))
     watched = session.home.config().stock_folder
     session.out(
         {"folder": watched},
@@ -315,6 +319,7 @@ def export_command(
                 export_max=EXPORT_MAX,
             )
         )
+    use_utf8_output()
     if as_csv and not session.as_json:
         click.echo(table(lots, formatting.now_ms()), nl=False)
         return

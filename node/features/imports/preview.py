@@ -5,7 +5,6 @@ Publishing cannot be fully undone, because peers keep their copies of the listin
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -17,6 +16,8 @@ from passby.node.cli.framework import Session, clean
 from passby.node.cli.render_lots import named, price_of
 from passby.node.features.imports.readers import TableLots
 from passby.node.features.imports.readers.photo_paths import photo_file
+from passby.node.home.shell_quoting import shell_path
+from passby.node.parsing.typed_text import escape_undecodable
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -51,7 +52,7 @@ def confirm_file(
     doubt = table.doubt if table else ""
     lines = _preview_lines(file, lots, unread)
     if doubt and not (session.can_ask and lines):
-        line = session.line(f"import {shlex.quote(str(file))} --dry-run")
+        line = session.line(f"import {shell_path(file)} --dry-run")
         hint = _("See what it would offer: {line}\nIf that is right, use --yes.", line=line)
         raise RefusedError(_withheld_message(file, doubt), hint)
     if lines:
@@ -82,7 +83,7 @@ def confirm_folder(session: Session, folder: Path) -> None:
         except UsageError as error:
             session.note(clean(f"{file.name}: {_(error.message)}"))
             continue
-        request = {"source": str(file), "keys": [key for key, _ in parsed.rows]}
+        request = {"source": escape_undecodable(str(file)), "keys": [key for key, _ in parsed.rows]}
         if session.is_running and session.post("/v1/imports", request).get("known"):
             continue
         if parsed.doubt:

@@ -55,6 +55,7 @@ from passby.node.features.items.view_commands import (
     thing_list,
     thing_show,
 )
+from passby.node.home.shell_quoting import shell_text, shell_word
 from passby.node.manifest import manifests
 from passby.node.nlu.phrase_commands import line_meant
 from passby.node.parsing.compatibility import compatible_models
@@ -168,7 +169,7 @@ def _publish_offer(
         if len(target.rest) == 1 and target.rest[0].isdecimal():
             price, words = target.rest[0], words[:1]  # "thing offer drill 20"
         elif not is_dated and not session.can_ask and parse(words).price is None:
-            arguments = " ".join((target.id[:8], *target.rest))
+            arguments = f"{target.id[:8]} {shell_text(target.rest)}".rstrip()
             hint = session.line(f"thing offer {arguments} {_('5 euro')}")
             raise UsageError(_("What does it cost?"), hint)
     if not options["amount"] and (item["amount"], unit_of(item)) != (1, "H87"):
@@ -193,7 +194,9 @@ def _publish_offer(
             _(
                 "All your neighbours see it. To tell {who}: {command}",
                 who=person,
-                command=session.line(f"say {person} {_('I have something for you.')!r}"),
+                command=session.line(
+                    f"say {shell_text(person)} {shell_word(_('I have something for you.'))}"
+                ),
             )
         )
 

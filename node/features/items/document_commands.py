@@ -17,6 +17,7 @@ from passby.node.cli.file_arguments import FILE, unreadable, writing
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.peers import check_picture, save_qr
 from passby.node.cli.resolve_names import which
+from passby.node.cli.text_streams import use_utf8_output
 from passby.node.features.items.terminal_output import much_of, name_of
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -79,6 +80,7 @@ def thing_export(
     else:
         text = json.dumps(response["document"], ensure_ascii=False, indent=1)
     if path is None:
+        use_utf8_output()
         session.out(response.get("document", response), lambda: [text])
         return
     with writing(path):

@@ -15,6 +15,7 @@ from passby.node.cli.framework import CommandGroup, F, Session, clean
 from passby.node.cli.option_parsers import amount_option, moment_option, typed_gtin
 from passby.node.features.makers.api import MakersFeature
 from passby.node.features.makers.refill_command import maker_refill
+from passby.node.home.shell_quoting import shell_word
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -470,7 +471,9 @@ def maker_answers(session: Session, *, answer: str | None, text: tuple[str, ...]
     """
     if answer is not None:
         if not text:
-            raise UsageError("What do you reply?", session.line(f"maker answers {answer} 'Yes.'"))
+            raise UsageError(
+                "What do you reply?", session.line(f"maker answers {shell_word(answer)} 'Yes.'")
+            )
         result = session.call(MakersFeature.reply, session.identity(answer), " ".join(text))
         session.out(result, lambda: [_("Your reply is on its way.")])
         return

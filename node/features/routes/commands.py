@@ -135,6 +135,10 @@ def _waypoint(session: Session, text: str) -> dict[str, Any]:
     return {"name": place.name, "latitude": place.at[0], "longitude": place.at[1]}
 
 
+_TWO_PLACES_WORDS_MAX: Final = 10
+"""Maximum number of words that are tried as two places. Each split costs a place search."""
+
+
 def _split_places(session: Session, text: str) -> tuple[str, str] | None:
     """Split "Ripon Leeds" into two places, or return None for one place such as "Den Haag"."""
     from passby.node.home.named_places import OwnPlaces
@@ -150,7 +154,7 @@ def _split_places(session: Session, text: str) -> tuple[str, str] | None:
         return not place.note or folded(name) in folded(place.name)
 
     words = text.split()
-    if len(words) < 2 or is_place(text):
+    if not 2 <= len(words) <= _TWO_PLACES_WORDS_MAX or is_place(text):
         return None
     splits = (
         (" ".join(words[:index]).rstrip(" ,-"), " ".join(words[index:]).lstrip("- "))
