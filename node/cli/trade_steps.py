@@ -5,9 +5,8 @@ These are `propose`, `accept`, `handover`, `return`, `putback`, `receive`, `late
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any, TextIO
+from typing import TYPE_CHECKING, Any, TextIO
 
 import click
 
@@ -58,6 +57,9 @@ from passby.node.cli.trades import tell
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RecalledError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 CODE_FILE_MAX = 256
 """Maximum number of characters read from a `--code-file`, which holds a four-word code."""
@@ -374,7 +376,7 @@ def return_command(session: Session, *, words: tuple[str, ...], code: str | None
         current = session.get(f"/v1/trades/{trade}")
         if current["role"] == "lister":
             deposits = formatting.facts(deposit_facts(session, current))
-            session.out(current, lambda: [*deposits, said_at_return(current)])
+            session.out(current, lambda: [*deposits, session.addressed(said_at_return(current))])
             return
         code = asked_at_door(session, current)
     _take_step(session, trade, "return", {"code": " ".join(code.lower().split())})

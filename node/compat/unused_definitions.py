@@ -43,3 +43,11 @@ def wanted(
 ) -> BookLot:  # fmt: skip
     """Return the order book record for a request. Deprecated in favour of `to_book_lot`."""
     return to_book_lot(lot_id, author, at_ms, until_ms, remaining, request, kind)
+
+
+def leaves_open(words: str) -> bool:
+    """Return whether text is ambiguous in any context, as with "biweekly" or "or"."""
+    from passby.node.nlu.clarification import has_two_meanings
+
+    conjunctions = {"or", "oder", "of", "ou", "o"}
+    return has_two_meanings(words) or not conjunctions.isdisjoint(words.casefold().split())

@@ -8,11 +8,9 @@ name and amount, and can be parsed like the description of an offer.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
 from contextlib import suppress
-from datetime import tzinfo
 from fractions import Fraction
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from passby.node.parsing.amounts import Measure, parse_amount
 from passby.node.parsing.gtin import product_gtin
@@ -24,6 +22,10 @@ from passby.node.parsing.word_table_loader import either, lines_of, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from datetime import tzinfo
 
 
 class ParsedItem(NamedTuple):

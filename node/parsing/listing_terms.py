@@ -16,8 +16,14 @@ from passby.node.parsing.numbers import DIGITS
 from passby.node.parsing.sentence_money import is_side_price, money_in
 from passby.node.parsing.sentence_parts import GAP, cut
 from passby.node.parsing.sentence_per_person_limits import take_haggling
+from passby.node.parsing.sentence_to_lot import each_priced
 from passby.node.parsing.sentence_words import PLEDGES
-from passby.node.parsing.shelf_life import ShelfLife, quotes_masked, take_shelf_life
+from passby.node.parsing.shelf_life import (
+    ShelfLife,
+    quotes_masked,
+    split_shelf_life,
+    take_shelf_life,
+)
 from passby.node.parsing.unknown_price import without_unknown_price
 
 if TYPE_CHECKING:
@@ -71,6 +77,15 @@ def take_side_terms(
         rest = _rejoined(cut(rest, *pickup.span()))
     remarks = tuple(filter(None, (*former_prices, pickup and pickup[0], haggling)))
     return SideTerms(rest, shelf_life, deposit, remarks, on_the_way)
+
+
+def priced_items(text: str, now: Now) -> list[str]:
+    """Split "a toaster for 8 and a kettle for 6 euro" into one description per item.
+
+    Returns [] for a single item, also if a best-before date or a former price adds another sum.
+    """
+    is_one = split_shelf_life(text, now)[1] or split_former_prices(text)[1]
+    return [] if is_one else each_priced(text)
 
 
 _PER_WEEK: Final = re.compile(
