@@ -96,7 +96,7 @@ FURTHER: Final = {
         "rate": "trades",
     },
     "Trust and ledger": {"vouch": "peers", "reputation": "trades"},
-    "This program": {"read": "read", "version": "daemon", "health": "daemon"},
+    "This program": {"read": "read_command", "version": "daemon", "health": "daemon"},
 }
 """The commands that `passby --help` lists without a summary, including those of features."""
 

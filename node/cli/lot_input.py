@@ -331,6 +331,14 @@ def read_words(
     return until_clear(session, words, read, measure, about=f'"{name}" ' if name else "")
 
 
+def has_best_before(words: Sequence[str]) -> bool:
+    """Return whether a sentence has a phrase such as "expires in five weeks"."""
+    from passby.node.parsing.datetime_grammar import Now
+    from passby.node.parsing.shelf_life import split_shelf_life
+
+    return bool(split_shelf_life(" ".join(words), Now(formatting.now_ms(), local_zone(), None))[1])
+
+
 def until_clear(
     session: Session,
     words: Sequence[str],
