@@ -9,7 +9,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean, command
 from passby.node.cli.option_parsers import change
-from passby.node.cli.quotes import answer_facts
+from passby.node.cli.quotes import answer_lines
 from passby.node.cli.render_lots import listed_by, named, price_of
 from passby.node.cli.resolve_names import which
 from passby.protocol.errors import Exit, RefusedError
@@ -47,7 +47,7 @@ def _lines(session: Session, news: dict[str, Any]) -> list[str]:
     for notice in unseen:
         lines.append(f"  {formatting.moment(notice['at_ms'])}  {clean(notice['text'])}")
         if price := prices.get(notice["id"]):
-            lines += [f"  {line}" for line in formatting.facts(answer_facts(session, price))]
+            lines += [f"    {line}" for line in answer_lines(session, price)]
         elif notice.get("command"):
             lines.append(f"    {session.line(notice['command'].removeprefix('passby '))}")
     if any(notice["kind"] == "fits" for notice in unseen):

@@ -387,15 +387,14 @@ def quotes_command(session: Session) -> None:
     session.out(response, lines)
 
 
-def answer_facts(session: Session, message: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return the labelled commands that answer a received bid or quote."""
-    short_id, is_bid = formatting.short(message["id"]), message["kind"] == "bid"
-    accept = session.line(f"accept {short_id}") if is_bid else command_to_take(session, message)
-    return [
-        (_("to accept"), accept),
-        (_("to counter"), session.line(f"counter {short_id}")),
-        (_("to decline"), session.line(f"cancel {short_id}") if is_bid else ""),
-    ]
+def answer_lines(session: Session, message: dict[str, Any]) -> list[str]:
+    """Return the command that accepts a received bid or quote, followed by the alternatives."""
+    short_id = formatting.short(message["id"])
+    counter = _("or make a counter-offer: {command}", command=session.line(f"counter {short_id}"))
+    if message["kind"] != "bid":
+        return [command_to_take(session, message), counter]
+    decline = _("or decline: {command}", command=session.line(f"cancel {short_id}"))
+    return [session.line(f"accept {short_id}"), counter, decline]
 
 
 def command_to_take(session: Session, quote: dict[str, Any]) -> str:

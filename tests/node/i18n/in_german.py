@@ -124,12 +124,7 @@ class Street:
         (folder / "lager.csv").write_text("name,amount,price\nSofa,1,4 EUR\n")
         anna = homes[0]
         wait_for("the last yes", lambda: _is_carried(anna))
-        codes = [
-            home.get(f"/v1/trades/{one['id']}")
-            for home in homes
-            for one in home.get("/v1/trades")["trades"]
-        ]
-        said = " ".join(re.findall(r'code": "([^"]+)"', json.dumps(codes)))
+        said = " ".join(word for home in homes for word in _code_words(home))
         kinds = " ".join(called(kind, "de") or "" for kind in names_in(""))
         self.own = frozenset(_WORD.findall(f"{said} {TABLES['own']} {kinds}"))
         """What people have typed themselves, the four words of the door, German categories."""
@@ -157,7 +152,9 @@ class Street:
             for fault in faults_in(
                 f"{home.name}'s `{line[:30]}`",
                 printed(home.home.path, line),
-                self.own | _NAMES.get(line.partition(" ")[0], frozenset()),
+                self.own
+                | _NAMES.get(line.partition(" ")[0], frozenset())
+                | (_code_words(home) if line == "news" else frozenset()),
             )
         ]
 
@@ -168,6 +165,12 @@ class Street:
             reader.go()
         assert len(readers[0].pages) > len(every_state.STORIES)
         return [fault for reader in readers for fault in reader.english]
+
+
+def _code_words(home: LocalNode) -> frozenset[str]:
+    """Return the words of the node's current pickup and return codes, which are always English."""
+    trades = [home.get(f"/v1/trades/{trade['id']}") for trade in home.get("/v1/trades")["trades"]]
+    return frozenset(" ".join(re.findall(r'code": "([^"]+)"', json.dumps(trades))).split())
 
 
 def _is_carried(home: LocalNode) -> bool:
