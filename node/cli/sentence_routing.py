@@ -120,7 +120,7 @@ def line_of(args: list[str], home: Path | None = None) -> list[str]:
         return [first, *args[1:]]
     if _has_id(args) and (is_command or first in ALIASES):
         return [*([first] if is_command else ALIASES[first]), *args[1:]]
-    if first == "buy" and _is_on_the_way(args[1:end]):
+    if first == "buy" and (_is_on_the_way(args[1:end]) or _has_interval(args[1:end])):
         return [first, *args[1:]]
     line = _parse_to_command(first, args[:end], home)
     return [*(own_list(line) or line), *args[end:]]
@@ -142,6 +142,12 @@ def _is_on_the_way(words: list[str]) -> bool:
     from passby.node.parsing.journey_phrases import take_on_the_way  # loads word lists
 
     return bool(take_on_the_way(" ".join(words))[1])
+
+
+def _has_interval(words: list[str]) -> bool:
+    from passby.node.cli.recurring_order import has_interval  # loads word lists
+
+    return has_interval(words) and not is_rule(["buy", *words])
 
 
 def _options(args: list[str]) -> set[str]:

@@ -41,6 +41,13 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
     best, first = part.found[0], plain(part.words.split()[0])
     if EXCEPT.search(part.words) and best.step in ("accept", "decline"):
         return parts  # a context-free command would act on the person who is excluded
+    is_total = "--paid" in found.line and all("--paid" in one.told.line for one in part.found[:2])
+    if (
+        command in ("pay", "receive")
+        and not part.is_sure
+        and (is_total or found.line[-1] in ("all", "--all"))
+    ):
+        return []  # the command can settle several trades at once
     if is_told_to(part.words):
         may_be_answer = not part.is_sure and best.step in ANSWERING
         # Without context, `ask` cannot find a trade, and `say` cannot find a person with whom there

@@ -74,6 +74,12 @@ def _line(parsed: ReadSentence, unconsumed: set[str], text: str) -> list[str] | 
     if parsed.do == "dispute" and parsed.values.keys() & {"thing", "who"}:
         unconsumed.clear()  # the forwarded text contains all fields
         return ["dispute", " ".join(_target_args(parsed)).strip(), text]
+    is_payment = parsed.do in ("paid", "got_paid") and parsed.values.keys() == {"who"}
+    if is_payment and re.search(r"(?i)\b(?:all|everything|alles)\b", text):
+        if first == ["paid"]:  # the command works out who owes whom
+            return ["receive", "--money", *_target_args(parsed), "all"]
+        command = ["pay"] if parsed.do == "paid" else ["receive", "--money"]
+        return [*command, *_target_args(parsed), "--all"]
     item_words = parsed.words.get("thing", "").casefold().split()
     is_theirs = "who" in parsed.values or (item_words and item_words[0] in _DEFINITE_WORDS)
     # with a price limit, it is a request
