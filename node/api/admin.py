@@ -18,7 +18,7 @@ from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_json import shown_trade
 from passby.node.feature import route
 from passby.node.home.browser_sessions import BrowserSession, Scope
-from passby.node.home.config import KEYS, typed_value
+from passby.node.home.config import KEYS, shown_value, typed_value
 from passby.node.home.data_directory import Home
 from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
 from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
@@ -96,7 +96,7 @@ class AdminApi(RunningApiComponent):
         config = self._home.config()
         return {
             "settings": [
-                {"key": key, "value": typed_value(getattr(config, key)), "meaning": meaning}
+                {"key": key, "value": typed_value(shown_value(config, key)), "meaning": meaning}
                 for key, meaning in KEYS.items()
             ]
         }
@@ -114,7 +114,7 @@ class AdminApi(RunningApiComponent):
             normalised = home_cell(OwnPlaces.of(self._home).find(normalised).cell)
         self._home.change_setting(key, normalised)
         self._running.heed_settings()
-        new_value = typed_value(getattr(self._running.settings, key))
+        new_value = typed_value(shown_value(self._running.settings, key))
         return {"key": key, "value": new_value, "meaning": KEYS[key]}
 
     @route("GET /v1/devices")

@@ -102,12 +102,12 @@ config_command.examples = ("passby config set currency GBP",)
 @click.argument("key", required=False)
 def config_get(session: Session, *, key: str | None) -> None:
     """Show one setting, or all of them."""
-    from passby.node.home.config import KEYS, nearest, typed_value
+    from passby.node.home.config import KEYS, nearest, shown_value, typed_value
 
     config = session.home.chosen()  # not the fallback to the last working settings
     if key is not None and key not in KEYS:
         raise UsageError(_("There is no setting {key!r}.", key=key), nearest(key))
-    values = {name: getattr(config, name) for name in ([key] if key else KEYS)}
+    values = {name: shown_value(config, name) for name in ([key] if key else KEYS)}
     session.out(
         values,
         lambda: (
@@ -128,22 +128,29 @@ def config_get(session: Session, *, key: str | None) -> None:
 def config_set(session: Session, *, key: str, value: str) -> None:
     """Change one setting.
 
-    Separate several values with commas; `none` removes the setting.
+    Separate several values with commas; `none` removes the setting. For `ntfy_auth`, the value
+    `-` reads the secret from standard input.
     """
-    from passby.node.home.config import AT_ONCE, typed_value
+    from passby.node.home.config import AT_ONCE, shown_value, typed_value
 
     home = session.home
+    if key == "ntfy_auth" and value == "-":  # keeps the secret out of the shell's history
+        value = (
+            click.prompt(_("Access token or USER:PASSWORD"), hide_input=True, err=True)
+            if session.can_ask
+            else click.get_text_stream("stdin").readline().rstrip("\r\n")
+        )
     change(session, key, value)
     if key in AT_ONCE and home.daemon_pid() is not None:
         with suppress(LocalError):  # a starting or stopping node reads the file at startup
             session.post("/v1/settings", {"key": key, "value": value})
     session.out(
-        {key: getattr(home.config(), key)},
+        {key: shown_value(home.config(), key)},
         lambda: [
             _(
                 "{key} is {value} now.",
                 key=key,
-                value=typed_value(getattr(home.config(), key)) or _("not set"),
+                value=typed_value(shown_value(home.config(), key)) or _("not set"),
             )
         ],
     )

@@ -56,6 +56,8 @@ _PublicAddress = Annotated[
 _Subnet = Annotated[str, Meta(pattern=r"^[0-9A-Fa-f.:]{2,45}(/[0-9]{1,3})?\Z")]
 PushService = Annotated[str, Meta(max_length=200, pattern=r"^https?://[a-z0-9.-]+(:[0-9]{1,5})?\Z")]
 _TOPIC: Final = r"^https?://[a-z0-9.-]+(:[0-9]{1,5})?/[\w-]{1,64}\Z"
+_NTFY_AUTH: Final = r"^([!-9;-~]+|[^:\x00-\x1f\x7f]*:[^\x00-\x1f\x7f]+)\Z"
+"""Matches an access token, or USER:PASSWORD."""
 _HTTPS: Final = r"^https://[a-z0-9.-]+(:\d{1,5})?\Z"
 
 
@@ -119,6 +121,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     ntfy: (
         Annotated[str, Meta(max_length=500, pattern=r"^https?://[^/\s@?#]+/[\w-]{1,64}\Z")] | None
     ) = None
+    ntfy_auth: Annotated[str, Meta(max_length=500, pattern=_NTFY_AUTH)] | None = None
     ntfy_details: bool = True
     offers_max: Annotated[int, Meta(ge=0, le=1_000_000)] = 0
     metrics: Annotated[str, Meta(pattern=r"^(off|\d{1,3}(\.\d{1,3}){3}:\d{1,5})\Z")] = "off"
@@ -137,6 +140,17 @@ AT_ONCE: Final = frozenset(
     }
 )
 """The settings that a running node applies without a restart."""
+_CREDENTIALS: Final = frozenset({"ntfy_auth"})
+"""The settings whose values are never displayed."""
+_NEVER_QUOTED: Final = _CREDENTIALS | {"ntfy"}
+"""The settings whose invalid values are left out of error messages. A URL may hold a password."""
+_MASK: Final = "********"
+
+
+def shown_value(config: Config, key: str) -> object:
+    """Return the value of a setting for display, with a mask in place of a password or token."""
+    value = getattr(config, key)
+    return _MASK if value and key in _CREDENTIALS else value
 
 
 def _allowed_values(key: str) -> str:
@@ -215,9 +229,10 @@ def _convert(fields: dict[str, Any], where: str) -> Config:
                 _("{where}: {key} is missing.", where=where, key=key),
                 _("Add {key}: {allowed}.", key=key, allowed=_allowed_values(key)),
             ) from None
+        detail = f" ({fields[key]!r})." if key in fields else f": {error}."
         raise ConfigError(
             _("{where}: {value} does not fit", where=where, value=key or _("a value"))
-            + (f" ({fields[key]!r})." if key in fields else f": {error}."),
+            + ("." if key in _NEVER_QUOTED else detail),
             (
                 _("`{key}` is {allowed}.", key=key, allowed=_allowed_values(key))
                 if key in KEYS
@@ -339,10 +354,39 @@ def with_value(text: str, key: str, typed: str) -> str:
         raise UsageError(_("There is no key {key!r}.", key=key), nearest(key))
     if any("\ud800" <= letter <= "\udfff" for letter in typed):
         # Surrogates stand for undecodable bytes, which TOML cannot represent.
-        raise UsageError(
-            _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            _("It is {allowed}.", allowed=_allowed_values(key)),
-        )
+        raise _invalid_value(key, typed)
+    if key in _CREDENTIALS and typed == _MASK:
+        return text  # a client has sent back the value that it was shown
+    return _with_ntfy_topic(text, typed) if key == "ntfy" else _with_value(text, key, typed)
+
+
+def _invalid_value(key: str, typed: str) -> UsageError:
+    return UsageError(
+        _("That is not a valid value for `{key}`.", key=key)
+        if key in _NEVER_QUOTED
+        else _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
+        _("It is {allowed}.", allowed=_allowed_values(key)),
+    )
+
+
+def _with_ntfy_topic(text: str, typed: str) -> str:
+    """Set `ntfy`, and move any credentials in the URL to `ntfy_auth`.
+
+    A change of server clears `ntfy_auth`, so that one server never receives another's token.
+    """
+    from passby.node.home.ntfy_settings import check_topic, server_of, split_credentials
+
+    url, auth = split_credentials(typed)
+    edited = _with_value(text, "ntfy", url)
+    old, new_url = parse(text, strict=False), parse(edited, strict=False).ntfy
+    if new_url is not None:
+        check_topic(new_url)
+    if auth or (old.ntfy_auth and old.ntfy and server_of(old.ntfy) != server_of(url)):
+        return _with_value(edited, "ntfy_auth", auth or "none")
+    return edited
+
+
+def _with_value(text: str, key: str, typed: str) -> str:
     config = parse(text, strict=False)
     # Banks print an IBAN in groups, some of them with non-breaking spaces.
     value = _parse_value(key, " ".join(typed.upper().split()) if key == "pay_to" else typed)
@@ -360,10 +404,7 @@ def with_value(text: str, key: str, typed: str) -> str:
     try:
         expected = _convert({**_as_dict(config), key: value}, "config.toml")
     except ConfigError:
-        raise UsageError(
-            _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            _("It is {allowed}.", allowed=_allowed_values(key)),
-        ) from None
+        raise _invalid_value(key, typed) from None
     line = f"# {key} =" if value is None else f"{key} = {_toml_value(value)}"
     pattern = re.compile(rf"^[ \t]*(?:#[ \t]*)?{key}[ \t]*=.*$", re.MULTILINE)
     edited, count = pattern.subn(lambda _: line, text, count=1)

@@ -415,6 +415,7 @@ _FIXED_SETTINGS: Final[dict[str, Any]] = {
     "certificate_key": None,
     "push_services": (),
     "ntfy": None,
+    "ntfy_auth": None,
     "ntfy_details": True,
     "metrics": "off",
     "guests": "off",

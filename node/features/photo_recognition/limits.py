@@ -9,6 +9,10 @@ FETCHED: Final = 371_585_336
 """Number of bytes downloaded for the photo model. The quantised model takes 100 MB on disk."""
 HUB_SILENT_S: Final = 30
 """Socket timeout for the model download, unless HF_HUB_DOWNLOAD_TIMEOUT overrides it."""
+HUB_RETRY_PAUSES_S: Final = (1, 2, 4, 8, 8)
+"""Pauses before consecutive retries of the download. Any progress starts the sequence again."""
+HUB_RETRY_AFTER_MAX_S: Final = 300
+"""Longest `Retry-After` delay that the download waits for. The hub's rate limits last 5 minutes."""
 FETCH_WITHIN_S: Final = 4 * 3600
 """Timeout for the whole model download, enough at 256 kbit/s. A partial download is kept."""
 LOOK_WITHIN_S: Final = 90
@@ -31,3 +35,7 @@ class Failed(IntEnum):
     CHECKSUM = 14
     DISK = 15
     DAMAGED = 16
+    INTERRUPTED = 17
+    BUSY = 18
+    NOT_FOUND = 19
+    CA_BUNDLE = 20

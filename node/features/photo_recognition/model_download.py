@@ -3,7 +3,7 @@
     python -m passby.node.features.photo_recognition.model_download FILE
 
 Only two byte ranges of the hub's safetensors file are requested: the header and the vision encoder.
-They are appended to a `.part` file next to FILE, so a later run can resume an interrupted download.
+They are appended to a `.part` file next to FILE, so an interrupted download resumes where it stopped.
 Once the checksum matches, the weight matrices are quantised to one byte per weight and written to
 FILE. The hub sees this machine's IP address. No access token is sent.
 
@@ -17,18 +17,25 @@ import fcntl
 import hashlib
 import json
 import os
+import re
 import shutil
 import ssl
 import sys
+import time
 from collections.abc import Iterator
 from http import HTTPStatus
-from http.client import HTTPException
+from http.client import HTTPException, InvalidURL
 from pathlib import Path
-from typing import Any, Final, NamedTuple
-from urllib.error import HTTPError
+from typing import Any, BinaryIO, Final, NamedTuple
+from urllib.error import HTTPError, URLError
 from urllib.request import Request, urlopen
 
-from passby.node.features.photo_recognition.limits import HUB_SILENT_S, Failed
+from passby.node.features.photo_recognition.limits import (
+    HUB_RETRY_AFTER_MAX_S,
+    HUB_RETRY_PAUSES_S,
+    HUB_SILENT_S,
+    Failed,
+)
 
 
 class HubFile(NamedTuple):
@@ -64,10 +71,20 @@ HUB: Final = HubFile(
     "7a3f735ec6fbcd13e8692385668ca17ef1c64852245c14b629e357adb95e598a",
 )
 _CHUNK_BYTES: Final = 2**20
+_BUSY_STATUSES: Final = frozenset({408, 429, 500, 502, 503, 504})
+_MISSING_STATUSES: Final = frozenset({404, 410})
 
 
 class FetchError(Exception):
     """The model download failed. The exception's argument is the `Failed` exit code."""
+
+
+class _TransientError(FetchError):
+    """A failure that a retry may overcome, after at least `retry_after_s` seconds."""
+
+    def __init__(self, cause: Failed, retry_after_s: int = 0) -> None:
+        super().__init__(cause)
+        self.retry_after_s = retry_after_s
 
 
 def fetch(file: Path, source: HubFile = HUB) -> None:
@@ -98,14 +115,7 @@ def _fetch(file: Path, source: HubFile) -> None:
         with part.open("a+b") as partial_file:
             if shutil.disk_usage(part).free < 2 * source.fetched - partial_file.tell():
                 raise FetchError(Failed.DISK)
-            while (downloaded := partial_file.tell()) < source.fetched:
-                weights_offset = downloaded - source.head_end
-                byte_range = (
-                    (downloaded, source.head_end)
-                    if weights_offset < 0
-                    else (source.half_at + weights_offset, source.size)
-                )
-                partial_file.writelines(_download_range(source, *byte_range))
+            _download_rest(source, partial_file)
             partial_file.seek(0)
             if hashlib.file_digest(partial_file, "sha256").hexdigest() != source.sha256:
                 part.unlink()
@@ -119,41 +129,92 @@ def _fetch(file: Path, source: HubFile) -> None:
     part.unlink()
 
 
+def _download_rest(source: HubFile, partial_file: BinaryIO) -> None:
+    """Append the missing bytes to `partial_file`, retrying after transient failures."""
+    pauses_s, has_answered = iter(HUB_RETRY_PAUSES_S), False
+    while (downloaded := partial_file.tell()) < source.fetched:
+        weights_offset = downloaded - source.head_end
+        byte_range = (
+            (downloaded, source.head_end)
+            if weights_offset < 0
+            else (source.half_at + weights_offset, source.size)
+        )
+        try:
+            partial_file.writelines(_download_range(source, *byte_range))
+        except _TransientError as error:
+            has_answered |= error.args[0] is not Failed.UNREACHED
+            if partial_file.tell() > downloaded:
+                pauses_s = iter(HUB_RETRY_PAUSES_S)
+            pause_s = next(pauses_s, None)
+            # If the server was never reached, this computer is probably offline: report it at once.
+            if not has_answered or pause_s is None or error.retry_after_s > HUB_RETRY_AFTER_MAX_S:
+                raise
+            partial_file.flush()  # the node reports the file's size as the progress
+            time.sleep(max(pause_s, error.retry_after_s))
+        else:
+            pauses_s, has_answered = iter(HUB_RETRY_PAUSES_S), True
+
+
 def _download_range(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
     """Download and yield the bytes of the hub's file from offset `begin` up to `end`."""
     getenv = os.environ.get
-    if getenv("HF_HUB_OFFLINE", "").upper() in {"1", "ON", "YES", "TRUE"}:
+    offline = getenv("HF_HUB_OFFLINE") or getenv("TRANSFORMERS_OFFLINE", "")
+    if offline.upper() in {"1", "ON", "YES", "TRUE"}:
         raise FetchError(Failed.OFFLINE)
     endpoint = (getenv("HF_ENDPOINT") or "https://huggingface.co").rstrip("/")
     url = f"{endpoint}/{source.name}/resolve/{source.revision}/model.safetensors"
-    timeout_setting = getenv("HF_HUB_DOWNLOAD_TIMEOUT", "")
+    timeout_s = _seconds(getenv("HF_HUB_DOWNLOAD_TIMEOUT", "")) or HUB_SILENT_S
+    tls_context = _tls_context()
     try:
-        # The default context honours SSL_CERT_FILE and SSL_CERT_DIR, and `urlopen` honours
-        # HTTPS_PROXY and NO_PROXY.
-        tls_context = ssl.create_default_context(
-            cafile=getenv("REQUESTS_CA_BUNDLE") or getenv("CURL_CA_BUNDLE")
-        )
         headers = {"Range": f"bytes={begin}-{end - 1}", "User-Agent": "passby"}
         request = Request(url, headers=headers)  # noqa: S310 - the URL is the user's own setting
-        timeout = int(timeout_setting) if timeout_setting.isdigit() else HUB_SILENT_S
-        # S310: as above, the URL is the user's own setting.
-        with urlopen(request, timeout=timeout, context=tls_context) as response:  # noqa: S310
+        # `urlopen` honours HTTPS_PROXY and NO_PROXY. S310: as above.
+        with urlopen(request, timeout=timeout_s, context=tls_context) as response:  # noqa: S310
             # A proxy's HTML page would corrupt the partial download.
             if response.headers.get_content_type() == "text/html":
                 raise FetchError(Failed.REFUSED)
             # A mirror may ignore the Range header and send the whole file.
             offset = begin if response.status == HTTPStatus.PARTIAL_CONTENT else 0
-            while offset < end and (chunk := response.read(min(_CHUNK_BYTES, end - offset))):
+            while offset < end and (chunk := response.read1(min(_CHUNK_BYTES, end - offset))):
                 yield chunk[max(begin - offset, 0) :]
                 offset += len(chunk)
     except HTTPError as error:
         error.close()
-        raise FetchError(Failed.REFUSED) from None
-    except (OSError, HTTPException, ValueError) as error:
-        is_untrusted = isinstance(getattr(error, "reason", None), ssl.SSLCertVerificationError)
-        raise FetchError(Failed.CERTIFICATE if is_untrusted else Failed.UNREACHED) from None
+        if error.code in _BUSY_STATUSES:
+            retry_after_s = _seconds(error.headers.get("Retry-After", ""))
+            raise _TransientError(Failed.BUSY, retry_after_s) from None
+        is_missing = error.code in _MISSING_STATUSES
+        raise FetchError(Failed.NOT_FOUND if is_missing else Failed.REFUSED) from None
+    except URLError as error:  # the request could not be sent
+        if isinstance(error.reason, ssl.SSLCertVerificationError):
+            raise FetchError(Failed.CERTIFICATE) from None
+        was_dropped = isinstance(error.reason, ConnectionResetError | ssl.SSLEOFError)
+        raise _TransientError(Failed.INTERRUPTED if was_dropped else Failed.UNREACHED) from None
+    except (ValueError, InvalidURL):
+        raise FetchError(Failed.UNREACHED) from None
+    except (OSError, HTTPException):
+        raise _TransientError(Failed.INTERRUPTED) from None
     if offset < end:
-        raise FetchError(Failed.UNREACHED)
+        raise _TransientError(Failed.INTERRUPTED)
+
+
+def _seconds(text: str) -> int:
+    """Parse a whole number of seconds, or return 0 if `text` is anything else."""
+    return int(text) if re.fullmatch(r"\s*[0-9]{1,9}\s*", text) else 0
+
+
+def _tls_context() -> ssl.SSLContext:
+    """Return a context that trusts the CA file or directory in the environment, if there is one.
+
+    The default context honours SSL_CERT_FILE and SSL_CERT_DIR.
+    """
+    bundle = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE") or None
+    try:
+        if bundle and Path(bundle).is_dir():
+            return ssl.create_default_context(capath=bundle)
+        return ssl.create_default_context(cafile=bundle)
+    except OSError:
+        raise FetchError(Failed.CA_BUNDLE) from None
 
 
 def _quantise(part: Path, head_end: int, new: Path) -> None:

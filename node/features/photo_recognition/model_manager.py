@@ -134,10 +134,16 @@ class PhotoModel:
 def why(failed: int) -> str:
     """Return the translated error message for a download or inference exit code."""
     reasons: dict[int, str] = {
-        Failed.OFFLINE: _("The model is not fetched while HF_HUB_OFFLINE is set."),
+        Failed.OFFLINE: _(
+            "The model is not downloaded while HF_HUB_OFFLINE or TRANSFORMERS_OFFLINE is set."
+        ),
         Failed.UNREACHED: _("The model’s server cannot be reached. Is this computer online?"),
         Failed.CERTIFICATE: _("The certificate of the model’s server is not trusted here."),
-        Failed.REFUSED: _("The model’s server does not give it now. Try again later."),
+        Failed.REFUSED: _("The download was refused. A proxy or firewall may be blocking it."),
+        Failed.BUSY: _("The model’s server is busy. Try again later."),
+        Failed.INTERRUPTED: _("The connection keeps dropping. Try again to resume the download."),
+        Failed.NOT_FOUND: _("The server doesn’t have the model. If HF_ENDPOINT is set, check it."),
+        Failed.CA_BUNDLE: _("No certificates found at REQUESTS_CA_BUNDLE or CURL_CA_BUNDLE."),
         Failed.CHECKSUM: _("What came was not the model, and is deleted."),
         Failed.DISK: _("The model cannot be saved. It needs 750 MB of free disk to come."),
         Failed.DAMAGED: _("The model was damaged, and is deleted."),

@@ -1,7 +1,7 @@
 """Push notifications by Web Push and ntfy, which arrive even when the web app is closed.
 
-`phones.json` in the data directory stores the Web Push subscriptions. `subscriptions.py` implements
-the delivery.
+`phones.json` in the data directory stores the Web Push subscriptions. `subscriptions.py` and
+`ntfy.py` implement the delivery.
 """
 
 from __future__ import annotations
@@ -13,22 +13,15 @@ from msgspec import Meta
 from passby.node.api.admin import shown_pass
 from passby.node.feature import NodeFeature, route
 from passby.node.features.push.alerts import alerts_in
-from passby.node.features.push.subscriptions import (
-    PushAddress,
-    PushSender,
-    something_waits,
-    tell_topic,
-)
+from passby.node.features.push.ntfy import NtfySender
+from passby.node.features.push.subscriptions import PushAddress, PushSender
 from passby.node.home.data_directory import Home
-from passby.node.i18n.catalogue import catalogue
 from passby.node.notifications.notifier import NotificationChannel
 from passby.node.parsing.json_value import Json
 from passby.protocol.i18n import gettext as _
-from passby.protocol.i18n import use_catalogue
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.node.home.config import Config
     from passby.node.notifications.notifier import Notifier
 
 
@@ -40,25 +33,30 @@ class PushFeature(NodeFeature):
         path, clock = Home(node.home).phones_path, node.participant.clock
         self._phones = phones = PushSender(path, node.passes, node.config, clock, node.pushes)
         node.passes.on_take_back(phones.forget)
-        self.tell_by(node.teller, phones)
+        ntfy = self.tell_by(node.teller, phones)
+        node.tasks["retrying ntfy"] = lambda: ntfy.run(
+            node.config, clock, node.teller.is_quiet, lambda: bool(node.notices.unseen())
+        )
         node.tasks["telling phones later"] = lambda: phones.run(
             node.teller.is_quiet, lambda: bool(node.notices.unseen())
         )
 
     @staticmethod
-    def tell_by(teller: Notifier, phones: PushSender) -> None:
-        """Register the Web Push ("phones") and ntfy channels with the notifier."""
+    def tell_by(teller: Notifier, phones: PushSender) -> NtfySender:
+        """Register the Web Push ("phones") and ntfy channels, and return the latter's sender."""
         phones.on_told_later = lambda: teller.faults.pop("phones", None)
         teller.by["phones"] = NotificationChannel(
             lambda: _("on your phone"),
             lambda _: bool(phones.all()),
             lambda _, payload: phones.tell(alerts_in(payload)),
         )
+        ntfy = NtfySender(phones.app_origin, lambda: teller.faults.pop("ntfy", None))
         teller.by["ntfy"] = NotificationChannel(
             lambda: _("by ntfy"),
             lambda config: config.ntfy is not None,
-            lambda config, payload: _notify_by_ntfy(config, payload, phones.app_origin()),
+            ntfy.send,
         )
+        return ntfy
 
     @route("GET /v1/phones")
     async def show(self) -> Json:
@@ -82,14 +80,3 @@ class PushFeature(NodeFeature):
         else:
             self._phones.add(browser_session.id, address, language)
         return shown_pass(browser_session)
-
-
-async def _notify_by_ntfy(config: Config, payload: Json, origin: str | None) -> str | None:
-    """Publish a batch of notifications to ntfy. `origin` is where a phone can open the web app."""
-    with use_catalogue(catalogue(config.language)):
-        for alert in alerts_in(payload) if config.ntfy_details else [None]:
-            text = something_waits() if alert is None else alert.text
-            link = f"{origin.rstrip('/')}{alert.path}" if alert and origin else None
-            if error := await tell_topic(config.ntfy or "", text, link):
-                return error
-    return None

@@ -14,7 +14,7 @@ from contextlib import suppress
 from email.utils import parsedate_to_datetime
 from pathlib import Path
 from typing import Annotated, Final, Literal, NamedTuple
-from urllib.parse import quote, urlsplit
+from urllib.parse import urlsplit
 
 import msgspec
 import trio
@@ -32,7 +32,7 @@ from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import use_catalogue
 
-# The Web Push protocol (RFC 8030), and ntfy.
+# The Web Push protocol (RFC 8030).
 #
 # A message is encrypted for the phone's browser and signed by this node. The push service learns
 # the recipient, the length and the sending node.
@@ -230,27 +230,6 @@ def _decode_base64url(text: str) -> bytes:
 
 def _encode_base64url(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
-
-
-async def tell_topic(topic: str, text: str, link: str | None = None) -> str | None:
-    """Publish `text` to the ntfy topic URL. Return an error message, or None on success.
-
-    `link` is the URL that a tap on the notification opens.
-    """
-
-    def publish() -> int:
-        server, _, name = topic.rpartition("/")
-        # The user configured this URL, so it may point into the LAN.
-        target = resolve_endpoint(server, at_home=True)
-        headers = {"Title": "passby"} | ({"Click": quote(link, safe=":/[]%")} if link else {})
-        body = text.encode()
-        return http_post(target, f"/{name}", headers, body, within_s=PUSH_WITHIN_S).status
-
-    try:
-        status = await trio.to_thread.run_sync(publish, abandon_on_cancel=True)
-    except LocalError as error:
-        return error.message
-    return None if status == 200 else _("ntfy has answered with {code}.", code=status)
 
 
 log = logging.getLogger(__name__)
