@@ -39,6 +39,14 @@ def _tag_pattern(names: str) -> re.Pattern[str]:
     return re.compile(rf"</?(?:{'|'.join(names.split())})(?:\s[^<>]*)?/?>", re.IGNORECASE)
 
 
+_CERTAIN_MARKUP: Final = re.compile(
+    r"</[a-z]|/>|<!--|<[a-z][a-z0-9]*\s[^<>=]*=|<(?:br|hr|p|li|ul|ol|div|wbr)\s*>", re.IGNORECASE
+)
+"""Matches what only HTML has: a closing tag, an attribute with a value, or a line break element.
+
+Without any of these, angle brackets are the author's own, as in "Towel <b grade>" or "Size <S>".
+"""
+
 _INLINE_TAG: Final = _tag_pattern(_INLINE_ELEMENTS)
 _SEPARATING_TAG: Final = _tag_pattern(_SEPARATING_ELEMENTS)
 _INVISIBLE_START: Final = re.compile(
@@ -53,7 +61,7 @@ def without_markup(text: str) -> str:
     """Strip HTML tags, comments and scripts from `text` and decode its entities."""
     for _ in range(_DECODE_PASSES_MAX):
         previous = text
-        if "<" in text:
+        if "<" in text and _CERTAIN_MARKUP.search(text):
             text = _SEPARATING_TAG.sub(" ", _INLINE_TAG.sub("", _strip_invisible_elements(text)))
         if "&" in text:
             text = _ENTITY.sub(lambda match: html.unescape(match[0]), text)
@@ -85,6 +93,16 @@ def _strip_invisible_elements(text: str) -> str:
     return "".join([*segments, text[pos:]])
 
 
+def literal(text: str) -> str:
+    """Protect plain text, so that `clean` does not read its "<" and "&" as HTML."""
+    return text.translate(_PROTECT)
+
+
+# Unicode reserves these noncharacters for use inside a program.
+_PROTECT: Final = str.maketrans("<&", "\ufdd0\ufdd1")
+_RESTORE: Final = str.maketrans("\ufdd0\ufdd1", "<&")
+
+
 def clean(text: str, longest: int) -> str:
     """Return `text` as a single line of plain text, without HTML or invisible characters.
 
@@ -103,6 +121,7 @@ def clean(text: str, longest: int) -> str:
         raise UsageError(
             f'"{shown(text)}" holds bytes that are not UTF-8', "save the file as UTF-8"
         )
+    text = text.translate(_RESTORE)
     cleaned = _INVISIBLE_CHARS.sub("", " ".join(unicodedata.normalize("NFC", text).split()))
     end = longest
     while 0 < end < len(cleaned) and is_joined(cleaned[end]):

@@ -1,4 +1,4 @@
-"""A streaming parser for the repeated elements of a large XML file.
+"""Parsers for XML files: a streaming one for repeated elements, and one for whole documents.
 
 The files are untrusted. External resources are never fetched, and a file that declares its own
 entities is rejected, because a few lines can expand to gigabytes ("billion laughs"). See
@@ -8,10 +8,14 @@ https://cheatsheetseries.owasp.org/cheatsheets/XML_External_Entity_Prevention_Ch
 from __future__ import annotations
 
 import codecs
+import re
 from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
 from typing import Final, NamedTuple
+from xml.etree.ElementTree import Element, TreeBuilder
 from xml.parsers import expat
 
+from passby.node.parsing.charset import UTF_8, encoding_of
 from passby.protocol.errors import UsageError
 
 
@@ -80,6 +84,65 @@ def read_records(
         yield from parser.taken()
     parser.feed(b"", is_last=True)
     yield from parser.taken()
+
+
+def encoding_override(path: Path) -> str | None:
+    """Return an XML file's actual encoding if it must override the XML declaration, else None.
+
+    An override is needed if the file is not UTF-8 but declares UTF-8, UTF-16 or no encoding, for
+    example after an editor has saved it again.
+    """
+    with path.open("rb") as file:
+        declaration = _XML_DECLARATION.search(file.read(_DECLARATION_BYTES).replace(b"\0", b""))
+    declared = declaration[1].lower() if declaration else b"utf-8"
+    if declared not in {b"utf-8", b"utf8", b"utf-16"}:
+        return None
+    encoding = encoding_of(path)
+    return None if encoding == UTF_8 and declared == b"utf-8" else encoding.codec
+
+
+_XML_DECLARATION: Final = re.compile(rb"""^\W*<\?xml[^>]*?encoding=["']([\w.-]+)["']""")
+_DECLARATION_BYTES: Final = 1 << 16
+_TREE_DEPTH_MAX: Final = 64
+"""Maximum nesting depth in `read_tree`, so that callers can recurse. EPCIS needs about ten."""
+
+
+def read_tree(path: Path) -> Element:
+    """Parse a whole XML file, whose size the caller has checked. Names keep their prefixes.
+
+    Raises:
+        BadXml: the file is malformed, is nested too deeply or declares entities.
+        OSError: the file cannot be read.
+    """
+    data, codec = path.read_bytes(), encoding_override(path)
+    if codec is not None:
+        data = data.decode(codec, "replace").encode()
+    parser, builder, depth = expat.ParserCreate(codec and "utf-8"), TreeBuilder(), 0
+
+    def start(name: str, attributes: dict[str, str]) -> None:
+        nonlocal depth
+        depth += 1
+        if depth > _TREE_DEPTH_MAX:
+            raise BadXml(parser.CurrentLineNumber, "its elements are nested too deeply")
+        builder.start(name, attributes)
+
+    def end(name: str) -> None:
+        nonlocal depth
+        depth -= 1
+        builder.end(name)
+
+    def reject_entity(*_: object) -> None:
+        raise BadXml(parser.CurrentLineNumber, "it defines entities, which are not read")
+
+    parser.StartElementHandler, parser.EndElementHandler = start, end
+    parser.CharacterDataHandler, parser.EntityDeclHandler = builder.data, reject_entity
+    try:
+        parser.Parse(data.removeprefix(codecs.BOM_UTF8).lstrip(b" \t\r\n"), True)  # noqa: FBT003
+    except expat.ExpatError as error:
+        raise BadXml(error.lineno, expat.ErrorString(error.code)) from None
+    except (LookupError, ValueError) as error:
+        raise BadXml(parser.CurrentLineNumber, str(error)) from None
+    return builder.close()
 
 
 class _RecordParser:

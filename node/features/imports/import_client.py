@@ -316,7 +316,7 @@ class Upload:
         """Print the result of the import and return the exit code.
 
         `seconds` is the elapsed time. `told` describes how a table was read (`understood`,
-        `unused`, `doubt`) and is included in the JSON output.
+        `unused`, `warning`, `doubt`) and is included in the JSON output.
         """
         # Sort by line, because the node's rejections were recorded after the parse errors.
         self.bad.sort()
@@ -330,8 +330,16 @@ class Upload:
             self._session.note(_("... and {more:,} more; --json lists them all.", more=more))
         if "understood" in told:
             self._session.note(_("Read as {understood}.", understood=clean(told["understood"])))
+        if "warning" in told:
+            self._session.note(clean(told["warning"]))
         if "doubt" in told:
             self._session.note(_(told["doubt"]))
+        if not self.bad and not self._counts.total():
+            self._session.note(
+                _("Nothing to import: there are no rows from that line on.")
+                if self._is_partial
+                else _("Nothing to import: the file has no products. Add a row below its headers.")
+            )
         self._print_notes()
         counts, fields = self._counts, {"done", "name", "amount", "unit", "price"}
         offers = [

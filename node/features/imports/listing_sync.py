@@ -56,6 +56,7 @@ from passby.node.features.imports.row_tracking import (
     taken_over,
     tracking_changes,
 )
+from passby.node.features.imports.title_category import title_category
 from passby.node.home.backup import ListedFile
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.limits import API_LOTS_MAX
@@ -453,7 +454,7 @@ class StockFiles:
 
         Also returns the new record by which the row is tracked.
         """
-        listed = read_listed(row, self._node.market.meanings.category)
+        listed = read_listed(row, lambda title: title_category(title, self._node.market.meanings))
         draft = draft_of(
             listed, self._node.market.home, self._node.clock(), self._node.location_privacy.cell
         )

@@ -58,7 +58,8 @@ def confirm_file(
         interpretation = (
             [_("Read as {understood}.", understood=clean(table.understood))] if table else []
         )
-        _confirm([*lines, *interpretation], doubt)
+        warnings = [clean(table.warning)] if table and table.warning else []
+        _confirm([*lines, *interpretation, *warnings], doubt)
 
 
 def confirm_folder(session: Session, folder: Path) -> None:

@@ -105,12 +105,52 @@ def document_in(path: Path, *more: Path) -> Any:
     from passby.node.features.items.standards.battery_passport import is_battery_pass
     from passby.node.features.items.standards.epcis_import import is_document
 
+    if not more and (document := _read_epcis_xml(path)) is not None:
+        return document
     document = _read_json_or_jwt(path)
     if is_battery_pass(document) and all(
         map(is_battery_pass, parts := list(map(_read_json_or_jwt, more)))
     ):
         return {name: value for part in (document, *parts) for name, value in part.items()}
     return document if not more and (isinstance(document, str) or is_document(document)) else None
+
+
+def _read_epcis_xml(path: Path) -> Any:
+    """Return an EPCIS document in XML in its JSON form, or None if the file is not XML.
+
+    Raises:
+        UsageError: the file is malformed or too large, or is XML of another kind.
+    """
+    from passby.node.features.items.standards.epcis_xml import epcis_from_xml
+    from passby.node.parsing.xml_records import BadXml, read_tree
+
+    try:
+        with path.open("rb") as file:
+            head = file.read(_PEEK_BYTES).replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xff\xfe \t\r\n")
+        is_named_xml = path.suffix.lower() == ".xml" and head.startswith(b"<")
+        if not is_named_xml and not head.lower().startswith((b"<?xml", b"<epcis")):
+            return None
+        if path.stat().st_size > _XML_BYTES_MAX:
+            raise UsageError(
+                _("{file} is larger than {size} MB.", file=path.name, size=_XML_BYTES_MAX // 2**20),
+                "Divide it into several files.",
+            )
+        document = epcis_from_xml(read_tree(path))
+    except OSError as error:
+        raise unreadable(path, error) from error
+    except BadXml as error:
+        message = _("{file} is not valid XML: {reason}", file=path.name, reason=error.message)
+        raise UsageError(message, error.hint) from None
+    if document is None:
+        raise UsageError(
+            _("{file} is XML, but not an EPCIS document.", file=path.name),
+            _("Export your items as CSV, JSON or a spreadsheet instead."),
+        )
+    return document
+
+
+_XML_BYTES_MAX: Final = 32 * 2**20
+"""Maximum size of an EPCIS file in XML, which is parsed in memory: about `EPCIS_EVENTS_MAX` events."""
 
 
 def _read_json_or_jwt(path: Path) -> Any:

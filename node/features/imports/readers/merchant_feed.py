@@ -15,7 +15,6 @@ These attributes of https://support.google.com/merchants/answer/7052112 are read
 from __future__ import annotations
 
 import codecs
-import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -39,13 +38,12 @@ from passby.node.features.imports.readers.lot_draft import (
 )
 from passby.node.features.imports.readers.schemaorg_offer_terms import why_gone
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.charset import UTF_8, encoding_of
 from passby.node.parsing.gtin import product_gtin
 from passby.node.parsing.html_text import WORD_MAX, clean
 from passby.node.parsing.numbers import parse_number, shown
 from passby.node.parsing.prices import parse_price
 from passby.node.parsing.times import parse_moment
-from passby.node.parsing.xml_records import BadXml, XmlRecord, read_records
+from passby.node.parsing.xml_records import BadXml, XmlRecord, encoding_override, read_records
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 
@@ -87,7 +85,7 @@ def read_merchant_feed(path: Path, reading: ReadOptions) -> Iterator[LotDraft | 
 def _records(path: Path) -> Iterator[XmlRecord]:
     with open_text(path) as file:
         chunks = iter(lambda: file.buffer.read(_CHUNK), b"")
-        codec = _encoding_override(path)
+        codec = encoding_override(path)
         if codec is not None:
             chunks = (text.encode() for text in codecs.iterdecode(chunks, codec, "replace"))
         encoding = None if codec is None else "utf-8"
@@ -103,23 +101,6 @@ def _drafts(
         except UsageError as error:
             title = shown(_title(record.fields))
             yield BadRow(record.line, f'"{title}": {error.message}', error.hint)
-
-
-def _encoding_override(path: Path) -> str | None:
-    """Return a feed's actual encoding if it must override the XML declaration, else None.
-
-    An override is needed if the file is not UTF-8 but declares UTF-8, UTF-16 or no encoding, for
-    example after an editor has saved it again.
-    """
-    with path.open("rb") as file:
-        declaration = _XML_DECLARATION.search(file.read(_CHUNK).replace(b"\0", b""))
-    if declaration is not None and declaration[1].lower() not in {b"utf-8", b"utf8", b"utf-16"}:
-        return None
-    encoding = encoding_of(path)
-    return None if encoding == UTF_8 else encoding.codec
-
-
-_XML_DECLARATION: Final = re.compile(rb"""^\W*<\?xml[^>]*?encoding=["']([\w.-]+)["']""")
 
 
 def _title(fields: Mapping[str, str]) -> str:

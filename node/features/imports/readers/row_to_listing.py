@@ -7,18 +7,19 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from fractions import Fraction
 from typing import Any, Final
 
+from passby.node.features.imports.readers.category_lists import main_category
 from passby.node.features.imports.readers.cell_grid import GridRow, unquoted
 from passby.node.features.imports.readers.column_headers import AUCTIONS, TOTALS, ColumnHeader
 from passby.node.features.imports.readers.column_mapping import (
     Layout,
     condition_in,
-    is_gone,
     is_there,
     normalise_cell,
     side_in,
 )
 from passby.node.features.imports.readers.lot_draft import (
     DEFAULTS,
+    UNSAID_CATEGORY,
     BadRow,
     GoneRow,
     LatLon,
@@ -49,6 +50,7 @@ from passby.node.features.imports.readers.number_conventions import (
     without_unit,
 )
 from passby.node.features.imports.readers.photo_paths import photos_in
+from passby.node.features.imports.readers.status_columns import is_gone, means_unavailable
 from passby.node.features.imports.readers.status_remarks import (
     is_taken_remark,
     left_in,
@@ -65,9 +67,10 @@ from passby.node.features.imports.readers.table_cells import (
     is_pair,
     pack_in,
 )
+from passby.node.features.imports.readers.unit_columns import bare_unit, is_measure
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.csv_escaping import plain_text
-from passby.node.parsing.html_text import WORD_MAX, clean
+from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean, literal
 from passby.node.parsing.money_words import CURRENCIES, WHOLE
 from passby.node.parsing.numbers import shown
 from passby.node.parsing.sentence_time_classification import is_work
@@ -77,7 +80,7 @@ from passby.node.parsing.word_table_loader import folded_words as words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Condition
-from passby.protocol.units import Unit
+from passby.protocol.units import TO_BASE, Unit
 
 _COUNTING_UNITS: Final = (Unit.PIECE, Unit.SEAT)
 _ZERO_AMOUNT: Final = re.compile(r"[-–—]+|-\s*[0-9].*|0+(?:[.,]0+)?\s*([^\W\d_]*)\.?")
@@ -137,14 +140,6 @@ class RowReader:
         self._prices = habits.prices
         self._parsers = CellParsers(reading, habits)
         self._titles = {field: column.title for field, column in layout.columns.items()}
-        # Note which status columns are inverted: "yes" under "sold" means unavailable.
-        self._status_columns = [
-            (column.place, is_gone(column.title.text)) for column in layout.states
-        ]
-        # Shop software uses status 1 for active products and 2 for disabled ones.
-        self._numeric_status_columns = {
-            column.place for column in layout.states if "status" in folded(column.title.text)
-        }
         self._no_remark_columns = {
             column.place for field, column in layout.columns.items() if field not in _REMARK_FIELDS
         }
@@ -157,6 +152,9 @@ class RowReader:
             name, left = without_count(name)
             values["name"], is_taken = without_remark(name)
             is_off = is_ticked or is_taken
+        self._add_pack_size(row, values)
+        if _is_stock_irrelevant(values) and _ZERO_AMOUNT.fullmatch(values.get("amount", "")):
+            values["amount"] = "1"
         try:
             if any(cell.strip() for cell in row.cells[self._layout.width :]):
                 raise UsageError(
@@ -177,7 +175,7 @@ class RowReader:
                 row, values, is_off=is_off
             )
             left = next(filter(None, (left, *map(left_in, self._remarks(row)))), None)
-            values["text"] = " ".join(filter(None, (values.get("text"), self._deposit(row))))
+            values["text"] = self._description(row, values)
             return known_as(
                 exported_id(row.cells),
                 skipped or self._check_running_total(self._draft(row, values, left)),
@@ -201,8 +199,40 @@ class RowReader:
                 text = plain_date(text, is_day=field in self._whole_day_fields)
             elif field not in _TEXT_FIELDS:
                 text = typed_number(text)
+            if field == "unit":
+                text = bare_unit(text)
+            elif (
+                field in _WORDED_FIELDS and ("<" in text or "&" in text) and exported_id(row.cells)
+            ):
+                text = literal(text)
             values[field] = "" if field == "amount" and is_there(text) else text
         return values
+
+    def _add_pack_size(self, row: GridRow, values: dict[str, str]) -> None:
+        """Add the size of the row's packs to its name, which tells a 1 kg bag from a 5 kg sack."""
+        size = self._layout.pack.size_in(row) if self._layout.pack else ""
+        name = values.get("name", "")
+        if not size or not name:
+            return
+        values["pack_size"] = size
+        pattern = r"\s*".join(map(re.escape, size.split()))
+        if not re.search(rf"(?<![0-9.,]){pattern}(?!\w)", name, re.IGNORECASE):
+            values["name"] = f"{name[: max(1, NAME_MAX - len(size) - 2)]}, {size}"
+
+    def _description(self, row: GridRow, values: Mapping[str, str]) -> str:
+        """Return the row's description, completed with details that have no field of their own."""
+        text, name, unit = values.get("text", ""), values.get("name", ""), values.get("unit", "")
+        if not text and len(name) > NAME_MAX:
+            text = name  # the name will be cut short
+        author = values.get("author", "")
+        is_author_new = author and author not in name and author not in text
+        credit = f"{self._titles['author'].text}: {author}" if is_author_new else ""
+        if credit and text:
+            credit = f"{credit.removesuffix('.')}."
+        # A unit such as "500 g" or "Bottle 1 l" is the size of each piece.
+        size = unit if any(map(str.isdecimal, unit)) and not text and unit not in name else ""
+        is_size = size and size not in TO_BASE
+        return " ".join(filter(None, (credit, text, size if is_size else "", self._deposit(row))))
 
     def _cell(self, values: Mapping[str, str], field: str) -> str:
         return values.get(field) or self._rest.get(field, "")
@@ -239,16 +269,10 @@ class RowReader:
 
     def _is_marked_unavailable(self, row: GridRow) -> bool:
         """Return whether a status column or a remark marks the row as sold, hidden or reserved."""
-        for index, is_inverted in self._status_columns:
-            status = row.cell(index)
-            if (
-                status
-                and (is_gone(status) or _ZERO_AMOUNT.fullmatch(status) is not None) != is_inverted
-            ):
-                return True
-            if status == "2" and index in self._numeric_status_columns:
-                return True
-        return any(map(is_taken_remark, self._remarks(row)))
+        return any(
+            means_unavailable(column.title.text, row.cell(column.place))
+            for column in self._layout.states
+        ) or any(map(is_taken_remark, self._remarks(row)))
 
     def _deposit(self, row: GridRow) -> str:
         """Return the row's deposit as text for the description, such as "Deposit: 50 €", or ""."""
@@ -363,7 +387,7 @@ class RowReader:
             amount,
             **{"until_ms": parse.until(""), **parse.fields(cell, amount)},
             name=name_of(cell("name")),
-            category=parse.category(cell("category")),
+            category=parse.category(self._category(values)),
             price=price,
             gtin=self._gtin(values),
             brand=clean(cell("brand"), WORD_MAX) or None,
@@ -375,6 +399,11 @@ class RowReader:
             who=clean(cell("who"), WORD_MAX) or None,
             photos=photos_in(cell("photo")),
         )
+
+    def _category(self, values: Mapping[str, str]) -> str:
+        cell = values.get("category", "")
+        path = main_category(cell, self._titles["category"].text) if cell else ""
+        return path or self._rest.get("category", UNSAID_CATEGORY)
 
     def _amount_texts(self, values: Mapping[str, str]) -> tuple[str, str]:
         """Return the texts of a row's amount and unit.
@@ -399,6 +428,10 @@ class RowReader:
         """
         text, unit = self._amount_texts(own)
         title = self._titles.get("price", _UNTITLED)
+        size = own.get("pack_size", "")
+        counts_packs = text.isdecimal() and is_measure(size) and not self._cell(own, "unit")
+        if counts_packs and is_by_measure(f"/{title.per}" if title.per else own.get("price", "")):
+            return self._parsers.amount(f"{text} x {size}", ""), f"{text} x {size}"
         pack = None if unit else pack_in(text)
         if pack is not None:
             is_weighed = title.per or is_by_measure(self._cell(own, "price"))
@@ -510,6 +543,12 @@ class RowReader:
         return None if column and not column.is_own else condition_of(text)
 
 
+def _is_stock_irrelevant(values: Mapping[str, str]) -> bool:
+    """Return whether a row's product is sold on demand, so that a stock of 0 is not "sold out"."""
+    on_demand = values.get("on_demand", "")
+    return on_demand == "1" or is_there(on_demand) or is_gone(values.get("stock_tracked", ""))
+
+
 def _place(cell: Callable[[str], str]) -> tuple[LatLon | None, str | None]:
     """Return a row's coordinates and its place name or H3 cell. Either may be None.
 
@@ -532,7 +571,11 @@ def _total_row(line: int, name: str) -> BadRow:
 
 _REMARK_FIELDS: Final = frozenset({"text", "condition", "availability"})
 """Fields whose cells may contain status remarks such as "reserved", as unused columns can."""
-_TEXT_FIELDS: Final = frozenset({"name", "text", "brand", "category", "gtin", "who", "at"})
+_TEXT_FIELDS: Final = frozenset(
+    {"name", "text", "brand", "category", "gtin", "who", "at", "author"}
+)
+_WORDED_FIELDS: Final = frozenset({"name", "text", "brand", "fits"})
+"""Fields whose text is literal, and never HTML, in a table that passby exported."""
 _DATE_FIELDS: Final = frozenset({"until", "best_before"})
 _FORMULA_ERROR: Final = re.compile(r"#(?:N/A|NV|[A-ZÄÖÜ0/]+[!?])")
 """Matches a spreadsheet formula error such as "#N/A" or "#DIV/0!", in any language."""
