@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 from datetime import timedelta
-from functools import cache
+from functools import cache, partial
 from typing import Any, Final, NamedTuple
 
 from passby.node.nlu import slot_values
@@ -26,6 +26,7 @@ from passby.node.nlu.tokenizer import TypedWord, words_of
 from passby.node.parsing.am_pm import with_half_of_day
 from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS, PARTS
+from passby.node.parsing.amounts import Measure
 from passby.node.parsing.calendar_words import DAYS_ON, EACH_WEEK, SHORT_WEEKDAYS, WEEKDAYS
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import from_ms
@@ -84,12 +85,14 @@ class KnownHere(NamedTuple):
         habits: the local conventions for writing numbers and dates.
         people: the names of known neighbours.
         things: the names of listed items.
+        measure: the size of quarts, pints and gallons, or None to ask.
     """
 
     currency: str = "EUR"
     habits: LocaleConventions = UNKNOWN
     people: Collection[str] = ()
     things: Collection[str] = ()
+    measure: Measure | None = None
 
 
 def read(
@@ -111,6 +114,33 @@ def read(
         return _read(text, now, known or KnownHere(), do)
     except UnclearError as unclear:
         return unclear.question
+
+
+class Labelled(NamedTuple):
+    """What `labelled_values` found: the labelled spans, their values, and the ambiguous ones."""
+
+    spans: list[Tagged]
+    reading: ReadSentence
+    doubts: list[Question]
+
+
+def labelled_values(text: str, intent: str, now: Now, known: KnownHere) -> Labelled:
+    """Label the description of a listing, and parse each span that has a clear value.
+
+    Unlike `read`, this skips a span that cannot be parsed. The caller must account for its words.
+    """
+    tagged = network().labelled(text)[1] if TOKEN.search(text) else []
+    spans = relabelled(tagged, text, is_edit=False, is_published=True) if tagged else []
+    collector = _CollectedValues(intent, text, now, writing_of(text, known))
+    doubts = []
+    for step in (*(partial(collector.take, span) for span in spans), collector.values_together):
+        try:
+            step()
+        except UnclearError as unclear:
+            if not unclear.question.is_left:
+                doubts.append(unclear.question)
+    reading = ReadSentence(intent, collector.values, collector.said, (), tuple(collector.because))
+    return Labelled(spans, reading, doubts)
 
 
 def is_for_all(text: str) -> bool:
@@ -146,7 +176,7 @@ def _read(text: str, now: Now, known: KnownHere, forced_intent: str) -> ReadSent
         for word in words_of(
             "".join(text[span.start : span.end] + " " for span in tagged if not span.label)
         ):
-            if not _is_filler(word):
+            if not is_filler(word):
                 raise left_over(word.text) from None
         raise
     collector = _CollectedValues(intent, text, now, writing_of(text, known))
@@ -328,7 +358,7 @@ def writing_of(text: str, known: KnownHere) -> Writing:
     return Writing(known.currency, known.habits.mark, language)
 
 
-def _is_filler(word: TypedWord) -> bool:
+def is_filler(word: TypedWord) -> bool:
     """Return whether a word has no digits and is known to the tagger as filler."""
     parts = re.findall(r"[^\W\d_]+", word.low)
     return bool(parts) and not re.search(r"\d", word.low) and network().idle.issuperset(parts)
@@ -454,7 +484,7 @@ class _CollectedValues:
         Words that state a previous value (`is_old`), such as an old price, are always accepted.
         """
         for word in words_of(raw):
-            if not is_old and (not _is_filler(word) or word.low in _never_filler()):
+            if not is_old and (not is_filler(word) or word.low in _never_filler()):
                 raise left_over(word.text)
             self.idle.append(word.text)
 
