@@ -136,7 +136,7 @@ AT_ONCE: Final = frozenset(
     {
         *("language", "page_language", "theme", "place", "pay_to", "page_home", "hints", "pool"),
         *("notify", "notify_command", "notify_quiet", "fits_alerts", "public_addresses"),
-        *("public_discovery", "discovery_servers"),
+        *("public_discovery", "discovery_servers", "ntfy", "ntfy_auth", "ntfy_details"),
     }
 )
 """The settings that a running node applies without a restart."""

@@ -30,7 +30,7 @@ def check_topic(url: str) -> None:
         )
     if topic in _RESERVED_TOPICS:
         raise UsageError(
-            _('ntfy reserves the name "{topic}" for itself.', topic=topic),
+            _('The name "{topic}" is reserved by ntfy.', topic=topic),
             _("Choose another topic name."),
         )
 

@@ -128,7 +128,7 @@ def _proxy_for(host: str, port: int, *, is_safe: bool) -> HttpProxy | None:
     """Return the proxy that the environment selects for a host. Loopback is never proxied.
 
     Raises:
-        LocalError: the proxy is not an `http://` URL. The message omits it, as it may hold a password.
+        LocalError: the proxy is not an `http://` URL. It may hold a password, so it is not quoted.
     """
     from urllib.request import getproxies_environment, proxy_bypass_environment  # type: ignore[attr-defined]
 
@@ -220,9 +220,9 @@ def _request(
                 connection.sock, server_hostname=endpoint.host
             )
         connection.request(method, target, body, headers)
-        response = connection.getresponse()
-        response_headers = {name.casefold(): value for name, value in response.getheaders()}
-        return HttpResponse(response.status, response_headers, response.read(max_bytes + 1))
+        with connection.getresponse() as response:
+            response_headers = {name.casefold(): value for name, value in response.getheaders()}
+            return HttpResponse(response.status, response_headers, response.read(max_bytes + 1))
     except (OSError, HTTPException, ValueError) as error:
         reason = _("{error} (through the proxy)", error=error) if proxy else error
         raise _request_error(endpoint, reason) from None

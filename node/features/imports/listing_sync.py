@@ -329,7 +329,7 @@ class StockFiles:
             if plan.done == "same" and not self._is_active(lot):
                 result["off"] = True
             if plan.row is not None and not row.get("category"):
-                result["category"] = self._node.market.meanings.category(row["name"])
+                result["category"] = title_category(row["name"], self._node.market.meanings)
             if plan.drafts or book.rows.get(row_key) != plan.row:
                 plans.append((row_key, plan, result))
                 book.put(row_key, plan.row)

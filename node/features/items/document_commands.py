@@ -150,7 +150,7 @@ def _read_epcis_xml(path: Path) -> Any:
 
 
 _XML_BYTES_MAX: Final = 32 * 2**20
-"""Maximum size of an EPCIS file in XML, which is parsed in memory: about `EPCIS_EVENTS_MAX` events."""
+"""Maximum size of an EPCIS file in XML, which is parsed in memory. Fits 20,000 events."""
 
 
 def _read_json_or_jwt(path: Path) -> Any:

@@ -3,7 +3,7 @@
     python -m passby.node.features.photo_recognition.model_download FILE
 
 Only two byte ranges of the hub's safetensors file are requested: the header and the vision encoder.
-They are appended to a `.part` file next to FILE, so an interrupted download resumes where it stopped.
+They are appended to a `.part` file next to FILE, so that an interrupted download can be resumed.
 Once the checksum matches, the weight matrices are quantised to one byte per weight and written to
 FILE. The hub sees this machine's IP address. No access token is sent.
 

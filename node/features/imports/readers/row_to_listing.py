@@ -67,7 +67,11 @@ from passby.node.features.imports.readers.table_cells import (
     is_pair,
     pack_in,
 )
-from passby.node.features.imports.readers.unit_columns import bare_unit, is_measure
+from passby.node.features.imports.readers.unit_columns import (
+    bare_unit,
+    is_measure,
+    is_measuring_unit,
+)
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.csv_escaping import plain_text
 from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean, literal
@@ -500,6 +504,9 @@ class RowReader:
         if amount.unit in _COUNTING_UNITS:
             # If the amount is in dozens, the price is per dozen.
             return " per dozen" if unit_code(amount_text) == "DZN" else ""
+        unit = self._cell(values, "unit").strip(" .")
+        if " " in unit and is_measuring_unit(unit):  # "fl oz" is not priced by its last word
+            return f" per {unit}"
         per = priced_unit(amount_text, amount.unit, self._prices)
         return f" per {per}" if per else ""
 
@@ -545,8 +552,9 @@ class RowReader:
 
 def _is_stock_irrelevant(values: Mapping[str, str]) -> bool:
     """Return whether a row's product is sold on demand, so that a stock of 0 is not "sold out"."""
-    on_demand = values.get("on_demand", "")
-    return on_demand == "1" or is_there(on_demand) or is_gone(values.get("stock_tracked", ""))
+    on_demand, is_tracked = values.get("on_demand", ""), values.get("stock_tracked", "")
+    is_on_demand = any(map(str.isalnum, on_demand)) and not means_unavailable("", on_demand)
+    return is_on_demand or means_unavailable("", is_tracked)
 
 
 def _place(cell: Callable[[str], str]) -> tuple[LatLon | None, str | None]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import Final
 
@@ -11,20 +11,24 @@ from passby.node.features.imports.readers.column_headers import (
     FLAG_FILLERS,
     GONE,
     HIDING,
+    SERVICES,
     SWITCHES,
     TAKEN,
     THERE,
     ColumnHeader,
 )
+from passby.node.features.imports.readers.number_conventions import typed_number
 from passby.node.features.imports.readers.status_remarks import asks_for_whom, left_in
 from passby.node.parsing.word_table_loader import folded
 
 _CROSSES: Final = frozenset({"✗", "✘", "✖", "❌", "☒"})
-_LEGEND: Final = re.compile(r"\([^()]*\)")
+_LEGEND: Final = re.compile(r"[(（][^()（）]*[)）]")
 """Matches the explanation of a column's values in its header, as in "Active (0/1)"."""
 _ZERO_OR_LESS: Final = re.compile(r"[-–—]+|-\s*[0-9].*|0+(?:[.,]0+)?\s*[^\W\d_]*\.?")
 _STATUS_CODES: Final = frozenset({"-1", "0", "1", "2"})
 _DATE: Final = re.compile(r"[0-9]{1,4}[-/.][0-9]{1,2}[-/.][0-9]{1,4}.*")
+_DATE_WORDS: Final = frozenset({"at", "on", "date", "am", "op", "le"})
+"""Words that make a flag a date, as in "deleted_at". Any date then means yes."""
 _NO_VALUE: Final = re.compile(r"null|nil|n/a|\\N|0000-00-00.*", re.IGNORECASE)
 """Matches the ways in which database exports write an empty cell."""
 _SHORT_BOOLEANS: Final = {"t": "true", "f": "false"}
@@ -43,7 +47,7 @@ def is_gone(cell: str) -> bool:
 
 def is_status(cell: str) -> bool:
     """Return whether a cell looks like an availability value."""
-    cell = _SHORT_BOOLEANS.get(cell.casefold(), cell)
+    cell = _plain(cell)
     return (
         is_gone(cell)
         or "".join(folded(cell)) in THERE
@@ -54,21 +58,24 @@ def is_status(cell: str) -> bool:
 
 def is_status_column(title: ColumnHeader, cells: Sequence[str]) -> bool:
     """Return whether a column with these non-blank cells shows the availability of each product."""
-    cells = [cell for cell in cells if not _NO_VALUE.fullmatch(cell)]
-    if not cells:
+    cells = [_plain(cell) for cell in cells if not _NO_VALUE.fullmatch(cell)]
+    if not cells or not SERVICES.isdisjoint(_words(title.text)):
         return False
     if asks_for_whom(title.text):
-        return True
+        # PrestaShop's "Out of stock" is a back-order setting, whose default is 2.
+        return "2" not in cells or "stock" not in _words(title.text)
     if _is_hiding_flag(title.text):
-        return all(is_status(cell) or _DATE.fullmatch(cell) for cell in cells)
+        has_dates = not _DATE_WORDS.isdisjoint(_words(title.text))
+        return has_dates or _is_mostly(lambda cell: is_status(cell) or _DATE.match(cell), cells)
     is_known = any(field == "availability" for field, _ in title.fields)
-    if _is_switch(title.text) and (is_known or title.is_state) and {*cells} <= _STATUS_CODES:
+    is_switch = _is_switch(title.text) and (is_known or title.is_state)
+    if is_switch and _is_mostly(_STATUS_CODES.__contains__, cells):
         return True
     if is_known and any(is_gone(cell) and cell.isalpha() for cell in cells):
         return True  # the other values may be the shop's own words for "on sale"
-    if sum(map(is_status, cells)) * 2 <= len(cells):
+    if not _is_mostly(is_status, cells):
         return False
-    # Numbers rule out "Sold quantity", which is a count, and "Out of stock", a back-order setting.
+    # Numbers rule out "Sold quantity", which is a count.
     has_numbers = any(letter.isdecimal() for cell in cells for letter in cell)
     is_flag = {*cells} <= {"0", "1"} and not _is_inverted(title.text) and _has_legend(title.text)
     is_state = title.is_state or _is_inverted(title.text)
@@ -80,7 +87,7 @@ def means_unavailable(header: str, cell: str) -> bool:
     """Return whether a cell in the status column `header` withdraws its product from sale."""
     if not cell or _NO_VALUE.fullmatch(cell):
         return False
-    cell = _SHORT_BOOLEANS.get(cell.casefold(), cell)
+    cell = _plain(cell)
     is_no = is_gone(cell) or _ZERO_OR_LESS.fullmatch(cell) is not None
     if _is_inverted(header):
         # "Archived" under "Archived", and "sold" under "Sold", mean yes.
@@ -88,12 +95,22 @@ def means_unavailable(header: str, cell: str) -> bool:
     return is_no or (cell == "2" and _is_switch(header))
 
 
+def _plain(cell: str) -> str:
+    """Return a flag in its usual spelling: "t" is "true", and a spreadsheet's "2.0" is "2"."""
+    number = re.fullmatch(r"(-?[0-9]+)(?:[.,]0+)?", typed_number(cell))
+    return number[1] if number else _SHORT_BOOLEANS.get(cell.casefold(), cell)
+
+
+def _is_mostly(check: Callable[[str], object], cells: Sequence[str]) -> bool:
+    return 2 * sum(bool(check(cell)) for cell in cells) > len(cells)
+
+
 def _words(header: str) -> list[str]:
     return list(folded(_LEGEND.sub(" ", header)))
 
 
 def _has_legend(header: str) -> bool:
-    return re.search(r"\(\s*[01]\b", header) is not None
+    return re.search(r"[(（]\s*[01]\b", header) is not None
 
 
 def _is_switch(header: str) -> bool:

@@ -16,8 +16,11 @@ from typing import Final, NamedTuple
 from passby.node.features.imports.readers.cell_grid import GridRow
 from passby.node.features.imports.readers.column_headers import (
     CONTENTS,
+    COSTS,
     NOT_SALES_UNITS,
+    PACK_COUNTS,
     PACK_SIZES,
+    PRICES,
     SIZES,
     UNIT_WORDS,
     VARYING,
@@ -29,6 +32,9 @@ from passby.node.parsing.word_table_loader import folded
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 
+_SIZE_HEADERS: Final = PACK_SIZES | PACK_COUNTS | SIZES | WEIGHTS
+_NOT_PACK_UNITS: Final = (NOT_SALES_UNITS | PRICES | COSTS) - {"size", "weight"}
+_CACHE_SIZE: Final = 4096
 _NUMBER: Final = re.compile(r"[0-9]*[.,]?[0-9]+")
 _PER: Final = re.compile(r"^(?:[€$£]?\s*/|(?:per|pro|je|par|por)\s)\s*", re.IGNORECASE)
 _HEADER_UNIT: Final = re.compile(r"(.+?)[\s_]*(?:[(\[](?:in )?(.+)[)\]]|(?:\sin\s|[\s_])(\w{1,2}))")
@@ -60,7 +66,7 @@ class PackColumns(NamedTuple):
         return "" if number == "1" and not is_measure(f"1 {unit}") else f"{number} {unit}"
 
 
-@lru_cache(maxsize=4096)
+@lru_cache(maxsize=_CACHE_SIZE)
 def is_measure(text: str) -> bool:
     """Return whether a text is a weight, volume, length or duration, such as "5 kg"."""
     try:
@@ -127,7 +133,7 @@ def find_pack_columns(
         name, header_unit = _split_header(title.text)
         if name not in PACK_SIZES and not CONTENTS.isdisjoint(folded(title.text)[:1]):
             name = "menge"  # such as "Menge (kg/l/Stk.)"
-        if index in used or not cells[index] or name not in PACK_SIZES | SIZES | WEIGHTS:
+        if index in used or not cells[index] or name not in _SIZE_HEADERS:
             continue
         if not all(map(_NUMBER.fullmatch, cells[index])):
             if name not in WEIGHTS and 2 * sum(map(is_measure, cells[index])) >= len(cells[index]):
@@ -135,14 +141,23 @@ def find_pack_columns(
             continue
         if header_unit and name not in WEIGHTS:
             return PackColumns(index, header_unit=header_unit)
+        # "Units" beside another stock column can only be a pack size, wherever its unit is.
+        is_certain = name == "units" and amount is not None
+        nearby = range(len(titles)) if is_certain else range(index + 1, min(index + 3, len(titles)))
+        is_ours = is_certain or (unit == index + 1 and not _is_stock_unit(name, index + 1, amount))
         units = [
             other
-            for other in range(index + 1, min(index + 3, len(titles)))
-            if (other == unit and other == index + 1 and not _is_stock_unit(name, other, amount))
+            for other in nearby
+            if other != index
+            if (other == unit and is_ours)
             or (other not in used and name not in WEIGHTS and _is_unit_header(titles[other].text))
         ]
         if units and not header_unit:
             return PackColumns(index, tuple(units))
+        if name in PACK_SIZES and unit == index - 1 and amount != index - 2:
+            return PackColumns(index, (index - 1,))
+        if name in PACK_COUNTS and all(map(str.isdecimal, cells[index])):
+            return PackColumns(index, header_unit="pc")
     return None
 
 
@@ -154,7 +169,7 @@ def _is_stock_unit(size_header: str, unit: int, amount: int | None) -> bool:
 def _is_unit_header(header: str) -> bool:
     words = folded(header)
     is_unit = any(word.endswith(tuple(UNIT_WORDS)) for word in words)
-    return is_unit and NOT_SALES_UNITS.difference({"size", "weight"}).isdisjoint(words)
+    return is_unit and _NOT_PACK_UNITS.isdisjoint(words)
 
 
 def _split_header(header: str) -> tuple[str, str]:

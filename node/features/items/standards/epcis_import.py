@@ -96,7 +96,7 @@ def _event_list(document: Any) -> list[Json]:
     if not isinstance(events, list) or not all(isinstance(event, dict) for event in events):
         raise UsageError(
             "This is no EPCIS document: it has no list of events.",
-            "passby reads those of version 2.0 in JSON. Ask for that form where you got it.",
+            "passby reads EPCIS 2.0 in JSON, and EPCIS 1.x and 2.0 in XML.",
         )
     if len(events) > EPCIS_EVENTS_MAX:
         raise UsageError(

@@ -11,12 +11,14 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 from tests.node.features.photo_recognition.colour_model import at_the_hub, weights
 from tests.node.web.own_certificate import write_certificate
 
+from passby.node.features.photo_recognition import model_download
 from passby.node.features.photo_recognition.image_encoder import Siglip
 from passby.node.features.photo_recognition.limits import FETCHED, Failed
 from passby.node.features.photo_recognition.model_download import HUB, FetchError, fetch
@@ -28,6 +30,8 @@ class Hub(HTTPServer):
     """Leads on to where the file is, as the hub does; `most` bytes come of each answer."""
 
     data, most, status, knows_ranges, sent = WHOLE, len(WHOLE), 302, True, 0
+    script: Iterator[int] = iter(())
+    """Overrides for the next responses: an error status, or else how many bytes to send."""
 
 
 class Answering(BaseHTTPRequestHandler):
@@ -46,13 +50,19 @@ class Answering(BaseHTTPRequestHandler):
                 self.wfile.write(b"<p>Not this way")
             return
         first, last = map(int, self.headers["Range"].removeprefix("bytes=").split("-"))
+        most = next(hub.script, hub.most)
+        if 400 <= most < 600:
+            self.send_response(most)
+            self.send_header("Retry-After", "7")
+            self.end_headers()
+            return
         body = hub.data[first : last + 1] if hub.knows_ranges else hub.data + bytes(2**20)
         self.send_response(206 if hub.knows_ranges else 200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
-        hub.sent += len(body[: hub.most])
+        hub.sent += len(body[:most])
         with suppress(OSError):
-            self.wfile.write(body[: hub.most])
+            self.wfile.write(body[:most])
 
     def log_message(self, *_: object) -> None:
         pass
@@ -61,7 +71,7 @@ class Answering(BaseHTTPRequestHandler):
 @pytest.fixture
 def hub(monkeypatch: pytest.MonkeyPatch) -> Iterator[Hub]:
     for name in list(os.environ):
-        if name.upper().endswith(("_PROXY", "_CA_BUNDLE")) or name.startswith("HF_"):
+        if name.upper().endswith(("_PROXY", "_CA_BUNDLE")) or name.startswith(("HF_", "TRANSF")):
             monkeypatch.delenv(name)
     with Hub(("127.0.0.1", 0), Answering) as server:
         monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{server.server_port}/")
@@ -70,6 +80,14 @@ def hub(monkeypatch: pytest.MonkeyPatch) -> Iterator[Hub]:
         yield server
         server.shutdown()
         serving.join()
+
+
+@pytest.fixture(autouse=True)
+def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    """Record the download's pauses instead of waiting."""
+    recorded: list[float] = []
+    monkeypatch.setattr(model_download, "time", SimpleNamespace(sleep=recorded.append))
+    return recorded
 
 
 @pytest.fixture
@@ -94,14 +112,32 @@ def test_people_are_told_the_size_of_what_comes() -> None:
     assert HUB.fetched == FETCHED
 
 
-@pytest.mark.parametrize("most", [100, 5_000_000])
-def test_what_was_cut_off_goes_on_and_no_byte_comes_twice(hub: Hub, file: Path, most: int) -> None:
-    hub.most = most
-    assert failure(file) is Failed.UNREACHED
-    hub.most = len(WHOLE)
+def test_dropped_connections_and_a_busy_server_are_retried(
+    hub: Hub, file: Path, pauses: list[float]
+) -> None:
+    hub.script = iter([100] * 7 + [0, 429, 408, 503])
     fetch(file, SOURCE)
     assert is_whole(file)
     assert hub.sent == SOURCE.fetched
+    assert pauses == [1] * 7 + [2, 7, 8, 8]
+
+
+@pytest.mark.parametrize(("step", "cause"), [(0, Failed.INTERRUPTED), (429, Failed.BUSY)])
+def test_retries_end_and_the_next_run_resumes(
+    hub: Hub, file: Path, step: int, cause: Failed
+) -> None:
+    hub.script = iter([100, *[step] * 5])
+    assert failure(file) is cause
+    fetch(file, SOURCE)
+    assert is_whole(file)
+    assert hub.sent == SOURCE.fetched
+
+
+@pytest.mark.usefixtures("hub")
+def test_a_timeout_of_zero_means_the_default(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HF_HUB_DOWNLOAD_TIMEOUT", "0")
+    fetch(file, SOURCE)
+    assert is_whole(file)
 
 
 def test_a_mirror_may_know_no_ranges_and_send_too_much(hub: Hub, file: Path) -> None:
@@ -154,9 +190,16 @@ def test_each_failure_is_told_by_its_cause(
 ) -> None:
     hub.status = 403
     assert failure(file) is Failed.REFUSED
+    hub.status = 404
+    assert failure(file) is Failed.NOT_FOUND
     assert failure(file.with_suffix(".part") / "model.npz") is Failed.DISK
     monkeypatch.setenv("HF_ENDPOINT", "no address")
     assert failure(file) is Failed.UNREACHED
+    monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(file.parent / "missing.pem"))
+    assert failure(file) is Failed.CA_BUNDLE
+    monkeypatch.setenv("TRANSFORMERS_OFFLINE", "1")
+    assert failure(file) is Failed.OFFLINE
+    monkeypatch.delenv("TRANSFORMERS_OFFLINE")
     monkeypatch.setenv("HF_HUB_OFFLINE", "true")
     assert failure(file) is Failed.OFFLINE
 
@@ -179,6 +222,9 @@ def test_a_certificate_counts_once_it_is_named(
     hub.socket = context.wrap_socket(hub.socket, server_side=True)
     monkeypatch.setenv("HF_ENDPOINT", f"https://127.0.0.1:{hub.server_port}")
     assert failure(file) is Failed.CERTIFICATE
+    with monkeypatch.context() as patch:  # a directory is searched, and this one has no match
+        patch.setenv("REQUESTS_CA_BUNDLE", str(tmp_path))
+        assert failure(file) is Failed.CERTIFICATE
     monkeypatch.setenv(variable, str(tmp_path / "chain"))
     fetch(file, SOURCE)
     assert is_whole(file)

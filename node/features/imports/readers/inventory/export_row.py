@@ -22,6 +22,7 @@ from passby.node.features.imports.readers.number_conventions import (
     typed_number,
     unit_code,
 )
+from passby.node.features.imports.readers.unit_columns import is_measuring_unit
 from passby.node.features.items.standards.item_draft import NothingThere, RejectedRow, ThingDraft
 from passby.node.parsing.amounts import (
     AmbiguousMeasure,
@@ -269,6 +270,9 @@ class RowConsumer:
         code = unit_code(unit)
         if unit and code not in _PIECES and code not in _NON_MEASURES:
             try:
+                if " " in unit and is_measuring_unit(unit):  # "fl oz" is not its last word
+                    text = f"{float(number):f} {unit}"
+                    return TypedAmount(*parse_amount(text, self._reading.measure, "."))
                 if code in TO_BASE:
                     base, value = to_base(code, number.numerator, number.denominator)
                     if (number * TO_BASE[code][1] / TO_BASE[code][2]).denominator != 1:

@@ -134,7 +134,7 @@ def test_who_is_told_how_to_give_a_price_hears_first_that_these_are_people(tmp_p
         ),
         (
             "Bezeichnung;Menge (kg/l/Stk.);Einheit;VK-Preis;Bestand\nKaffee;0,25;kg;5,90;8\n",
-            ["Kaffee: 8 for 4720"],
+            ["Kaffee, 0,25 kg: 8 for 4720"],
         ),
         ("Title;Published;Price\nCap;WAHR;5,00\nHat;FALSCH;5,00\n", ["Cap: 1 for 500", "gone"]),
         (

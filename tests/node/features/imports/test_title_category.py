@@ -1,0 +1,28 @@
+"""A printed product is filed by what it is, not by its motif."""
+
+from __future__ import annotations
+
+import pytest
+
+from passby.node.features.imports.title_category import title_category
+from passby.node.market.name_classifier import NameClassifier
+
+
+@pytest.mark.parametrize(
+    ("title", "category"),
+    [
+        ("Cat Whisperer - Unisex premium t-shirt", "clothing"),
+        ("Guitar Hero Oversize T-Shirt - 250 GSM", "clothing"),
+        ("Dog Mom Mug, Gift for dog lovers", "kitchen"),
+        ("T-shirt press", "crafts"),
+        ("Cat food", "pets"),
+    ],
+)
+def test_the_motif_does_not_decide(title: str, category: str) -> None:
+    assert title_category(title, NameClassifier()) == category
+
+
+def test_the_users_correction_wins() -> None:
+    classifier = NameClassifier()
+    classifier.learn("Cat Whisperer - Unisex hoodie", "party")
+    assert title_category("Cat Whisperer - Unisex hoodie", classifier) == "party"
