@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from contextlib import suppress
 from typing import Final
@@ -138,7 +139,7 @@ def config_set(session: Session, *, key: str, value: str) -> None:
         value = (
             click.prompt(_("Access token or USER:PASSWORD"), hide_input=True, err=True)
             if session.can_ask
-            else click.get_text_stream("stdin").readline().rstrip("\r\n")
+            else sys.stdin.readline().rstrip("\r\n")
         )
     change(session, key, value)
     if key in AT_ONCE and home.daemon_pid() is not None:

@@ -14,6 +14,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from ipaddress import IPv4Address, IPv6Address, IPv6Network, ip_address
+from traceback import clear_frames
 from typing import Final, NamedTuple
 from urllib.parse import unquote, urlsplit
 
@@ -224,6 +225,7 @@ def _request(
             response_headers = {name.casefold(): value for name, value in response.getheaders()}
             return HttpResponse(response.status, response_headers, response.read(max_bytes + 1))
     except (OSError, HTTPException, ValueError) as error:
+        clear_frames(error.__traceback__)  # Python 3.11 leaves a refused tunnel's response open
         reason = _("{error} (through the proxy)", error=error) if proxy else error
         raise _request_error(endpoint, reason) from None
     finally:

@@ -28,7 +28,8 @@ def main_category(cell: str, header: str) -> str:
         share_top_level = len({tuple(levels[:1]) for levels in parts}) == 1
         paths += parts if is_list or share_top_level else [_levels(entry)]
     paths = [levels for levels in paths if _key("".join(levels)) not in HOME_CATEGORIES] or paths
-    return "/".join(max(paths, key=len))
+    deepest = max(paths, key=len)
+    return "/".join(deepest)
 
 
 def _levels(path: str) -> list[str]:

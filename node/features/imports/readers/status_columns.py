@@ -22,7 +22,7 @@ from passby.node.features.imports.readers.status_remarks import asks_for_whom, l
 from passby.node.parsing.word_table_loader import folded
 
 _CROSSES: Final = frozenset({"✗", "✘", "✖", "❌", "☒"})
-_LEGEND: Final = re.compile(r"[(（][^()（）]*[)）]")
+_LEGEND: Final = re.compile(r"[(\uff08][^()\uff08\uff09]*[)\uff09]")
 """Matches the explanation of a column's values in its header, as in "Active (0/1)"."""
 _ZERO_OR_LESS: Final = re.compile(r"[-–—]+|-\s*[0-9].*|0+(?:[.,]0+)?\s*[^\W\d_]*\.?")
 _STATUS_CODES: Final = frozenset({"-1", "0", "1", "2"})
@@ -77,7 +77,7 @@ def is_status_column(title: ColumnHeader, cells: Sequence[str]) -> bool:
         return False
     # Numbers rule out "Sold quantity", which is a count.
     has_numbers = any(letter.isdecimal() for cell in cells for letter in cell)
-    is_flag = {*cells} <= {"0", "1"} and not _is_inverted(title.text) and _has_legend(title.text)
+    is_flag = _has_legend(title.text) and _is_mostly({"0", "1"}.__contains__, cells)
     is_state = title.is_state or _is_inverted(title.text)
     return is_known or (is_state and (is_flag or not has_numbers))
 
@@ -110,7 +110,7 @@ def _words(header: str) -> list[str]:
 
 
 def _has_legend(header: str) -> bool:
-    return re.search(r"[(（]\s*[01]\b", header) is not None
+    return re.search(r"[(\uff08]\s*[01]\b", header) is not None
 
 
 def _is_switch(header: str) -> bool:
