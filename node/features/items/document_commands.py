@@ -127,7 +127,7 @@ def _read_epcis_xml(path: Path) -> Any:
     try:
         with path.open("rb") as file:
             head = file.read(_PEEK_BYTES).replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xff\xfe \t\r\n")
-        is_named_xml = path.suffix.lower() == ".xml" and head.startswith(b"<")
+        is_named_xml = path.suffix.lower() == ".xml" and head[:1] in {b"<", b""}
         if not is_named_xml and not head.lower().startswith((b"<?xml", b"<epcis")):
             return None
         if path.stat().st_size > _XML_BYTES_MAX:

@@ -37,11 +37,12 @@ def test_events_master_data_and_extensions_are_read(tmp_path: Path, encoding: st
     ("text", "reason"),
     [
         (XML[:900], "is not valid XML: line"),
+        ("", "is not valid XML"),
         ("<rss><channel/></rss>", "not an EPCIS document"),
         ('<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>', "defines entities"),
         ("<a>" * 100 + "</a>" * 100, "nested too deeply"),
     ],
-    ids=["truncated", "feed", "entity", "deep"],
+    ids=["truncated", "empty", "feed", "entity", "deep"],
 )
 def test_other_xml_is_refused_with_its_reason(tmp_path: Path, text: str, reason: str) -> None:
     (tmp_path / "events.xml").write_text(text, encoding="utf-8")
