@@ -189,6 +189,7 @@ def import_command(
     table_info: dict[str, Any] = {}
     if table is not None:
         table_info = {"understood": table.understood, "unused": list(table.unused)}
+        table_info |= {"warning": table.warning} if table.warning else {}
         table_info |= {"doubt": table.doubt} if table.doubt and dry_run else {}
     needs_confirmation = not (yes or dry_run) and (session.can_ask or (table and table.doubt))
     confirm = partial(confirm_file, session, file, table) if needs_confirmation else None

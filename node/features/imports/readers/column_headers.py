@@ -84,6 +84,19 @@ STATES: Final = _words("STATES")
 SETTINGS: Final = _words("SETTINGS")
 VALUES: Final = _words("VALUES")
 ONLY_ONE: Final = _words("ONLY_ONE")
+HIDING: Final = _words("HIDING")
+FLAG_FILLERS: Final = _words("FLAG_FILLERS")
+SWITCHES: Final = _words("SWITCHES")
+PACK_SIZES: Final = _words("PACK_SIZES")
+SIZES: Final = _words("SIZES")
+PACK_COUNTS: Final = _words("PACK_COUNTS")
+SERVICES: Final = _words("SERVICES")
+WEIGHTS: Final = _words("WEIGHTS")
+UNIT_WORDS: Final = _words("UNIT_WORDS")
+NOT_SALES_UNITS: Final = _words("NOT_SALES_UNITS")
+PRODUCT_KINDS: Final = _words("PRODUCT_KINDS")
+ROOT_CATEGORIES: Final = _words("ROOT_CATEGORIES")
+HOME_CATEGORIES: Final = _words("HOME_CATEGORIES")
 
 
 Share = Literal["", "one", "all"]
@@ -105,6 +118,7 @@ class ColumnHeader(NamedTuple):
         is_state: whether the header suggests an availability status.
         is_other: whether the column holds internal data that buyers do not see, such as a purchase
             price or a reference number.
+        is_net: whether the column holds prices that exclude tax.
     """
 
     text: str
@@ -117,6 +131,7 @@ class ColumnHeader(NamedTuple):
     is_reorder: bool = False
     is_state: bool = False
     is_other: bool = False
+    is_net: bool = False
 
     @staticmethod
     def is_loose(rank: int) -> bool:
@@ -140,6 +155,8 @@ def _build_ranks() -> dict[str, list[tuple[str, int]]]:
 _RANKS: Final = _build_ranks()
 _NET_PRICE_PENALTY: Final = 500
 """Rank penalty for a price column that excludes tax, so that one including tax is preferred."""
+_TAX_NAMES: Final = folded_words("tax taxes vat gst mwst ust btw tva iva")
+_TAX_QUALIFIERS: Final = (TAXES | TAXES_ON_TOP) - _TAX_NAMES
 _LOOSE_RANK: Final = 1000
 """Rank of a loose match: a header that is not a known phrase but contains a field's keyword."""
 
@@ -162,6 +179,7 @@ def read_title(text: str) -> ColumnHeader:
             header, (("price", _LOOSE_RANK),), currency, rental_period, is_rent=True
         )
     words, per = _split_price_unit(words)
+    is_about_tax = not _TAX_NAMES.isdisjoint(words)
     words, is_net = _split_tax(words)
     plain_words = [word for word in words if word not in _SYMBOLS]
     candidates, unit = _RANKS.get(" ".join(words), []), ""
@@ -180,6 +198,13 @@ def read_title(text: str) -> ColumnHeader:
     # A header such as "pieces per box" describes the packaging, not the amount in stock.
     if not is_price and (is_reorder or per):
         candidates = []
+    if is_about_tax:  # "Tax category" and "VAT amount" describe the tax, not the product
+        is_taxed_amount = not _TAX_QUALIFIERS.isdisjoint(folded(header))
+        candidates = [
+            ("price", _LOOSE_RANK) if field == "amount" else (field, rank)
+            for field, rank in candidates
+            if field in {"price", "sale_price"} or (field == "amount" and is_taxed_amount)
+        ]
     if is_net:
         candidates = [(field, rank + _NET_PRICE_PENALTY) for field, rank in candidates]
     return ColumnHeader(
@@ -192,7 +217,8 @@ def read_title(text: str) -> ColumnHeader:
         is_reorder=is_reorder,
         is_state=any(word in STATES for word in plain_words)
         and not any(word in SETTINGS for word in plain_words),
-        is_other=not candidates and any(word in OTHERS for word in plain_words),
+        is_other=not candidates and (is_about_tax or any(word in OTHERS for word in plain_words)),
+        is_net=is_net or any(word.startswith("netto") for word in plain_words),
     )
 
 
@@ -239,7 +265,7 @@ def _match_without_brackets(header: str) -> list[tuple[str, int]]:
     return _RANKS.get(" ".join(folded(_BRACKETS.sub(" ", header))), [])
 
 
-_BRACKETS: Final = re.compile(r"\([^()]*\)|\[[^\[\]]*\]")
+_BRACKETS: Final = re.compile(r"[(\uff08][^()\uff08\uff09]*[)\uff09]|\[[^\[\]]*\]")
 
 
 def _is_cost_header(header: str, words: list[str]) -> bool:
@@ -391,6 +417,8 @@ def _match_keyword(words: list[str]) -> list[tuple[str, int]]:
     if _mentions_minimum(words):
         is_order_minimum = any(word.startswith(tuple(ORDERS)) for word in words)
         return [("minimum", _LOOSE_RANK)] if is_order_minimum else []
+    if words[:2] == ["current", "quantity"]:  # Square appends the name of the location
+        return [("amount", _LOOSE_RANK)]
     if any(word in OTHERS for word in words):
         return []
     for field, suffixes in (("price", PRICES), ("amount", COUNTS), ("name", NAMES)):

@@ -12,15 +12,13 @@ from passby.node.features.imports.readers.cell_grid import GridRow, unquoted
 from passby.node.features.imports.readers.column_headers import (
     AUCTIONS,
     CONDITIONS,
-    CONTENTS,
     DEPOSITS,
     DISCOUNTS,
     FIXED,
-    GONE,
     ITEMS,
     NAMES,
     OFFERED,
-    TAKEN,
+    PRODUCT_KINDS,
     THERE,
     VALUES,
     VARIATIONS,
@@ -32,7 +30,17 @@ from passby.node.features.imports.readers.column_headers import (
 )
 from passby.node.features.imports.readers.lot_draft import SideName, exported_id
 from passby.node.features.imports.readers.photo_paths import is_photo
-from passby.node.features.imports.readers.status_remarks import asks_for_whom, left_in
+from passby.node.features.imports.readers.status_columns import (
+    is_gone,
+    is_status,
+    is_status_column,
+)
+from passby.node.features.imports.readers.unit_columns import (
+    PackColumns,
+    find_pack_columns,
+    find_unit_column,
+    is_measuring_unit,
+)
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.numbers import shown
@@ -70,6 +78,7 @@ class Layout(NamedTuple):
             has only one variant.
         deposit: the column that holds a refundable deposit.
         discount: a column with a discount that may not be reflected in the price.
+        pack: the columns that give the size of one pack.
     """
 
     columns: Mapping[str, Column]
@@ -80,6 +89,7 @@ class Layout(NamedTuple):
     variants: tuple[int, ...] = ()
     deposit: Column | None = None
     discount: Column | None = None
+    pack: PackColumns | None = None
 
 
 def layout_of(
@@ -112,6 +122,7 @@ def layout_of(
         for index, title in enumerate(heading.titles)
         for field, rank in title.fields
         if index not in assigned and field not in columns
+        if not (field == "price" and _is_comparison_price(index, heading.titles))
         if rank == 0 or (field not in constants and _is_plausible(field, cells[index]))
     )
     for rank, index, field in candidates:
@@ -120,12 +131,6 @@ def layout_of(
             assigned.add(index)
     if "minimum" not in names and any(title.is_reorder for title in heading.titles):
         columns.pop("minimum", None)  # probably a reorder level, not a minimum purchase
-    if (
-        "unit" in columns
-        and "unit" not in names
-        and _is_content_unit(columns, heading.titles, cells)
-    ):
-        del columns["unit"]
     if "name" not in columns and "name" not in constants:
         # Accept a name column without letters: a book or game may have a number as its title.
         name_candidates = [
@@ -148,7 +153,9 @@ def layout_of(
                 _missing_field_hint(heading.titles, cells, field, example)
                 + ("\n" + _inventory_hint() if field == "price" else ""),
             )
+    pack = _detect_units(columns, heading.titles, cells, is_unit_mapped="unit" in names)
     used = {column.place for column in columns.values()}
+    used |= {pack.size, *pack.units} if pack else set()
     states = tuple(
         Column(index, title)
         for index, title in enumerate(heading.titles)
@@ -156,7 +163,7 @@ def layout_of(
             index not in used
             or ("availability" in columns and columns["availability"].place == index)
         )
-        and _is_status_column(title, cells[index])
+        and is_status_column(title, cells[index])
     )
     # If there is another status column, "on sale" means "discounted" rather than "available".
     states = (
@@ -167,6 +174,11 @@ def layout_of(
         )
         or states
     )
+    if "availability" in columns and states:
+        index = columns["availability"].place
+        if all(column.place != index for column in states):
+            columns["availability"] = states[0]
+            used.discard(index)
     used |= {column.place for column in states}
     free_columns = [
         Column(index, title) for index, title in enumerate(heading.titles) if index not in used
@@ -182,48 +194,59 @@ def layout_of(
         (column for column in discount_columns if any(map(_has_digits, cells[column.place]))), None
     )
     used |= {deposit.place} if deposit else set()
+    varying = _variant_columns(heading.titles, used)
+    variants = tuple(
+        index for index in varying if _names_variant(folded(heading.titles[index].text))
+    )
+    # Where products come in packs, the display name tells a product's variants apart.
+    labels = tuple(
+        column.place
+        for column in free_columns
+        if pack and normalise_cell(column.title.text) == "displayname"
+    )
+    varying, variants, used = varying + labels, variants + labels, used | {*labels}
     unused = [
         title.text or _("column {number}", number=index + 1)
         for index, title in enumerate(heading.titles)
         if index not in used and cells[index] and exported_id(cells[index]) is None
         if not _names_variant(folded(title.text))
     ]
-    varying = _variant_columns(heading.titles, used)
-    variants = tuple(
-        index for index in varying if _names_variant(folded(heading.titles[index].text))
-    )
     width = len(heading.titles)
-    return Layout(columns, tuple(unused), width, states, varying, variants, deposit, discount)
+    return Layout(columns, tuple(unused), width, states, varying, variants, deposit, discount, pack)
 
 
 _EMPTY_COLUMN_RANK: Final = 999
 """Rank of an empty price column: after all exact header matches, but before loose ones."""
 
 
-def _is_content_unit(
-    columns: Mapping[str, Column], titles: Sequence[ColumnHeader], cells: Sequence[Sequence[str]]
-) -> bool:
-    """Return whether a table's unit column gives the content of each piece, such as a bottle.
-
-    Otherwise it gives the unit in which the stock is counted.
-    """
-    left_index, amount = columns["unit"].place - 1, columns.get("amount")
-    if left_index < 0 or amount is None or amount.place in (left_index, left_index + 2):
-        return False
-    is_used = any(column.place == left_index for column in columns.values())
-    words = folded(titles[left_index].text)
-    return not is_used and bool(cells[left_index]) and bool(words) and words[0] in CONTENTS
+def _is_comparison_price(index: int, titles: Sequence[ColumnHeader]) -> bool:
+    """Return whether a column is PrestaShop's "Unit price", the price per "Unity" on a label."""
+    is_unit_price = titles[index].text.casefold() == "unit price"
+    return is_unit_price and any(title.text.casefold() == "unity" for title in titles)
 
 
-def _is_status_column(title: ColumnHeader, cells: Sequence[str]) -> bool:
-    """Return whether a column shows the availability of each product."""
-    if cells and asks_for_whom(title.text):
-        return True
-    if not cells or not _is_plausible("availability", cells):
-        return False
-    if any(field == "availability" for field, _ in title.fields):
-        return True
-    return title.is_state and not any(map(_has_digits, cells))  # "Sold quantity" is a count
+def _detect_units(
+    columns: dict[str, Column],
+    titles: Sequence[ColumnHeader],
+    cells: Sequence[Sequence[str]],
+    *,
+    is_unit_mapped: bool,
+) -> PackColumns | None:
+    """Return the columns with the pack size, and correct the unit column in `columns` in place."""
+
+    def index_of(field: str) -> int | None:
+        return columns[field].place if field in columns else None
+
+    used = {column.place for column in columns.values()}
+    unit = None if is_unit_mapped else index_of("unit")
+    pack = find_pack_columns(titles, cells, used, index_of("amount"), unit)
+    if pack and unit in pack.units:
+        del columns["unit"]
+    used |= {pack.size, *pack.units} if pack else set()
+    if "unit" not in columns:
+        unit = find_unit_column(titles, cells, used, index_of("amount"))
+        columns |= {} if unit is None else {"unit": Column(unit, titles[unit])}
+    return pack
 
 
 def _variant_columns(titles: Sequence[ColumnHeader], used: set[int]) -> tuple[int, ...]:
@@ -343,6 +366,8 @@ def _is_plausible(field: str, cells: Sequence[str]) -> bool:
     if field == "amount" and any(map(is_there, cells)):
         # A column of "yes" is not an amount, unless the shop gives numbers for some products.
         return any(map(str.isdecimal, cells))
+    if field == "unit" and any(map(is_measuring_unit, cells)):
+        return True  # the other cells may be a shop's own words for pieces
     return check is None or sum(map(check, cells)) * 2 > len(cells)
 
 
@@ -358,19 +383,6 @@ def normalise_cell(cell: str) -> str:
 def is_there(cell: str) -> bool:
     """Return whether a cell means "in stock" in words, without giving a quantity."""
     return _has_letters(cell) and normalise_cell(cell) in THERE
-
-
-_CROSSES: Final = frozenset({"✗", "✘", "✖", "❌", "☒"})
-
-
-@lru_cache(maxsize=4096)
-def is_gone(cell: str) -> bool:
-    """Return whether a table cell marks a product as unavailable, such as "sold out".
-
-    Other languages and a buyer's name are recognised too: "verkauft an Anna" (sold to Anna).
-    """
-    words = folded(cell.rpartition("/")[2] if "://" in cell else cell)
-    return "".join(words) in GONE or bool(words and words[0] in TAKEN) or cell in _CROSSES
 
 
 @lru_cache(maxsize=4096)
@@ -390,15 +402,6 @@ def side_in(cell: str) -> SideName | None:
     return "offer" if word in OFFERED else "request" if word in WANTED else None
 
 
-def _is_status(cell: str) -> bool:
-    return (
-        is_gone(cell)
-        or normalise_cell(cell) in THERE
-        or left_in(cell) is not None
-        or not any(map(str.isalnum, cell))
-    )
-
-
 def _is_unit(cell: str) -> bool:
     """Return whether a cell names a unit or a container, such as "kg" or "Bottle 1 l"."""
     words = [word.casefold() for word in re.findall(r"[^\W\d_]+[³3]?", cell)]
@@ -416,7 +419,7 @@ def _has_letters(cell: str) -> bool:
 _CHECKS: Final = {
     "name": _has_letters,
     "text": _has_letters,
-    "category": _has_letters,
+    "category": lambda cell: _has_letters(cell) and normalise_cell(cell) not in PRODUCT_KINDS,
     "brand": _has_letters,
     "price": lambda cell: is_value(cell) or _has_digits(cell) or is_gone(cell),
     "sale_price": _has_digits,
@@ -433,10 +436,12 @@ _CHECKS: Final = {
     "best_before": _has_digits,
     "until": _has_digits,
     "minimum": _has_digits,
-    "availability": _is_status,
+    "availability": is_status,
     "lat": _has_digits,
     "lon": _has_digits,
     "cell": lambda cell: re.fullmatch("8[0-9a-f]{14}", cell) is not None,
+    "on_demand": is_status,
+    "stock_tracked": is_status,
     "format": lambda cell: normalise_cell(cell) in AUCTIONS or normalise_cell(cell) in FIXED,
 }
 """Plausibility check for one cell of each field, to confirm what a column's header suggests."""

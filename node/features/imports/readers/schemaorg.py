@@ -93,7 +93,7 @@ from passby.node.parsing.ambiguity import UNKNOWN
 from passby.node.parsing.amounts import TypedAmount, amount_in, converted
 from passby.node.parsing.charset import encoding_of
 from passby.node.parsing.gtin import parse_gtin
-from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean
+from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean, literal
 from passby.node.parsing.numbers import shown
 from passby.node.parsing.prices import parse_terms
 from passby.node.parsing.times import parse_moment, parse_until
@@ -235,9 +235,10 @@ def _draft(
     item = _item(offer) or offered.item
     deal = deal_of(offer, item)
     side = deal.side
-    name = name_of(_listing_name(offered, item))
+    as_written = literal if _export_id(offer) else str  # our own exports contain no HTML
+    name = name_of(as_written(_listing_name(offered, item)))
     extra = _additional_properties(item) | _additional_properties(offer)
-    brand = clean(text_in(item.get("brand")), WORD_MAX) or None
+    brand = clean(as_written(text_in(item.get("brand"))), WORD_MAX) or None
     gtin = _gtin(item) or _gtin(offer)
     gone_reason = hint = None
     if side == "offer":
@@ -293,7 +294,7 @@ def _draft(
         brand=brand,
         condition=condition_of(condition) if condition else None,
         text=text_of(
-            text_in(_offer_or_item_value(offer, item, "description")),
+            as_written(text_in(_offer_or_item_value(offer, item, "description"))),
             is_own=_export_id(offer) is not None,
         ),
         lent_s=asked_price.lent_s if asked_price else said_lent_s(extra.get("lend", ""), reading),

@@ -24,6 +24,7 @@ from passby.node.features.imports.readers.number_conventions import (
     has_dollars,
     unit_code,
 )
+from passby.node.features.imports.readers.unit_columns import is_measuring_unit
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.amounts import AmbiguousMeasure, TypedAmount, amount_in, parse_amount
 from passby.node.parsing.datetime_grammar import Now
@@ -107,6 +108,8 @@ class CellParsers:
                     _('"{text}" may be thousands, or have decimals', text=shown(text)),
                     "write it without a mark between thousands",
                 )
+            if is_measuring_unit(unit):
+                return parse_amount(f"{text} {unit.strip(' .')}", reading.measure, mark)
             container = container_in(unit)
             if container is not None:
                 return parse_amount(f"{text} {container}", reading.measure, mark)

@@ -8,6 +8,9 @@ The work is divided among these modules:
     unrelated_tables     detects tables that are not lists of goods
     passby_export        adapts the tables of `passby export everything`
     column_mapping       assigns columns to listing fields
+    status_columns       interprets the columns that say whether a product is on sale
+    unit_columns         finds the columns with the unit and the pack size
+    category_lists       picks one of a product's categories
     number_conventions   infers the number and date formats of each column
     table_cells          parses individual cells
     status_remarks       detects remarks such as "reserved"
@@ -48,7 +51,6 @@ from passby.node.features.imports.readers.column_mapping import (
     MEASURED,
     Column,
     Layout,
-    is_gone,
     layout_of,
     normalise_cell,
 )
@@ -71,6 +73,7 @@ from passby.node.features.imports.readers.number_conventions import (
 )
 from passby.node.features.imports.readers.passby_export import as_lots
 from passby.node.features.imports.readers.row_to_listing import RowReader
+from passby.node.features.imports.readers.status_columns import means_unavailable
 from passby.node.features.imports.readers.table_cells import is_mistyped
 from passby.node.features.imports.readers.unrelated_tables import not_goods_warning
 from passby.node.parsing.numbers import shown
@@ -108,7 +111,7 @@ class TableLots(Iterator[LotDraft | BadRow]):
     `understood` is a one-line summary of the interpretation for the user. `unused` names the
     non-empty columns that were ignored. `row_count` is the number of data rows, or of lines in a
     plain list. `doubt` is a warning if the table does not look like a list of goods, and otherwise
-    "".
+    "". `warning` points out prices that may not be the ones that buyers should pay, or is "".
     """
 
     def __init__(
@@ -118,12 +121,14 @@ class TableLots(Iterator[LotDraft | BadRow]):
         unused: tuple[str, ...],
         row_count: int,
         doubt: str = "",
+        warning: str = "",
     ) -> None:
         self._rows = rows
         self.understood = understood
         self.unused = unused
         self.row_count = row_count
         self.doubt = doubt
+        self.warning = warning
 
     def __next__(self) -> LotDraft | BadRow:
         return next(self._rows)
@@ -202,6 +207,18 @@ def read_csv(path: Path, reading: ReadOptions, columns: Columns) -> TableLots:
         layout.unused,
         count,
         doubt,
+        _tax_warning(layout),
+    )
+
+
+def _tax_warning(layout: Layout) -> str:
+    price = layout.columns.get("price")
+    if price is None or not price.title.is_net:
+        return ""
+    return _(
+        "Warning: the prices in {column} exclude tax. passby adds none, so buyers pay exactly these"
+        " prices.",
+        column=_column_label(price),
     )
 
 
@@ -342,6 +359,15 @@ def _format_notes(
         + _header_details(field, column.title)
         for field, column in sorted(layout.columns.items(), key=lambda item: item[1].place)
         if field == "name" or not column.title.fields or column.title.fields[0] != (field, 0)
+    ]
+    if layout.pack:
+        pack_column = Column(layout.pack.size, heading.titles[layout.pack.size])
+        fields.append(_("pack size in {column}", column=_column_label(pack_column)))
+    described = {column.place for column in layout.columns.values()}
+    fields += [
+        _("{field} in {column}", field="availability", column=_column_label(column))
+        for column in layout.states
+        if column.place not in described
     ]
     if layout.deposit:
         fields.append(_("{column} in the text", column=_column_label(layout.deposit)))
@@ -496,7 +522,8 @@ def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[
             article_row = row
         has_variants = row_name and (next_variant or _is_variant(next_name, row_name))
         lists_all = ";" in variant and ";" not in _variant_label(next_row, layout)
-        if has_variants and (lists_all or not row.cell(price.place)):
+        is_pack = layout.pack is not None and layout.pack.size_in(row)
+        if has_variants and not is_pack and (lists_all or not row.cell(price.place)):
             continue  # holds only the details shared by its variants
         has_variant_name = any(map(row.cell, layout.variants))
         if (
@@ -525,10 +552,10 @@ def _inherit_from_article(row: GridRow, article_row: GridRow, layout: Layout) ->
     for index in shared:
         row = row.with_cell(index, row.cell(index) or article_row.cell(index))
     for status_column in layout.states:
-        is_hidden = is_gone(article_row.cell(status_column.place)) and "surcharge" in layout.columns
-        if not row.cell(status_column.place) or (
-            is_hidden and not is_gone(status_column.title.text)
-        ):
+        is_hidden = "surcharge" in layout.columns and means_unavailable(
+            status_column.title.text, article_row.cell(status_column.place)
+        )
+        if is_hidden or not row.cell(status_column.place):
             row = row.with_cell(status_column.place, article_row.cell(status_column.place))
     price_index, surcharge = layout.columns["price"].place, layout.columns.get("surcharge")
     if surcharge is None or row.cell(price_index):
