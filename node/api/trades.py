@@ -14,6 +14,7 @@ from typing import Annotated, Final, NamedTuple
 import msgspec
 import trio
 from msgspec import UNSET, Meta
+from msgspec.structs import replace
 
 from passby.ledger.open_lots import said_in
 from passby.node.api.device_forwarding import forward_trade_step
@@ -48,6 +49,7 @@ from passby.node.trade.shown_terms_check import (
     check_seen,
 )
 from passby.node.trust.reputation import ratings_of
+from passby.protocol.customary_units import fit_to_stock
 from passby.protocol.direct_messages import Quote
 from passby.protocol.errors import (
     ChangedError,
@@ -59,6 +61,7 @@ from passby.protocol.errors import (
 )
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX, LOTS_PER_PROPOSE_MAX, TEXT_MAX
+from passby.protocol.price import sold_in
 from passby.protocol.trade import OPEN_STATES, Trade, TradeState
 from passby.protocol.units import SYMBOL, Unit
 
@@ -221,6 +224,10 @@ class TradesApi(ApiComponent):
         within_s = RESPOND_WITHIN_S if body.respond_within_s is None else body.respond_within_s
         if not 1 <= within_s <= ANSWER_AWAITED_MAX_S:
             raise UsageError("An answer can be awaited for 1 second to 30 days.")
+        seen = body.seen
+        if seen and body.quote is None and wanted.amount and seen[0].amount == body.amount:
+            # The amount may have been fitted to the stock. The total is still compared.
+            seen = [replace(seen[0], amount=wanted.amount), *seen[1:]]
         trade = await self._node.desk.propose(
             wanted.lot,
             wanted.amount,
@@ -233,7 +240,7 @@ class TradesApi(ApiComponent):
             is_even=body.even,
             quoted_minor=wanted.quoted_minor,
             backup=body.backup,
-            check=as_seen(body.seen, given=len(given)),
+            check=as_seen(seen, given=len(given)),
             acknowledged=body.acknowledged_recalls,
         )
         if wanted.request is not None:
@@ -254,6 +261,8 @@ class TradesApi(ApiComponent):
         else:
             wanted = _ProposedLots(self._find_lot_id(body.lot), body.amount, request)
         self._check_lot(wanted.lot, body.unit)
+        if body.quote is None and wanted.amount is not None:
+            wanted = wanted._replace(amount=self._fitted_to_stock(wanted.lot, wanted.amount))
         if wanted.request is not None and wanted.amount is None:
             return wanted._replace(amount=self._matching_amount(wanted.lot, wanted.request))
         if wanted.request is None and body.request is None:
@@ -262,6 +271,14 @@ class TradesApi(ApiComponent):
                 amount = match.amount if wanted.amount is None else wanted.amount
                 return wanted._replace(request=match.request.id, amount=amount)
         return wanted
+
+    def _fitted_to_stock(self, lot: bytes, amount: int) -> int:
+        """Round an order of pounds or similar units so that it leaves no stray grams in stock."""
+        offer = self._node.market.offers.get(lot)
+        code = None if offer is None else sold_in(offer.price)
+        return (
+            amount if offer is None or code is None else fit_to_stock(amount, offer.remaining, code)
+        )
 
     async def _cancel_replaced_proposal(self, quote: str) -> None:
         """Cancel any pending trade proposal that the seller's accepted price `quote` replaces."""

@@ -102,22 +102,15 @@ def ask_measure(session: Session, error: AmbiguousMeasure) -> str:
     return measure
 
 
-def in_unit(amount: TypedAmount, unit: str) -> int:
-    """Return `amount` in base units, raising `UsageError` unless its unit is `unit`."""
-    from passby.node.parsing.amounts import show_amount
-    from passby.protocol.units import SYMBOL, Unit
+def in_unit(amount: TypedAmount, unit: str, sold_in: str | None = None) -> int:
+    """Return `amount` in the base unit `unit`, or raise `UsageError` if it cannot be converted.
 
-    if amount.unit.value != unit:
-        symbol = SYMBOL[Unit(unit)] if unit in list(Unit) else unit
-        raise UsageError(
-            _(
-                "{amount} is not counted in {symbol}.",
-                amount=show_amount(amount),
-                symbol=symbol,
-            ),
-            _("Give it in {symbol}.", symbol=symbol),
-        )
-    return amount.value
+    `sold_in` is the US or imperial unit of the listing's price, if it has one.
+    """
+    from passby.node.parsing.amounts import value_in
+    from passby.protocol.units import Unit
+
+    return value_in(amount, Unit(unit), sold_in)
 
 
 def moment_option(text: str) -> int:
@@ -163,11 +156,14 @@ def exact_place(text: str) -> list[float]:
 def radius_option(text: str) -> int:
     """Parse a distance such as "2km", "800 m" or "800" into metres."""
     from passby.node.parsing.amounts import parse_amount
-    from passby.protocol.units import Unit
+    from passby.protocol.units import MM_PER_METRE, Unit
 
     if text.strip().isdecimal():
         return int(text)
-    return in_unit(parse_amount(text), Unit.METRE.value)
+    distance = parse_amount(text)
+    if distance.unit is Unit.MILLIMETRE:
+        return distance.value // MM_PER_METRE
+    return in_unit(distance, Unit.METRE.value)
 
 
 # Resolving typed places, and telling the user how much of a place is published.

@@ -143,10 +143,10 @@ def priced_amount(amount: TypedAmount, sold_in: str | None) -> str:
 
     `sold_in` is the code of the price's US or imperial unit, if it has one.
     """
-    from passby.node.parsing.unit_table import in_customary_unit
+    from passby.node.parsing.unit_table import in_sold_unit
 
     if sold_in:
-        return _measured(in_customary_unit(amount.value, sold_in))
+        return _measured(in_sold_unit(amount.value, sold_in))
     with use_formats(current_region()._replace(measure=None)):
         return show_amount(amount)
 

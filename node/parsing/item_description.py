@@ -14,14 +14,18 @@ from datetime import tzinfo
 from fractions import Fraction
 from typing import Any, Final, NamedTuple
 
+from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.amounts import Measure, parse_amount
+from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.gtin import product_gtin
 from passby.node.parsing.numbers import DIGITS, parse_number, shown
 from passby.node.parsing.prices import parse_price
 from passby.node.parsing.reporting_periods import parse_period
+from passby.node.parsing.shelf_life import parse_best_before
 from passby.node.parsing.times import parse_moment
 from passby.node.parsing.word_table_loader import either, lines_of, tables
 from passby.protocol.errors import UsageError
+from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
@@ -108,7 +112,9 @@ def read_said_thing(
     product: dict[str, Any] = {}
     notes: dict[str, Any] = {}
     parsers: dict[str, Callable[[str], None]] = {
-        "best_before": lambda words: product.update(best_before_ms=_end(words, now_ms, zone)),
+        "best_before": lambda words: product.update(
+            best_before_ms=_best_before(words, now_ms, zone)
+        ),
         "warranty": lambda words: product.update(
             warranty_until_ms=_end(words, notes.get("bought_ms", now_ms), zone)
         ),
@@ -211,6 +217,15 @@ def _location_levels(words: str) -> list[str]:
     """
     parts = [_ITS.sub("", part).strip() for part in reversed(_WITHIN.split(words))]
     return [level for part in parts if part for level in _INNER.split(part)]
+
+
+def _best_before(words: str, now_ms: int, zone: tzinfo) -> int:
+    """Parse a best-before date as offers do, or else a period such as "this year"."""
+    month_first = habits_of(current_language()).month_first
+    try:
+        return parse_best_before(_UNTIL.sub("", words), Now(now_ms, zone, month_first))
+    except UsageError:
+        return _end(words, now_ms, zone)
 
 
 def _end(words: str, now_ms: int, zone: tzinfo) -> int:

@@ -25,7 +25,11 @@ from passby.protocol.picture import HASH_BYTES
 from passby.protocol.price import price_from
 from passby.protocol.units import SYMBOL, TO_BASE, Unit
 
-_LARGER_UNITS: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
+_LARGER_UNITS: Final = {
+    Unit.GRAM.value: "kg",
+    Unit.MILLILITRE.value: "l",
+    Unit.MILLIMETRE.value: "m",
+}
 
 
 _BARS_MAX: Final = 6

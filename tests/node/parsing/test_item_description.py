@@ -94,3 +94,8 @@ def test_a_german_says_the_same() -> None:
     name, product, notes = said("Fahrrad, Seriennummer 77, im Keller, gekauft für 300 Euro")
     assert (name, product["serial"], notes["place"]) == ("Fahrrad", "77", ["Keller"])
     assert notes["paid_minor"] == 30_000
+
+
+def test_a_best_before_without_a_year_is_the_coming_one_unless_it_has_just_passed() -> None:
+    assert said("jam, best before 20 January")[1] == {"best_before_ms": ms(2027, 1, 21) - 1}
+    assert said("milk, best before 30 May")[1] == {"best_before_ms": ms(2026, 5, 31) - 1}

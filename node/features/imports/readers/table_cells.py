@@ -25,7 +25,13 @@ from passby.node.features.imports.readers.number_conventions import (
     unit_code,
 )
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
-from passby.node.parsing.amounts import AmbiguousMeasure, TypedAmount, amount_in, parse_amount
+from passby.node.parsing.amounts import (
+    AmbiguousMeasure,
+    TypedAmount,
+    amount_in,
+    converted,
+    parse_amount,
+)
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.gtin import product_gtin
 from passby.node.parsing.lot_fields import FIELDS, Kind, LotField
@@ -184,8 +190,8 @@ class CellParsers:
         with naming(field):
             if text.isascii() and text.isdecimal():
                 return whole_in(text)
-            step = self.amount(text, "")
-        if step.unit is not amount.unit:
+            step = converted(self.amount(text, ""), amount.unit)
+        if step is None:
             raise UsageError(
                 _(
                     "{field}: {text} is of another kind than the amount",
