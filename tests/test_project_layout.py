@@ -147,7 +147,7 @@ def imported_by(*words: str) -> set[str]:
 
 
 HEAVY = {"libp2p", "numpy", "passby.node.daemon.main", "scipy", "sqlite_utils", "trio"}
-SLOW = {"email", "h3", "http", "importlib.metadata", "iso4217", "logging", "nacl", "ssl"}
+SLOW = {"babel", "email", "h3", "http", "importlib.metadata", "iso4217", "logging", "nacl", "ssl"}
 """Each of them takes longer than what a command does with its arguments."""
 
 

@@ -11,9 +11,10 @@ from passby.node.parsing.ambiguity import AmbiguousInput, Mark
 from passby.node.parsing.amounts import Measure, TypedAmount
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import from_ms, to_ms
+from passby.node.parsing.numbers import shown
 from passby.node.parsing.prices import TypedPrice, parse_price
 from passby.node.parsing.reporting_periods import parse_period
-from passby.node.parsing.times import parse_moment, show_until
+from passby.node.parsing.times import parse_moment, show_moment
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -184,7 +185,11 @@ def parse_future_best_before(text: str, now: Now) -> int:
     at_ms = parse_best_before(text, now)
     if at_ms <= now.ms:
         raise UsageError(
-            _("The best-before date has passed: {day}.", day=show_until(at_ms, now.tz)),
+            _(
+                '"{text}" is over: it is {now} now',
+                text=shown(text),
+                now=show_moment(now.ms, now.tz),
+            ),
             _("If you mean a later year, add the year."),
         )
     return at_ms

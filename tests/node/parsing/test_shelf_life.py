@@ -228,7 +228,7 @@ def test_a_date_that_has_just_passed_is_not_moved_to_next_year(text: str, day: s
     at_ms = parse_best_before(text, now)
     assert f"{datetime.fromtimestamp(at_ms // 1000, UTC):%Y-%m-%d}" == day
     if day < "2026-12-26":
-        with pytest.raises(UsageError, match=f"has passed: {day}"):
+        with pytest.raises(UsageError, match="is over"):
             parse_future_best_before(text, now)
         with pytest.raises(UsageError):
             read(f"oat milk, best before {text}")
