@@ -177,7 +177,11 @@ class SignupPage:
         if body.place.strip():
             place = await trio.to_thread.run_sync(self._place_resolver().find, body.place)
             cell = home_cell(place.cell)
-        fields = {"name": body.name.strip(), "cell": cell, "language": current_language()}
+        fields: dict[str, object] = {
+            "name": body.name.strip(),
+            "cell": cell,
+            "language": current_language(),
+        }
         config = first_config(await trio.to_thread.run_sync(with_country_defaults, fields))
         return await self._create_data_directory(request, guest, certificate, config, None)
 
