@@ -234,7 +234,7 @@ def _check_loan_period(session: Session, lot: dict[str, Any], text: str | None) 
         max(1, round(ms / _DAY_MS)) for ms in (until_ms - from_ms, lot["lent_s"] * 1000)
     )
     if lot["total_minor"] and wanted_days != lent_days and is_single(lot) and not fixed_ms:
-        price = formatting.money(
+        price = formatting.typed_money(
             -(-lot["total_minor"] * wanted_days // lent_days), lot["price"]["currency"]
         )
         bid_line = shlex.join(
@@ -430,7 +430,9 @@ def _asking(
     if quote is not None:
         line = f"propose {formatting.short(lot['id'])} --quote {formatting.short(quote['id'])}"
         return session.line(line + text_argument)
-    amount = "" if quantity is None else f' --amount "{formatting.amount(quantity, lot["unit"])}"'
+    amount = (
+        "" if quantity is None else f' --amount "{formatting.typed_amount(quantity, lot["unit"])}"'
+    )
     return taking(session, lot, amount + text_argument, quantity)
 
 

@@ -153,9 +153,8 @@ def refund_command(session: Session, *, words: tuple[str, ...], reason: str | No
         or price.currency != currency
     ):
         # A recorded refund cannot be retracted, so never guess the sum.
-        line = session.line(
-            f"refund {formatting.short(trade['id'])} {formatting.money(refundable_minor, currency)}"
-        )
+        whole_sum = formatting.typed_money(refundable_minor, currency)
+        line = session.line(f"refund {formatting.short(trade['id'])} {whole_sum}")
         raise UsageError(
             _("You got {money} for it.", money=formatting.money(refundable_minor, currency)), line
         )

@@ -84,6 +84,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     tell: bool = True
     witness: bool = True
     radius_m: Annotated[int, Meta(ge=0, le=20_000_000)] = DEFAULT_RADIUS_M
+    country: Annotated[str, Meta(pattern=r"^[A-Z]{2}\Z")] | None = None
     currency: Annotated[str, Meta(pattern=r"^[A-Z]{3}\Z")] = "EUR"
     measure: Annotated[str, Meta(pattern=r"^(us|imperial)\Z")] | None = None
     crowd: Annotated[int, Meta(ge=1, le=100)] = 1
@@ -272,7 +273,8 @@ def _suggest_key(key: str) -> str:
     """Return "Did you mean ...?" with the known key closest to `key`, or "" if none is close."""
     import difflib
 
-    matches = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.5)
+    matches = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.65)
+    matches += [known for known in KEYS if key and key in known]
     return _("Did you mean {key!r}?", key=matches[0]) if matches else ""
 
 

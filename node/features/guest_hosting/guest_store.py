@@ -377,6 +377,7 @@ def _digest(key: str) -> str:
 
 _CHOSEN: Final = (
     *("name", "cell", "place", "pay_to", "language", "currency", "measure", "notify_quiet"),
+    "country",
     *(
         "radius_m",
         "crowd",
