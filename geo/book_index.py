@@ -39,6 +39,8 @@ from passby.geo.cells import (
 from passby.geo.limits import ANY_PRICE_MINOR, DEFAULT_RADIUS_M
 from passby.geo.product_kinds import UNKNOWN, base_kind, is_matched_by_spelling, is_unknown
 from passby.geo.quantity_matching import comparable
+from passby.protocol.price import sold_in
+from passby.protocol.units import LENGTH_UNITS, Unit
 
 COVERS_REMEMBERED: Final = 4096
 """Maximum number of cached neighbourhoods, each a set of about 80 grid cells.
@@ -340,10 +342,11 @@ Marked = NDArray[np.uint64]
 def marked(slot: int, lot: BookLot) -> int:
     """Return `slot` with the listing's unit and approximate unit price packed into the upper bits.
 
-    A price that changes over time, and a request's "any price", pass every price filter.
+    A price that changes over time, a price in a US or imperial unit, and a request's "any price"
+    pass every price filter.
     """
     price = lot.price
-    if price.knots or (lot.side == Side.REQUEST and price.minor >= ANY_PRICE_MINOR):
+    if price.knots or sold_in(price) or (lot.side == Side.REQUEST and price.minor >= ANY_PRICE_MINOR):
         cost = _wildcard_cost(lot.side)
     else:
         cost = min(price.minor * _PRICE_SCALE // price.per_amount, _COST_MAX)
@@ -356,7 +359,7 @@ def marked_rows(side: Side, slots: NDArray[np.uint32], rows: Rows, rest: Rows) -
     `slots` are row indexes in the order book. `rows` and `rest` are their rows, with the dtypes
     `MATCHED` and `REST`.
     """
-    is_variable = np.isnan(rows["minor"])
+    is_variable = np.isnan(rows["minor"]) | (rest["sold_in"] != 0)
     minor = np.where(is_variable, 0, rows["minor"]).astype(np.int64)
     cost = np.minimum(minor * _PRICE_SCALE // rows["per_amount"].astype(np.int64), _COST_MAX)
     cost[is_variable] = _wildcard_cost(side)
@@ -378,9 +381,10 @@ def filter_by_unit_and_price(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
     minor, per_amount = price.minor_at(now_ms), price.per_amount
     # Totals are rounded up, so allow a margin of one minor unit on the unit price.
     min_cost, max_cost = 0, _COST_MAX
-    if lot.side == Side.OFFER:
+    is_linear = sold_in(price) is None
+    if is_linear and lot.side == Side.OFFER:
         min_cost = min(max(minor - per_amount, 0) * _PRICE_SCALE // per_amount, _COST_MAX)
-    elif minor < ANY_PRICE_MINOR:
+    elif is_linear and minor < ANY_PRICE_MINOR:
         max_cost = min((minor + per_amount) * _PRICE_SCALE // per_amount, _COST_MAX)
     unit = UNIT_NUMBER[lot.unit] << _PRICE_BITS
     # Range check by unsigned subtraction: values below the lower bound wrap around and exceed the
@@ -391,6 +395,9 @@ def filter_by_unit_and_price(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
         other_units = comparable(lot)
         other_units[UNIT_NUMBER[lot.unit]] = False
         within |= other_units[units_of(lots)]
+    elif lot.unit in LENGTH_UNITS:
+        (other_length,) = LENGTH_UNITS - {lot.unit}
+        within |= units_of(lots) == UNIT_NUMBER[other_length]
     # Twice as fast as boolean indexing, which mispredicts a branch for every third listing.
     return lots.take(within.nonzero()[0])
 

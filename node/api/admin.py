@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import unicodedata
-from collections.abc import Awaitable, Callable, Mapping
-from typing import Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 import trio
@@ -18,19 +17,24 @@ from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_json import shown_trade
 from passby.node.feature import route
 from passby.node.home.browser_sessions import BrowserSession, Scope
-from passby.node.home.config import KEYS, typed_value
+from passby.node.home.config import KEYS, shown_value, typed_value
 from passby.node.home.data_directory import Home
 from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
 from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
 from passby.node.market.lost_device_listings import OrphanedListing, left_behind, list_again
-from passby.node.parsing.json_value import Json
-from passby.node.participant import Participant
 from passby.node.storage.chains import CALL
-from passby.node.sync.rollback_check import ReadOnlyMode
 from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import Certificate
 from passby.protocol.trade import Trade, TradeState
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from passby.node.home.browser_sessions import BrowserSession, Scope
+    from passby.node.parsing.json_value import Json
+    from passby.node.participant import Participant
+    from passby.node.sync.rollback_check import ReadOnlyMode
 
 
 class PlacesApi(ApiComponent):
@@ -96,7 +100,7 @@ class AdminApi(RunningApiComponent):
         config = self._home.config()
         return {
             "settings": [
-                {"key": key, "value": typed_value(getattr(config, key)), "meaning": meaning}
+                {"key": key, "value": typed_value(shown_value(config, key)), "meaning": meaning}
                 for key, meaning in KEYS.items()
             ]
         }
@@ -114,7 +118,7 @@ class AdminApi(RunningApiComponent):
             normalised = home_cell(OwnPlaces.of(self._home).find(normalised).cell)
         self._home.change_setting(key, normalised)
         self._running.heed_settings()
-        new_value = typed_value(getattr(self._running.settings, key))
+        new_value = typed_value(shown_value(self._running.settings, key))
         return {"key": key, "value": new_value, "meaning": KEYS[key]}
 
     @route("GET /v1/devices")

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import pairwise
-from typing import Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.lexicon.classify import SURE
@@ -32,23 +32,25 @@ from passby.node.api.fuzzy_name_matching import (
 )
 from passby.node.api.limits import API_LIST_MAX, WHICH_SHOWN
 from passby.node.api.lots import resting_lot
-from passby.node.api.messages import MessagesApi
 from passby.node.api.route_registration import ApiComponent
-from passby.node.api.trades import TradesApi
 from passby.node.feature import route
 from passby.node.market.listing_edit_entries import paused_amount
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject, between_people
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import show_amount, show_money
-from passby.node.parsing.json_value import Json
+from passby.node.parsing.display_formatting import moment, show_amount, show_money
 from passby.node.parsing.money_words import CURRENCIES
-from passby.node.parsing.times import local_zone, show_moment, show_until
-from passby.node.participant import Participant
+from passby.node.parsing.times import local_zone
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer
 from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from passby.node.api.messages import MessagesApi
+    from passby.node.api.trades import TradesApi
+    from passby.node.parsing.json_value import Json
+    from passby.node.participant import Participant
 
 WHICH_TRADES_MAX: Final = 100
 """Number of recent trades searched when resolving a name, in addition to all open trades."""
@@ -545,7 +547,7 @@ def _trade(trade: Json) -> Candidate:
     name = other_name or (key or "")[:8]
     is_swap = any(any_leg["lister"] == trade["taker"] for any_leg in trade["legs"])
     lot_names = [named_leg["name"] or "?" for named_leg in (trade["legs"] if is_swap else [leg])]
-    proposed_text = _("asked {time}", time=show_moment(trade["at_ms"], local_zone()))
+    proposed_text = _("asked {time}", time=moment(trade["at_ms"], local_zone()))
     return Candidate(
         trade["id"],
         "trade",
@@ -567,11 +569,11 @@ def _proposal_candidate(trade: Json) -> Candidate:
 def _times_of(lot: BookLot) -> tuple[str, ...]:
     """Return phrases for a listing's times, to distinguish it from another at the same price."""
     zone = local_zone()
-    phrases = [_("listed {time}", time=show_moment(lot.at_ms, zone))]
+    phrases = [_("listed {time}", time=moment(lot.at_ms, zone))]
     if lot.until_ms is not None:
-        phrases.insert(0, _("until {time}", time=show_until(lot.until_ms, zone)))
+        phrases.insert(0, _("until {time}", time=moment(lot.until_ms, zone, is_deadline=True)))
     if lot.window is not None:
-        phrases.insert(0, _("from {time}", time=show_until(lot.window.from_ms, zone)))
+        phrases.insert(0, _("from {time}", time=moment(lot.window.from_ms, zone, is_deadline=True)))
     return tuple(phrases)
 
 

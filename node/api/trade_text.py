@@ -8,27 +8,30 @@ transport the goods of others.
 
 from __future__ import annotations
 
-from datetime import tzinfo
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.ledger.open_lots import cell_until, said_in
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import show_amount, show_money
-from passby.node.parsing.json_value import Json
+from passby.node.parsing.display_formatting import clock, integer, show_amount, show_money
 from passby.node.parsing.times import from_ms, show_span
-from passby.node.participant import Participant
 from passby.node.storage.trade_queries import owed_minor, priced_in, terms_in
-from passby.node.trust.display_names import Names
-from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType, Receipted
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.payloads import Terms
 from passby.protocol.trade import TAKER, Leg, Trade
 from passby.protocol.trade_incidents import Mark, MarkKind
 from passby.protocol.trade_model import Custody, brought_to, says_call_off
-from passby.protocol.trade_next_steps import Step
-from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from datetime import tzinfo
+
+    from passby.node.parsing.json_value import Json
+    from passby.node.participant import Participant
+    from passby.node.trust.display_names import Names
+    from passby.protocol.entry import Entry
+    from passby.protocol.payloads import Terms
+    from passby.protocol.trade_next_steps import Step
+    from passby.protocol.units import Unit
 
 # Number of hex digits of an ID in a suggested command.
 
@@ -152,7 +155,7 @@ def _format_amount(node: Participant, trade: Trade, number: int, amount: int) ->
     while carried := brought_to(trade, leg):
         leg = carried[0]
     lot_terms = priced_in(terms_in(node.chains, trade), leg)
-    return show_amount(TypedAmount(amount, lot_terms.unit)) if lot_terms else f"{amount:,}"
+    return show_amount(TypedAmount(amount, lot_terms.unit)) if lot_terms else integer(amount)
 
 
 def _mark_command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str | None:
@@ -199,7 +202,7 @@ def named_day(at_ms: int, zone: tzinfo) -> str:
         return _("later")
     date = _("{day} {month}", day=moment.day, month=_(f"{moment:%B}"))
     day = _("{weekday} {date}", weekday=_(f"{moment:%A}"), date=date)
-    time = f"{moment:%H:%M}"
+    time = clock(moment)
     return day if time == "23:59" else _("{day} at {time}", day=day, time=time)
 
 

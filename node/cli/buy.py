@@ -10,6 +10,7 @@ import click
 
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
+from passby.node.cli.deposit import deposit_of
 from passby.node.cli.framework import Session, agree, command, run_instead
 from passby.node.cli.option_parsers import (
     TypedDeal,
@@ -17,14 +18,17 @@ from passby.node.cli.option_parsers import (
     deal_in,
     in_unit,
     measure_option,
+    price_option,
     text_option,
 )
 from passby.node.cli.quotes import check_price, command_to_take, offer_price, price_line
+from passby.node.cli.recurring_order import has_interval, order_regularly
 from passby.node.cli.render_lots import is_single, listed_by, loan, named, price_of, taking
 from passby.node.cli.resolve_names import can_be_done, which
 from passby.node.cli.search_listings import found_otherwise
 from passby.node.cli.trade_prompts import anyway_option, question, tell_known
 from passby.node.cli.trade_steps import ask_for
+from passby.node.home.shell_quoting import shell_text
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.display_formatting import with_weekdays
 from passby.node.parsing.ids import is_id
@@ -43,11 +47,16 @@ if TYPE_CHECKING:
     "passby buy ladder",
     "passby buy 2 jars of jam",
     "passby buy sofa for 45 euro",
+    "passby buy vegetable box --every 7 --most 15EUR",
     'passby buy brake fluid --amount "half a quart" --yes',
 )
 @click.argument("words", nargs=-1)
 @click.option("--amount", metavar="AMOUNT", help="How much; without it, all.")
 @click.option("--yes", is_flag=True, help="Ask for it at once, if only one thing is called so.")
+@click.option("--every", metavar="DAYS", help='Buy it regularly: 7, "2 weeks", month.')
+@click.option(
+    "--most", "--price", metavar="PRICE", help="Your limit. Below the asking price, it is a bid."
+)
 @click.option("--lent", is_flag=True, hidden=True, help="Only what comes back to its owner.")
 @anyway_option
 @text_option
@@ -62,6 +71,8 @@ def buy_command(
     anyway: bool,
     text: str | None,
     measure: str | None,
+    every: str | None = None,
+    most: str | None = None,
 ) -> None:
     """Find something, and ask for it once you have seen the price.
 
@@ -69,9 +80,33 @@ def buy_command(
     has to say yes. Until then you can take it back: passby cancel
     Without words, you take the price that somebody has answered you with.
     """
-    if not words:
+    if every is not None or (not lent and has_interval(words) and not _is_title(session, words)):
+        if text or lent:
+            raise UsageError(_("A recurring order cannot be a loan or include a message."))
+        order_regularly(
+            session, words, every=every, price=most, amount=amount, measure=measure, yes=yes
+        )
+    elif not words and most is None:
         _take_answer(session, text, anyway=anyway)
-        return
+    else:
+        _buy_once(
+            session, words, amount, text, measure, most=most, yes=yes, lent=lent, anyway=anyway
+        )
+
+
+def _buy_once(
+    session: Session,
+    words: tuple[str, ...],
+    amount: str | None,
+    text: str | None,
+    measure: str | None,
+    *,
+    most: str | None,
+    yes: bool,
+    lent: bool,
+    anyway: bool,
+) -> None:
+    """Propose a trade for the offer that `words` name, or bid if they include a lower price."""
     name, phrase = take_on_the_way(" ".join(words))
     if (
         phrase
@@ -83,6 +118,7 @@ def buy_command(
     dates = _time_expression(words)
     words = _without_loan_period(session, words) if lent else words
     deal = deal_in(session, words)
+    deal = deal if most is None else deal._replace(price=price_option(session, most))
     lot = _lot(session, deal.words, is_sure=yes, is_lent=lent)
     acknowledged = tell_known(session, lot["id"], anyway=anyway)
     typed_amount = deal.amount if amount is None else amount_option(session, amount, measure)
@@ -109,6 +145,8 @@ def buy_command(
         body = {"quote": quote["id"], **({"text": text} if text else {})}
         price = formatting.money(quote["total_minor"], quote["currency"])
         line = _("{who} lets you have it for {price}.", who=listed_by(lot), price=price)
+    if deposit := deposit_of(lot):
+        line += " " + _("Deposit: {money}", money=deposit) + "."
     if not yes:
         if not session.can_ask:
             propose_line = _asking(session, lot, quantity, quote, text) + " --anyway" * anyway
@@ -125,6 +163,17 @@ def buy_command(
         if deal.price is not None:
             body["seen"] = [{"total_minor": named_minor, "currency": deal.price.currency}]
     ask_for(session, body, acknowledged, anyway=anyway)
+
+
+def _is_title(session: Session, words: tuple[str, ...]) -> bool:
+    """Return whether all of `words` are in an offer's title, as in "weekly planner"."""
+    from passby.node.api.fuzzy_name_matching import telling_words
+
+    if not can_be_done(session, "take", words):
+        return False
+    offers = session.get("/v1/which", **{"for": "take"}, words=" ".join(words))["found"]
+    typed = set(telling_words(" ".join(words)))
+    return any(typed <= set(telling_words(offer["name"])) for offer in offers)
 
 
 def _time_expression(words: tuple[str, ...]) -> str | None:
@@ -173,7 +222,7 @@ def _check_loan_period(session: Session, lot: dict[str, Any], text: str | None) 
         end = (
             formatting.span(times.lent_s) if times.lent_s and not span else formatting.day(until_ms)
         )
-        later_line = shlex.join(["later", lot["name"] or "", end])
+        later_line = f"later {shell_text(lot['name'] or '')} {shlex.quote(end)}"
         session.note(
             _(
                 "It is {loan}, and “{words}” is longer: its owner can agree to that only after "
@@ -186,7 +235,7 @@ def _check_loan_period(session: Session, lot: dict[str, Any], text: str | None) 
         max(1, round(ms / _DAY_MS)) for ms in (until_ms - from_ms, lot["lent_s"] * 1000)
     )
     if lot["total_minor"] and wanted_days != lent_days and is_single(lot) and not fixed_ms:
-        price = formatting.money(
+        price = formatting.typed_money(
             -(-lot["total_minor"] * wanted_days // lent_days), lot["price"]["currency"]
         )
         bid_line = shlex.join(
@@ -282,7 +331,7 @@ def _lot(
     if is_lent and offers:
         for_sale, offers = offers[0], [offer for offer in offers if offer["lent_s"]]
         if not offers:
-            ask_line = f"ask {formatting.short(for_sale['id'])} {_('can I borrow it?')}"
+            ask_line = f"ask {formatting.short(for_sale['id'])} {shell_text(_('can I borrow it?'))}"
             raise RefusedError(
                 _("That is for sale, and not lent: {what}.", what=_line(for_sale)),
                 _("To ask its owner: {command}", command=session.line(ask_line)),
@@ -298,7 +347,7 @@ def _lot(
             if error.exit_code != Exit.REFUSED or not offers or (is_sure and offers[1:]):
                 raise
     if offers[1:]:
-        find_line = session.line(f"find {' '.join(words)}")
+        find_line = session.line(f"find {shell_text(words)}")
         session.note(
             _(
                 "{count} found, the best is below. See all: {more}",
@@ -365,7 +414,7 @@ def _answered(session: Session, lot: dict[str, Any], quantity: int | None) -> di
     if lot["price"]["minor"] == 0 and lot.get("swap"):
         raise RefusedError(
             _("“{name}” is no gift: its owner wants something for it.", name=lot["name"]),
-            session.line(shlex.join(["swap", "YOURS", "for", lot["name"]])),
+            session.line(f"swap YOURS for {shell_text(lot['name'])}"),
         )
     return None
 
@@ -382,7 +431,9 @@ def _asking(
     if quote is not None:
         line = f"propose {formatting.short(lot['id'])} --quote {formatting.short(quote['id'])}"
         return session.line(line + text_argument)
-    amount = "" if quantity is None else f' --amount "{formatting.amount(quantity, lot["unit"])}"'
+    amount = (
+        "" if quantity is None else f' --amount "{formatting.typed_amount(quantity, lot["unit"])}"'
+    )
     return taking(session, lot, amount + text_argument, quantity)
 
 
@@ -408,23 +459,30 @@ _SWAP_SEPARATORS: Final = frozenset(
 
 @command("swap", "passby swap my lamps for his plum jam", "passby swap my plant for yours")
 @click.argument("words", nargs=-1, required=True, metavar="MINE for THEIRS")
+@click.option("--for", "wanted", metavar="ITEM", help="What you want for it.")
+@click.option("--amount", metavar="AMOUNT", help="How much you give.")
+@click.option("--for-amount", metavar="AMOUNT", help="How much you want.")
 @anyway_option
 @text_option
 def swap_command(
-    session: Session, *, words: tuple[str, ...], anyway: bool, text: str | None
+    session: Session,
+    *,
+    words: tuple[str, ...],
+    anyway: bool,
+    text: str | None,
+    wanted: str | None = None,
+    amount: str | None = None,
+    for_amount: str | None = None,
 ) -> None:
     """Ask for something, and give something of yours for it. Nobody owes money then."""
-    separator_index = next(
-        (index for index, word in enumerate(words) if word.casefold() in _SWAP_SEPARATORS), 0
-    )
-    if not separator_index or separator_index == len(words) - 1:
-        raise UsageError(_("What do you want for it?"), "passby swap my lamps for his plum jam")
     from passby.node.api.fuzzy_name_matching import telling_words
 
-    mine, theirs = (
-        deal_in(session, words[:separator_index]),
-        deal_in(session, words[separator_index + 1 :]),
-    )
+    own_words, other_words = (words, tuple(wanted.split())) if wanted else _swap_sides(words)
+    mine, theirs = deal_in(session, own_words), deal_in(session, other_words)
+    if amount is not None:
+        mine = mine._replace(amount=amount_option(session, amount, None))
+    if for_amount is not None:
+        theirs = theirs._replace(amount=amount_option(session, for_amount, None))
     if not telling_words(" ".join(theirs.words)):
         theirs = theirs._replace(words=mine.words)  # as in "my plant for yours"
     try:
@@ -446,6 +504,14 @@ def swap_command(
     ask_for(session, body | ({"text": text} if text else {}), acknowledged, anyway=anyway)
 
 
+def _swap_sides(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Split "my lamps for his jam" into the words for the user's item and for the other one."""
+    index = next((at for at, word in enumerate(words) if word.casefold() in _SWAP_SEPARATORS), 0)
+    if not index or index == len(words) - 1:
+        raise UsageError(_("What do you want for it?"), "passby swap my lamps for his plum jam")
+    return words[:index], words[index + 1 :]
+
+
 def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) -> bool:
     """Publish `mine` as a swap offer that asks for goods of the same category as `theirs`.
 
@@ -454,6 +520,7 @@ def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) ->
         `mine`. True otherwise.
     """
     from passby.node.cli.lots import offer_command
+    from passby.node.parsing.amounts import show_amount
 
     words = " ".join(theirs.words)
     category = session.post("/v1/understand", {"words": words, "side": "request"})["category"]
@@ -462,9 +529,8 @@ def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) ->
     if can_be_done(session, "take", theirs.words):
         words = session.get(f"/v1/lots/{which(session, 'take', theirs.words)}")["name"]
     quantity = "1 piece" if theirs.amount is None else formatting.amount(*theirs.amount[:2])
-    run_instead(
-        session, offer_command, name=mine.words, swap=(f"{quantity} of {category}",), text=words
-    )
+    swap, amount = (f"{quantity} of {category}",), mine.amount and show_amount(mine.amount)
+    run_instead(session, offer_command, name=mine.words, amount=amount, swap=swap, text=words)
     return True
 
 

@@ -96,7 +96,7 @@ FURTHER: Final = {
         "rate": "trades",
     },
     "Trust and ledger": {"vouch": "peers", "reputation": "trades"},
-    "This program": {"read": "sentence_parsing", "version": "daemon", "health": "daemon"},
+    "This program": {"read": "read_command", "version": "daemon", "health": "daemon"},
 }
 """The commands that `passby --help` lists without a summary, including those of features."""
 
@@ -107,12 +107,20 @@ UNLISTED: Final = {
     "unhide": "hide",
     "remind": "notifications",
     "leave": "backup",
+    "counter": "counter",
     "pay": "pay",
     "refund": "pay",
     "swap": "buy",
     "carriers": "search_listings",
 }
 """Commands that work but are left out of the help, because others do the same job."""
+
+PREVIEWED: Final = frozenset(
+    {"offer", "give", "lend", "request", "swap", "edit", "close", "pause", "resume", "repeat"}
+    | {"buy", "bid", "quote", "counter", "accept", "cancel", "later", "handover", "receive"}
+    | {"return", "pay", "refund", "dispute", "rate"}
+)
+"""Commands that publish or commit. Given free text, they show a preview first, unless `--yes`."""
 
 
 def _add_feature_commands() -> None:

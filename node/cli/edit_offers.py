@@ -8,11 +8,8 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Sequence
 from contextlib import suppress
-from datetime import UTC
-from pathlib import Path
-from typing import Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import click
 
@@ -33,11 +30,14 @@ from passby.node.cli.lots import close_if_sure
 from passby.node.cli.option_parsers import (
     amount_option,
     in_unit,
+    interval_option,
     measure_of,
     moment_option,
     span_option,
 )
+from passby.node.cli.relative_edits import relative_changes, relative_options
 from passby.node.cli.render_lots import is_single, named, price_of
+from passby.node.cli.reprice import is_increase, names_all, percent_of, reprice_all, scaled_price
 from passby.node.cli.resolve_names import can_be_done, chosen_line, is_named, thing_in, which
 from passby.node.cli.sentence_confirmation import of_all_offers, show_first
 from passby.node.cli.sentence_parsing import heard
@@ -47,13 +47,16 @@ from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.lot_fields import terms_json
-from passby.node.parsing.month_arithmetic import MONTH_S, months_said
 from passby.node.parsing.prices import parse_terms
 from passby.node.parsing.sentence_to_lot import each_priced
-from passby.node.parsing.times import local_zone, parse_until
+from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from pathlib import Path
 
 
 @command(
@@ -61,11 +64,15 @@ from passby.protocol.units import Unit
     "passby edit ladder to 3 euro",
     "passby edit jam only 4 jars left, and one week longer",
     "passby edit ab12cd34 --price 3EUR",
+    "passby edit --all --percent 10",
     'passby edit ab12cd34 --name "Plum jam" --amount "4 pieces" --until "2 weeks"',
 )
 @click.argument("lot", nargs=-1, metavar="[LOT] [WHAT IS NEW]")
 @click.option("--name", metavar="NAME", help="What it is called.")
 @click.option("--price", metavar="PRICE", help='Like "4EUR", "4EUR per l" or "free".')
+@click.option("--percent", metavar="N", help="Raise the price by N percent, or lower it with -N.")
+@click.option("--all", "every", is_flag=True, help="With --percent: all of your offers.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--amount", metavar="AMOUNT", help="How much others can still have.")
 @click.option("--category", metavar="PATH", help="Like fluids/brake-fluid.")
 @click.option("--text", metavar="TEXT", help="Anything else a neighbour should know.")
@@ -74,6 +81,12 @@ from passby.protocol.units import Unit
 @click.option("--window", metavar="SPAN", help="When to meet: 18:00-20:00.")
 @click.option("--fits", multiple=True, metavar="THING", help='What it fits: "VW Golf 2003-2009".')
 @click.option("--at", "place", metavar="PLACE", help="A town, postcode, place of yours or degrees.")
+@click.option("--per-person", metavar="AMOUNT", help="The most that one person can have.")
+@click.option(
+    "--trusted-until", metavar="TIME", help="Until then only people you trust can have it."
+)
+@click.option("--lend", metavar="TIME", help='You lend it, and want it back after "1 day".')
+@relative_options
 @photo_option
 @click.option("--said", is_flag=True, hidden=True, help="The line begins with no command.")
 @click.option("--moved", is_flag=True, hidden=True, help="It may be another day that is meant.")
@@ -84,6 +97,9 @@ def edit_command(
     photo: tuple[Path, ...],
     said: bool,
     moved: bool,
+    percent: str | None = None,
+    every: bool = False,
+    yes: bool = False,
     **given: Any,
 ) -> None:
     """Change an offer or a request of yours. What is agreed already stays as it was agreed.
@@ -91,6 +107,11 @@ def edit_command(
     Say behind its name what is new, or with options. It gets another name only if you say so:
     passby edit jam call it plum jam
     """
+    if every or names_all(lot):
+        if photo or any(given.values()):
+            raise UsageError(_("Only --percent can be applied to all offers."))
+        reprice_all(session, percent_of(lot, percent), yes=yes)
+        return
     if moved and _ends_with_time(lot) and is_named(session, "later", lot):
         from passby.node.cli.trade_steps import later_command
 
@@ -102,11 +123,18 @@ def edit_command(
         return
     target = thing_in(session, "own", lot)
     listing = session.get(f"/v1/lots/{target.id}")
+    new_price = {}
+    if percent is not None or is_increase(target.rest):
+        if given["price"] or given["unit_price"] or given["price_by"]:
+            raise UsageError(_("Give either --price or --percent."))
+        new_price = {"price": scaled_price(listing["price"], percent_of(target.rest, percent))}
+        target = target._replace(rest=[])
     update = read_news(session, target, listing)
-    if update is None:
+    relative = relative_changes(session, listing, given)
+    if update is None or (given["amount_by"] and relative["amount"] <= 0):
         close_if_sure(session, str(listing["id"]))
         return
-    changes = {**update.changes, **_changes(session, listing, given)}
+    changes = {**update.changes, **new_price, **relative, **_changes(session, listing, given)}
     if photo:
         changes["pictures"] = taken_photos(session, photo)
     if not changes and not update.every_s:
@@ -153,19 +181,35 @@ _ALL_OPTION = click.option("--all", "every", is_flag=True, help="All that you of
 )
 @click.argument("lot", nargs=-1, metavar="[LOT] [WHEN]")
 @_ALL_OPTION
+@click.option("--from", "start", metavar="TIME", help="Start the pause then, instead of now.")
 @click.option("--until", metavar="TIME", help="Offer it again then by itself.")
 def pause_command(
-    session: Session, *, lot: tuple[str, ...], every: bool, until: str | None
+    session: Session,
+    *,
+    lot: tuple[str, ...],
+    every: bool,
+    until: str | None,
+    start: str | None = None,
 ) -> None:
     """Take an offer of yours off the market for a while. What is agreed stays agreed.
 
     With a time and no LOT it is all that you offer, for a holiday.
     """
     words, body = _split_pause_times(_OPEN_END.sub("", " ".join(lot)).split())
+    if start:
+        body["from_ms"] = _start_of(start)
     if until:
         body["until_ms"] = moment_option(until)
     every = every or bool(lot and not words)
     _pause_or_resume(session, "pause", tuple(words), body, every=every)
+
+
+def _start_of(time: str) -> int:
+    """Parse a time into Unix milliseconds. A day means its start, not its end."""
+    try:
+        return int(span_option(time)["from_ms"])
+    except UsageError:
+        return moment_option(time)
 
 
 _OPEN_END: Final = re.compile(
@@ -262,13 +306,6 @@ def _pause_or_resume(
     )
 
 
-_INTERVAL_UNITS: Final = frozenset({"day", "week", "month", "year"})
-_WEEKLY: Final = frozenset(
-    {"weekly", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
-)
-"""Words for a weekly interval. A weekday means 7 days, not the time until that day next occurs."""
-
-
 @command("repeat", 'passby repeat ab12cd34 --every "1 week"', "passby repeat ab12cd34 --stop")
 @click.argument("lot", nargs=-1)
 @click.option("--every", metavar="SPAN", help='How long after the last time: "1 week".')
@@ -281,8 +318,7 @@ def repeat_command(
         raise UsageError(
             "Say how often it comes again.", 'For instance --every "1 week"; or --stop'
         )
-    now_ms = formatting.now_ms()
-    every_s = None if every is None else _every_s(_normalise_interval(every), now_ms)
+    every_s = None if every is None else interval_option(every)
     response = session.post(f"/v1/lots/{which(session, 'offer', lot)}/repeat", {"every_s": every_s})
     schedule = (
         _("Comes again by itself every {span}", span=formatting.every(every_s))
@@ -290,19 +326,6 @@ def repeat_command(
         else _("Does not come again")
     )
     session.out(response, lambda: [f"{schedule}. {_shown(session, response)}"])
-
-
-def _every_s(length: str, now_ms: int) -> int:
-    months = months_said(length)
-    return months * MONTH_S if months else (parse_until(length, now_ms, UTC) - now_ms) // 1000
-
-
-def _normalise_interval(every: str) -> str:
-    """Normalise an interval such as "week", "every week" or "saturday" to a form like "1 week"."""
-    plain = " ".join(every.casefold().split()).removeprefix("every ")
-    if plain in _WEEKLY:
-        return "1 week"
-    return f"1 {plain}" if plain in _INTERVAL_UNITS else plain
 
 
 def _shown(session: Session, response: dict[str, Any]) -> str:
@@ -345,7 +368,8 @@ def _changes(session: Session, lot: dict[str, Any], options: dict[str, Any]) -> 
         amount = amount_option(session, options["amount"], None)
         changes["amount"] = in_unit(amount, lot["unit"])
     if options["price"]:
-        changes["price"] = _price(session, lot, remaining, options["price"])
+        amount = remaining._replace(value=changes.get("amount") or remaining.value)
+        changes["price"] = _price(session, lot, amount, options["price"])
     return changes
 
 

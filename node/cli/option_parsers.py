@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 import click
 
 from passby.node.parsing.ids import SHOWN_DIGITS, is_surely_id
+from passby.node.parsing.region import local_notation
 from passby.node.parsing.times import local_zone, parse_until, parse_window, zone_name
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -101,42 +102,42 @@ def ask_measure(session: Session, error: AmbiguousMeasure) -> str:
     return measure
 
 
-def in_unit(amount: TypedAmount, unit: str) -> int:
-    """Return `amount` in base units, raising `UsageError` unless its unit is `unit`."""
-    from passby.node.parsing.amounts import show_amount
-    from passby.protocol.units import SYMBOL, Unit
+def in_unit(amount: TypedAmount, unit: str, sold_in: str | None = None) -> int:
+    """Return `amount` in the base unit `unit`, or raise `UsageError` if it cannot be converted.
 
-    if amount.unit.value != unit:
-        symbol = SYMBOL[Unit(unit)] if unit in list(Unit) else unit
-        raise UsageError(
-            _(
-                "{amount} is not counted in {symbol}.",
-                amount=show_amount(amount),
-                symbol=symbol,
-            ),
-            _("Give it in {symbol}.", symbol=symbol),
-        )
-    return amount.value
+    `sold_in` is the US or imperial unit of the listing's price, if it has one.
+    """
+    from passby.node.parsing.amounts import value_in
+    from passby.protocol.units import Unit
+
+    return value_in(amount, Unit(unit), sold_in)
 
 
 def moment_option(text: str) -> int:
     """Parse a future time such as "friday" or "2 weeks" into Unix milliseconds."""
-    return parse_until(text, time.time_ns() // 1_000_000, local_zone())
+    return parse_until(text, time.time_ns() // 1_000_000, local_zone(), month_first=_month_first())
 
 
 def best_before_option(text: str) -> int:
     """Parse a future best-before date: a time as in `moment_option`, or "mid March", "03/2027"."""
     from passby.node.parsing.datetime_grammar import Now
-    from passby.node.parsing.shelf_life import parse_best_before
+    from passby.node.parsing.shelf_life import parse_future_best_before
 
-    now = Now(time.time_ns() // 1_000_000, local_zone(), None)
-    at_ms = parse_best_before(text, now)
-    return at_ms if at_ms > now.ms else moment_option(text)
+    now = Now(time.time_ns() // 1_000_000, local_zone(), _month_first())
+    return parse_future_best_before(text, now)
+
+
+def _month_first() -> bool | None:
+    """Return whether dates in the user's country have the month first, or None without one."""
+    notation = local_notation()
+    return notation.month_first if notation else None
 
 
 def span_option(text: str) -> dict[str, int]:
     """Parse a time range such as "18:00-20:00" into the API's `from_ms` and `until_ms` fields."""
-    window = parse_window(text, time.time_ns() // 1_000_000, local_zone())
+    window = parse_window(
+        text, time.time_ns() // 1_000_000, local_zone(), month_first=_month_first()
+    )
     return {"from_ms": window.from_ms, "until_ms": window.until_ms}
 
 
@@ -155,11 +156,14 @@ def exact_place(text: str) -> list[float]:
 def radius_option(text: str) -> int:
     """Parse a distance such as "2km", "800 m" or "800" into metres."""
     from passby.node.parsing.amounts import parse_amount
-    from passby.protocol.units import Unit
+    from passby.protocol.units import MM_PER_METRE, Unit
 
     if text.strip().isdecimal():
         return int(text)
-    return in_unit(parse_amount(text), Unit.METRE.value)
+    distance = parse_amount(text)
+    if distance.unit is Unit.MILLIMETRE:
+        return distance.value // MM_PER_METRE
+    return in_unit(distance, Unit.METRE.value)
 
 
 # Resolving typed places, and telling the user how much of a place is published.
@@ -319,3 +323,30 @@ def _split_amount(
         return words, None
     rest = (*extracted.text.split(), *ids)
     return (rest, extracted.amount) if rest else (words, None)
+
+
+_INTERVAL_UNITS: Final = frozenset({"day", "week", "month", "year"})
+_WEEKLY: Final = frozenset(
+    {"weekly", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
+)
+"""Words for a weekly interval. A weekday means 7 days, not the time until that day next occurs."""
+
+
+def interval_option(text: str) -> int:
+    """Parse a repeat interval such as "2 weeks", "every month" or "saturday" into seconds."""
+    from datetime import UTC
+
+    from passby.node.parsing.month_arithmetic import MONTH_S, months_said
+
+    length = " ".join(text.casefold().split()).removeprefix("every ")
+    if length in _WEEKLY or length in _INTERVAL_UNITS:
+        length = "1 week" if length in _WEEKLY else f"1 {length}"
+    months, now_ms = months_said(length), time.time_ns() // 1_000_000
+    return months * MONTH_S if months else (parse_until(length, now_ms, UTC) - now_ms) // 1000
+
+
+def price_option(session: Session, text: str, currency: str | None = None) -> TypedPrice:
+    """Parse a fixed price. A bare number is in `currency`, or else in the home's currency."""
+    from passby.node.parsing.prices import parse_price
+
+    return parse_price(text, currency or session.home.config().currency, measure_of(session, None))

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import shlex
 from contextlib import suppress
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -21,6 +21,7 @@ from passby.node.cli.render_lots import (
     together_lines,
 )
 from passby.node.cli.resolve_names import can_be_done, which
+from passby.node.home.shell_quoting import shell_text
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.lot_fields import FIELDS, Kind
@@ -28,6 +29,9 @@ from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
 
 _PAGE_MAX: Final = 1000
 """Maximum number of listings that `book` requests, which is the API's limit."""
@@ -247,7 +251,7 @@ def _book_lines(
 
 def _search_hints(session: Session, words: tuple[str, ...], *, is_there: bool) -> list[str]:
     """Return hints to publish a request and, if the search found nothing, to save the search."""
-    phrase = " ".join(words)
+    phrase = shell_text(words)
     request = session.line(f"request {phrase}")
     if is_there:
         return [_("Not what you look for? Ask your neighbours: {command}", command=request)]
@@ -318,6 +322,8 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
     short_id = formatting.short(lot["id"])
     has_matches = is_request or lot["own"]
     line = session.line(f"matches {short_id}") if has_matches else taking(session, lot)
+    if not has_matches and not lot["remaining"]:
+        line = ""  # paused, reserved or sold out
     pairs = [
         ("id", short_id),
         (_("wanted" if is_request else "left"), left(lot)),
@@ -327,6 +333,7 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
         *_said(lot),
         ("its history", session.line(f"thing history {short_id}") if lot.get("thing") else ""),
         (_("what fits") if has_matches else _("take it"), line),
+        (_("unavailable"), "" if line else _ask_hint(session, short_id)),
     ]
     side = _("wanted by") if is_request else _("from")
     return [
@@ -339,6 +346,10 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
         ),
         *formatting.facts(pairs),
     ]
+
+
+def _ask_hint(session: Session, short_id: str) -> str:
+    return session.line(shlex.join(["ask", short_id, _("When will this be available again?")]))
 
 
 def _said(lot: dict[str, Any]) -> Iterator[tuple[str, str]]:
@@ -530,7 +541,7 @@ def carriers_command(session: Session, *, lot: tuple[str, ...]) -> None:
 
 def _lines(session: Session, goods: dict[str, Any], carriers: list[dict[str, Any]]) -> list[str]:
     short_id, owner = formatting.short(goods["id"]), listed_by(goods)
-    ask_line = session.line(f"ask {short_id} {_('can you bring it to me?')}")
+    ask_line = session.line(f"ask {short_id} {shell_text(_('can you bring it to me?'))}")
     return [
         _("To ask {owner} to bring it: {command}", owner=owner, command=ask_line),
         *(

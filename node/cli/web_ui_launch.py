@@ -9,11 +9,9 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from pathlib import Path
 from threading import Thread
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -26,9 +24,14 @@ from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.root_group import unexpected
 from passby.node.home.atomic_files import is_there
 from passby.node.home.data_directory import Home, default_path
+from passby.node.home.shell_quoting import shell_word
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from pathlib import Path
 
 _PORTS_TRIED: Final = 10
 """Number of consecutive ports to try for a new node, as several nodes may share a machine."""
@@ -130,7 +133,7 @@ def _refuse_discovery_change(session: Session, options: dict[str, object]) -> No
             typed = typed_value(requested).replace(" ", "")  # one shell word
             raise UsageError(
                 _("This option applies only when passby is set up for the first time."),
-                session.line(f"config set {key} {typed}"),
+                session.line(f"config set {key} {shell_word(typed)}"),
             )
 
 
@@ -185,14 +188,17 @@ def _create_home(session: Session, name: str, place: str, settings: dict[str, ob
     from passby.node.cli import formatting
     from passby.node.cli.init import home_cell_at, show_words
     from passby.node.home.config import first_config
+    from passby.node.home.country_defaults import with_country_defaults
     from passby.node.home.initialize import create_home
 
     if not place:
         place = session.ask(
-            "Where you live (town, quarter or postcode)", session.line(f"start {name} Haarlem")
+            "Where you live (town, quarter or postcode)",
+            session.line(f"start {shell_word(name)} Haarlem"),
         )
     cell = home_cell_at(session, place)
-    config = first_config({"name": name, "cell": cell, "language": current_language(), **settings})
+    fields = {"name": name, "cell": cell, "language": current_language(), **settings}
+    config = first_config(with_country_defaults(fields))
     if "public_discovery" not in settings:
         config = ask_public_discovery(session, config)
     home, phrase = create_home(session.path, config, now_ms=formatting.now_ms())

@@ -9,10 +9,9 @@ required field is missing or a word is unaccounted for.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
 from datetime import timedelta
-from functools import cache
-from typing import Any, Final, NamedTuple
+from functools import cache, partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from passby.node.nlu import slot_values
 from passby.node.nlu.clarification import UnclearError, ask_if_unclear, ask_of_ride, left_over
@@ -26,14 +25,18 @@ from passby.node.nlu.tokenizer import TypedWord, words_of
 from passby.node.parsing.am_pm import with_half_of_day
 from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS, PARTS
-from passby.node.parsing.amounts import Measure
 from passby.node.parsing.calendar_words import DAYS_ON, EACH_WEEK, SHORT_WEEKDAYS, WEEKDAYS
-from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import from_ms
 from passby.node.parsing.limits import SENTENCE_MAX
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.word_table_loader import words
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from passby.node.parsing.amounts import Measure
+    from passby.node.parsing.datetime_grammar import Now
 
 __all__ = ["KnownHere", "Question", "ReadSentence", "read"]
 
@@ -114,6 +117,33 @@ def read(
         return _read(text, now, known or KnownHere(), do)
     except UnclearError as unclear:
         return unclear.question
+
+
+class Labelled(NamedTuple):
+    """What `labelled_values` found: the labelled spans, their values, and the ambiguous ones."""
+
+    spans: list[Tagged]
+    reading: ReadSentence
+    doubts: list[Question]
+
+
+def labelled_values(text: str, intent: str, now: Now, known: KnownHere) -> Labelled:
+    """Label the description of a listing, and parse each span that has a clear value.
+
+    Unlike `read`, this skips a span that cannot be parsed. The caller must account for its words.
+    """
+    tagged = network().labelled(text)[1] if TOKEN.search(text) else []
+    spans = relabelled(tagged, text, is_edit=False, is_published=True) if tagged else []
+    collector = _CollectedValues(intent, text, now, writing_of(text, known))
+    doubts = []
+    for step in (*(partial(collector.take, span) for span in spans), collector.values_together):
+        try:
+            step()
+        except UnclearError as unclear:
+            if not unclear.question.is_left:
+                doubts.append(unclear.question)
+    reading = ReadSentence(intent, collector.values, collector.said, (), tuple(collector.because))
+    return Labelled(spans, reading, doubts)
 
 
 def is_for_all(text: str) -> bool:

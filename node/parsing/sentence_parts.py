@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import re
-from datetime import datetime, tzinfo
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.datetime_grammar import Span
 from passby.node.parsing.month_arithmetic import months_in
 from passby.node.parsing.prices import TypedPrice, show_money, show_price
 from passby.node.parsing.times import from_ms, show_hours, show_moment, show_until
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
-from passby.protocol.price import Price
 from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from datetime import datetime, tzinfo
+
+    from passby.node.parsing.datetime_grammar import Span
+    from passby.protocol.price import Price
 
 ONE: Final = TypedAmount(1, Unit.PIECE)
 
@@ -153,7 +156,7 @@ def cut(text: str, start: int, end: int) -> str:
 
 _SINGLE_QUANTITY: Final = {
     Unit.PIECE: 1, Unit.SEAT: 1, Unit.MINUTE: 60,
-    Unit.GRAM: 1000, Unit.MILLILITRE: 1000, Unit.METRE: 1,
+    Unit.GRAM: 1000, Unit.MILLILITRE: 1000, Unit.METRE: 1, Unit.MILLIMETRE: 1000,
 }  # fmt: skip
 """The quantity of each unit that counts as one: a piece, an hour, a kilogram and so on.
 

@@ -6,7 +6,7 @@ Also extracts the place, the opening verb, and phrases about lending, pickup and
 from __future__ import annotations
 
 import re
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.amount_words import AND, CONTAINERS, NUMBERS, OF, PARTS, UNITS
@@ -19,7 +19,6 @@ from passby.node.parsing.amounts import (
 )
 from passby.node.parsing.calendar_words import LENGTHS
 from passby.node.parsing.money_words import CENTS, CURRENCIES, PER
-from passby.node.parsing.prices import TypedPrice
 from passby.node.parsing.quantity_phrase import take_amount
 from passby.node.parsing.sentence_parts import SaidWord, cut, words_in
 from passby.node.parsing.sentence_words import (
@@ -37,6 +36,9 @@ from passby.node.parsing.word_table_loader import words as words_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from passby.node.parsing.prices import TypedPrice
 
 _MAXIMUM: Final = (
     r"(?:max(?:imum|imal|imaal)?\.?|at most|up to|no more than|not more than|limit(?:ed to)?"
@@ -320,7 +322,7 @@ _HAGGLE: Final = re.compile(
     r"(?<![^\s,(])(?:(?P<open>VHB|VB|ONO|OVNO|OBO|OIRO|TEAB|t\.e\.a\.b\.?|negotiable"
     r"|or (?:near(?:est)?|best) offer|verhandelbar|verhandlungsbasis|verhandlungssache"
     r"|bieden mag|bieden|à débattre|negociable)"
-    r"|(?P<fixed>FP|fixed(?=\s*(?:$|[,;]))|festpreis|fixed price|price is fixed|no haggling"
+    r"|(?P<fixed>FP|(?<=[0-9€$£] )firm|fixed(?=\s*(?:$|[,;]))|festpreis|fixed price|price is fixed|no haggling"
     r"|no offers|vaste prijs|prix fixe|precio fijo))(?=$|[\s,.;)!])",
     re.IGNORECASE,
 )

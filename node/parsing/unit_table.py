@@ -27,10 +27,12 @@ REGIONAL_UNITS: Final = {
 """Maps a word such as "pint" to its US code and its imperial code."""
 SYMBOLS: Final = lines_of(_TABLES["symbols"])
 
+FLUID_OUNCE: Final = r"(?:fluid|fl)\.?[\s-]*(?:ounces?|oz)"
+"""Regex fragment for the spellings of "fl oz"."""
 _PHRASES: Final = tuple(
     (re.compile(rf"(?<![^\W\d_]){pattern}(?![^\W\d_])\.?", re.IGNORECASE), word)
     for pattern, word in (
-        (r"(?:fluid|fl)\.?[\s-]*(?:ounces?|oz)", "floz"),
+        (FLUID_OUNCE, "floz"),
         (r"(?:oz|ounces?)\.?\s*(?:wt|by weight)", "weightounce"),
         (r"metric\s+(?:tons?|tonnes?)", "tonne"),
         (r"(?:cubic\s+met(?:re|er)s?|kubikmeter)", "m³"),
@@ -105,6 +107,12 @@ _CUSTOMARY_SCALES: Final = {
     ("imperial", Unit.MILLIMETRE): ("FOT", "INH"),
 }
 """The display units of each system and base unit, largest first."""
+_SMALLER_UNITS: Final = {
+    "STI": "LBR", "LBR": "ONZ", "YRD": "INH", "FOT": "INH",
+    "GLL": "OZA", "QT": "OZA", "PT": "OZA", "GLI": "OZI", "QTI": "OZI", "PTI": "OZI",
+}  # fmt: skip
+_SMALLER_UNIT_BELOW: Final = 10
+"""Number of a large unit below which a smaller one may be used: "67 in", but not "787 in"."""
 _MM_PER_CM: Final = 10
 _CENTIMETRES_FROM_MM: Final = 100
 """Shortest length that is displayed with a decimal in centimetres ("12.5 cm", but "35 mm")."""
@@ -127,12 +135,35 @@ def display_quantity(
     fitting = [quantity for quantity in quantities if quantity.value >= 1]
     if not fitting:
         return _metric_quantity(amount, unit)
-    short = (q for q in fitting if q.is_exact and (q.value * 100).denominator == 1)
-    return next(short, fitting[0])
+    return _most_usual(fitting)
+
+
+def in_sold_unit(amount: int, code: str) -> DisplayQuantity:
+    """Express `amount` like `in_customary_unit`, or in ounces or inches where that is usual.
+
+    For example, 85 g of goods that are sold by the pound is "3 oz" and not "0.1875 lb".
+    """
+    quantity = in_customary_unit(amount, code)
+    small = in_customary_unit(amount, _SMALLER_UNITS.get(code, code))
+    is_part = quantity.value < 1 and (small.value.denominator == 1 or not _is_short(quantity))
+    return small if is_part else _most_usual([quantity, small])
+
+
+def _most_usual(quantities: list[DisplayQuantity]) -> DisplayQuantity:
+    """Return the first of `quantities` (largest unit first), unless a later one reads better."""
+    largest, *smaller = quantities
+    if _is_short(largest):
+        return largest
+    whole = (q for q in smaller if q.is_exact and q.value.denominator == 1)
+    return next(whole, largest) if largest.value < _SMALLER_UNIT_BELOW else largest
+
+
+def _is_short(quantity: DisplayQuantity) -> bool:
+    return quantity.is_exact and (quantity.value * 100).denominator == 1
 
 
 def in_customary_unit(amount: int, code: str) -> DisplayQuantity:
-    """Express `amount` base units in the US or imperial unit `code`, such as a price's `sold_in`."""
+    """Express `amount` base units in the US or imperial unit `code`."""
     value = exact_amount(amount, code) / size_of(code)
     if (value * 10_000).denominator == 1:
         return DisplayQuantity(value, code)

@@ -33,6 +33,7 @@ from passby.node.clock import machine_clock
 from passby.node.home.browser_sessions import BrowserSessions, remove_opening_page
 from passby.node.home.config import PAGE, first_config
 from passby.node.home.config import Config as Settings
+from passby.node.home.country_defaults import with_country_defaults
 from passby.node.home.data_directory import SEED_BYTES, Home
 from passby.node.home.initialize import create_home
 from passby.node.home.named_places import OwnPlaces, around_zone, home_cell
@@ -250,14 +251,16 @@ class SetupWizard:
                 _("They are shown only now, and kept nowhere, unless you say “Later”."),
             )
         config = first_config(
-            {
-                "name": name,
-                "cell": home_cell(location.cell),
-                "language": current_language(),
-                "bootstrap": bootstrap,
-                "public_discovery": _allows_discovery(form),
-                **self._preset_settings,
-            }
+            with_country_defaults(
+                {
+                    "name": name,
+                    "cell": home_cell(location.cell),
+                    "language": current_language(),
+                    "bootstrap": bootstrap,
+                    "public_discovery": _allows_discovery(form),
+                    **self._preset_settings,
+                }
+            )
         )
         home, _words = create_home(
             self._path,

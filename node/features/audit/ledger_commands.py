@@ -15,9 +15,11 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.option_parsers import change, limit_option
+from passby.node.cli.text_streams import use_utf8_output
 from passby.node.features.audit.compare_commands import compare_command
 from passby.node.features.audit.options import refuse_overwriting, source_option
 from passby.node.home.atomic_files import atomic_output
+from passby.node.parsing.display_formatting import integer
 from passby.protocol.errors import ConfigError, Exit, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -317,6 +319,7 @@ def ledger_export(session: Session, *, target: Path | None, source: Path | None 
         else:
             exported = stack.enter_context(closing(_export_offline(session, source)))
         if target is None:
+            use_utf8_output()
             for line in exported:
                 click.echo(line.decode(), nl=False)
             return
@@ -367,8 +370,8 @@ def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> 
         rows = [
             [
                 formatting.who(chain["name"], chain["author"]),
-                f"{chain['entries']:,}",
-                f"{chain['bytes']:,}",
+                integer(chain["entries"]),
+                integer(chain["bytes"]),
             ]
             for chain in response["chains"]
         ]
@@ -521,7 +524,7 @@ def witness_list(session: Session) -> None:
             [
                 formatting.who(chain.get("name"), chain["author"]),
                 formatting.short(chain["author"]),
-                f"{chain['size']:,}",
+                integer(chain["size"]),
                 formatting.moment(chain["at_ms"]),
             ]
             for chain in response["cosigned"]

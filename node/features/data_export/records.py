@@ -23,6 +23,7 @@ from passby.node.home.config import KEYS
 from passby.node.home.data_directory import Home
 from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
 from passby.node.parsing.json_value import Json, to_jsonable
+from passby.node.parsing.lot_fields import terms_json
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import PLACED_TYPES, EntryType
@@ -34,7 +35,7 @@ _INVITE_PREFIX: Final = "passby://join/"
 """Prefix of invite links, which are left out of the export because they grant access."""
 _OMITTED_TRADE_FIELDS: Final = ("code", "return_code", "your_turn", "waiting_for", "witnesses")
 """Fields of a trade that are not exported, because they are secret or only valid right now."""
-_SECRET_SETTINGS: Final = ("ntfy", "notify_command")
+_SECRET_SETTINGS: Final = ("ntfy", "ntfy_auth", "notify_command")
 """Settings whose values are not exported.
 
 Anyone who knows the ntfy topic can read its notifications, and a command may contain a password.
@@ -188,9 +189,7 @@ class ExportRecords:
 def _payload_json(listing: Offer | Request) -> Json:
     """Return a listing's payload as JSON, in the same form as the API uses."""
     payload: Json = to_jsonable(msgspec.to_builtins(listing, builtin_types=(bytes,)))
-    payload["price"] = dict(
-        zip(("minor", "per_amount", "currency", "knots"), payload["price"], strict=True)
-    )
+    payload["price"] = {"knots": [], **terms_json(listing.price)}
     if listing.window is not None:
         payload["window"] = shown_window(listing.window)
     if isinstance(listing, Offer) and listing.pictures:

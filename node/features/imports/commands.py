@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 import sys
 import time
 from contextlib import ExitStack
@@ -17,12 +16,17 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import Session, clean, command, export_all, run_instead, used_alone
 from passby.node.cli.option_parsers import change, measure_of
+from passby.node.cli.text_streams import use_utf8_output
+from passby.node.home.shell_quoting import shell_path
 from passby.node.parsing.times import from_ms, local_zone, parse_until, parse_window
+from passby.node.parsing.typed_text import escape_undecodable
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 
 EXPORT_MAX: Final = 1000
 """Maximum number of listings that the local API returns per request."""
+_EXPORT_FILLER: Final = frozenset({"my", "csv", "as", "for", "of"})
+"""Words that change nothing in "export my sales for March as CSV"."""
 EVERYWHERE_M: Final = 20_000_000
 """Search radius in metres that covers the whole Earth: half its circumference."""
 
@@ -125,7 +129,7 @@ def import_command(
             "--all-of-it compares the whole file, and goes with no --from and no --again.",
             _(
                 "Like this: {command}",
-                command=session.line(f"import {shlex.quote(str(file))} --all-of-it"),
+                command=session.line(f"import {shell_path(file)} --all-of-it"),
             ),
         )
     from passby.node.features.imports.limits import STOCK_ROWS_MAX
@@ -174,7 +178,7 @@ def import_command(
     started_s = time.monotonic()
     upload = Upload(
         session,
-        None if again else str(file.absolute()),
+        None if again else escape_undecodable(str(file.absolute())),
         run_of(
             file,
             (mapped, constants, unit, until, reading.currency, reading.measure),
@@ -187,6 +191,7 @@ def import_command(
     table_info: dict[str, Any] = {}
     if table is not None:
         table_info = {"understood": table.understood, "unused": list(table.unused)}
+        table_info |= {"warning": table.warning} if table.warning else {}
         table_info |= {"doubt": table.doubt} if table.doubt and dry_run else {}
     needs_confirmation = not (yes or dry_run) and (session.can_ask or (table and table.doubt))
     confirm = partial(confirm_file, session, file, table) if needs_confirmation else None
@@ -243,7 +248,9 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
 
         confirm_folder(session, folder)
     if folder is not None or off:
-        change(session, "stock_folder", "none" if off or folder is None else str(folder.absolute()))
+        from passby.node.features.imports.watched_folder import folder_setting
+
+        change(session, "stock_folder", "none" if off or folder is None else folder_setting(folder))
     watched = session.home.config().stock_folder
     session.out(
         {"folder": watched},
@@ -259,9 +266,10 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
     "export",
     "passby export > lots.jsonld",
     "passby export --csv --all --wanted > wanted.csv",
+    "passby export sales this week > sales.csv",
     "passby export everything my-passby.zip",
 )
-@click.argument("what", nargs=-1, metavar="[everything [FOLDER|FILE.zip]]")
+@click.argument("what", nargs=-1, metavar="[everything [PATH] | sales|purchases [PERIOD]]")
 @click.option(
     "--schema-org", "as_schemaorg", is_flag=True, help="Write JSON-LD, as without options."
 )
@@ -281,12 +289,17 @@ def export_command(
 
     With --wanted, it writes your requests. `passby export everything` writes a copy of all that you
     have, also trades, messages and settings, to read in any browser without passby.
+    `passby export sales` and `passby export purchases` write paid deals as CSV.
     """
     session.answer_if_down()
+    words = [word for word in " ".join(what).casefold().split() if word not in _EXPORT_FILLER]
+    if words[:1] in (["sales"], ["purchases"]) and not (as_schemaorg or everybody or wanted):
+        run_instead(session, ["totals"], when=tuple(words[1:]), as_csv=True, only=words[0])
+        return
     if what:
         if what[0] != "everything" or what[2:] or as_csv or as_schemaorg or everybody or wanted:
             raise UsageError(
-                "Only `everything` can be named here, and where to write it.",
+                "You can export `everything` to a file or folder, or your `sales` or `purchases`.",
                 _("Like this: {command}", command=session.line("export everything my-passby.zip")),
             )
         export_all(session, Path(what[1]) if what[1:] else None)
@@ -315,6 +328,7 @@ def export_command(
                 export_max=EXPORT_MAX,
             )
         )
+    use_utf8_output()
     if as_csv and not session.as_json:
         click.echo(table(lots, formatting.now_ms()), nl=False)
         return

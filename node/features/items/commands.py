@@ -45,6 +45,7 @@ from passby.node.features.items.input_vocabulary import (
     LEFT,
     YESTERDAY,
 )
+from passby.node.features.items.link_offer import check_not_listed, thing_link
 from passby.node.features.items.provenance_text import offer_text
 from passby.node.features.items.terminal_output import name_of, unit_of
 from passby.node.features.items.view_commands import (
@@ -55,6 +56,7 @@ from passby.node.features.items.view_commands import (
     thing_list,
     thing_show,
 )
+from passby.node.home.shell_quoting import shell_text, shell_word
 from passby.node.manifest import manifests
 from passby.node.nlu.phrase_commands import line_meant
 from passby.node.parsing.compatibility import compatible_models
@@ -168,7 +170,7 @@ def _publish_offer(
         if len(target.rest) == 1 and target.rest[0].isdecimal():
             price, words = target.rest[0], words[:1]  # "thing offer drill 20"
         elif not is_dated and not session.can_ask and parse(words).price is None:
-            arguments = " ".join((target.id[:8], *target.rest))
+            arguments = f"{target.id[:8]} {shell_text(target.rest)}".rstrip()
             hint = session.line(f"thing offer {arguments} {_('5 euro')}")
             raise UsageError(_("What does it cost?"), hint)
     if not options["amount"] and (item["amount"], unit_of(item)) != (1, "H87"):
@@ -178,6 +180,8 @@ def _publish_offer(
         typed_amount = options["amount"] and amount_option(
             session, options["amount"], options["measure"]
         )
+        if not anyway:
+            check_not_listed(session, item)
         check_free(session, item, in_unit(typed_amount, unit_of(item)) if typed_amount else 1)
 
     def item_fields() -> dict[str, Any]:
@@ -193,7 +197,9 @@ def _publish_offer(
             _(
                 "All your neighbours see it. To tell {who}: {command}",
                 who=person,
-                command=session.line(f"say {person} {_('I have something for you.')!r}"),
+                command=session.line(
+                    f"say {shell_text(person)} {shell_word(_('I have something for you.'))}"
+                ),
             )
         )
 
@@ -346,6 +352,7 @@ for _subcommand in (
     thing_offer,
     thing_give,
     thing_lend,
+    thing_link,
     thing_history,
     thing_account,
     thing_export,

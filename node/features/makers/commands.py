@@ -15,6 +15,8 @@ from passby.node.cli.framework import CommandGroup, F, Session, clean
 from passby.node.cli.option_parsers import amount_option, moment_option, typed_gtin
 from passby.node.features.makers.api import MakersFeature
 from passby.node.features.makers.refill_command import maker_refill
+from passby.node.home.shell_quoting import shell_word
+from passby.node.parsing.display_formatting import integer
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -334,7 +336,7 @@ def _mint_lines(session: Session, mints: list[dict[str, Any]]) -> list[str]:
             formatting.short(mint["id"]),
             clean(mint["product"]["name"]),
             clean(mint["product"].get("batch") or ""),
-            f"{mint['count']:,}",
+            integer(mint["count"]),
             formatting.moment(mint["at_ms"]),
         ]
         for mint in mints
@@ -470,7 +472,9 @@ def maker_answers(session: Session, *, answer: str | None, text: tuple[str, ...]
     """
     if answer is not None:
         if not text:
-            raise UsageError("What do you reply?", session.line(f"maker answers {answer} 'Yes.'"))
+            raise UsageError(
+                "What do you reply?", session.line(f"maker answers {shell_word(answer)} 'Yes.'")
+            )
         result = session.call(MakersFeature.reply, session.identity(answer), " ".join(text))
         session.out(result, lambda: [_("Your reply is on its way.")])
         return
@@ -501,7 +505,7 @@ def _owner_count_line(notice: dict[str, Any]) -> str:
         return _("Too few homes are counted yet to tell how many have such a thing.")
     return _(
         "About {have} of {homes} homes have such a thing, give or take {off_by}.",
-        have=f"{notice['have']:,}",
-        homes=f"{notice['homes']:,}",
-        off_by=f"{notice['off_by']:,}",
+        have=integer(notice["have"]),
+        homes=integer(notice["homes"]),
+        off_by=integer(notice["off_by"]),
     )

@@ -24,12 +24,21 @@ from passby.node.features.imports.readers.number_conventions import (
     has_dollars,
     unit_code,
 )
+from passby.node.features.imports.readers.unit_columns import is_measuring_unit
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
-from passby.node.parsing.amounts import AmbiguousMeasure, TypedAmount, amount_in, parse_amount
+from passby.node.parsing.amounts import (
+    AmbiguousMeasure,
+    TypedAmount,
+    amount_in,
+    converted,
+    parse_amount,
+)
+from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.gtin import product_gtin
 from passby.node.parsing.lot_fields import FIELDS, Kind, LotField
 from passby.node.parsing.numbers import parse_number, shown
 from passby.node.parsing.prices import UnclearCurrency, parse_terms
+from passby.node.parsing.shelf_life import parse_future_best_before
 from passby.node.parsing.times import parse_until, parse_window
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -105,6 +114,8 @@ class CellParsers:
                     _('"{text}" may be thousands, or have decimals', text=shown(text)),
                     "write it without a mark between thousands",
                 )
+            if is_measuring_unit(unit):
+                return parse_amount(f"{text} {unit.strip(' .')}", reading.measure, mark)
             container = container_in(unit)
             if container is not None:
                 return parse_amount(f"{text} {container}", reading.measure, mark)
@@ -141,6 +152,10 @@ class CellParsers:
             month_first = habits.money.month_first
             return parse_until(text, reading.now_ms, reading.tz, month_first=month_first)
 
+        def best_before(text: str) -> int:
+            now = Now(reading.now_ms, reading.tz, habits.money.month_first)
+            return parse_future_best_before(text, now)
+
         table_reading = reading._replace(habits=habits.money)
 
         def until(text: str) -> int:
@@ -153,6 +168,7 @@ class CellParsers:
         self.swap = _cached(swap)
         self.window = _cached(window)
         self.moment = _cached(moment)
+        self._best_before = _cached(best_before)
         self.until = _cached(until)
         self.category = _cached(category_of)
         self._parsers_by_kind: dict[Kind, Callable[[str], Any]] = {
@@ -177,8 +193,8 @@ class CellParsers:
         with naming(field):
             if text.isascii() and text.isdecimal():
                 return whole_in(text)
-            step = self.amount(text, "")
-        if step.unit is not amount.unit:
+            step = converted(self.amount(text, ""), amount.unit)
+        if step is None:
             raise UsageError(
                 _(
                     "{field}: {text} is of another kind than the amount",
@@ -217,6 +233,8 @@ class CellParsers:
         if field.kind in {"part", "share"}:
             return self.count(field.column, text, amount)
         with naming(field.column):
+            if field.name == "best_before_ms":
+                return self._best_before(text)
             return self._parsers_by_kind[field.kind](text)
 
 

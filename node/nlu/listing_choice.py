@@ -1,0 +1,130 @@
+"""Decides whether a sentence publishes listings and with which command, and attaches them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from passby.node.nlu.intent_choice import choose_command
+from passby.node.nlu.listing import read_listing
+from passby.node.nlu.parse_result import Question
+from passby.node.nlu.parser import KnownHere, likely_deed, says_one_of
+from passby.node.nlu.phrase_commands import (
+    SPEAKERS,
+    is_question,
+)
+from passby.node.nlu.phrase_matcher import plain
+from passby.node.nlu.resolved_action import ResolvedAction
+from passby.node.nlu.to_argv import LISTING_INTENTS
+from passby.node.parsing.listing_cues import (
+    LISTING_COMMANDS,
+    ListingCommand,
+    as_listing_command,
+    take_label,
+    take_verb,
+    without_verb,
+)
+from passby.node.parsing.listing_terms import priced_items, take_side_terms
+from passby.node.parsing.sentence_money import money_in
+from passby.node.parsing.word_table_loader import words as listed
+from passby.protocol.errors import UsageError
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from passby.node.parsing.datetime_grammar import Now
+
+_CONDITIONAL: Final = listed("when whenever if once wenn sobald falls zodra quand cuando")
+"""Words that can make a sentence a rule, as in "sell the milk when it expires in two days"."""
+_OFFER_INTENTS: Final = listed("sell give lend")
+_WANTED_INTENTS: Final = listed("request borrow")
+_CONFUSED_WITH_ADS: Final = listed("book buy bid edit ask")
+"""Commands that a label such as "WTB" or "for sale" rules out."""
+_IF_NONE: Final = "--if-none"
+
+
+def resolve_with_listings(
+    text: str, commands: Collection[str], now: Now, known: KnownHere
+) -> ResolvedAction:
+    """Resolve a sentence, and parse its listings if it publishes any.
+
+    The line of a listing has the user's own words. A classified ad without a verb or a label gets
+    its listings but no line, because it may also be an edit or a bid.
+    """
+    commands = {*commands, *LISTING_COMMANDS}
+    rest, verb = take_verb(text)
+    label = None if _is_chat(text) else take_label(rest)[1]
+    bare = _without_side_terms(text, now, known.currency)
+    resolved = choose_command(bare.split(), commands, now, known)
+    first = resolved.line[0] if resolved.line else ""
+    if first == "book" and resolved.question and says_one_of(bare, _WANTED_INTENTS):
+        resolved, first = ResolvedAction(("request", _IF_NONE)), "request"
+    is_other = (
+        first and first not in LISTING_COMMANDS and not (label and first in _CONFUSED_WITH_ADS)
+    )
+    if is_other or (resolved.reading is not None and resolved.reading.do == "rule"):
+        return resolved if bare == text else choose_command(text.split(), commands, now, known)
+    if explicit := verb or label:
+        resolved = resolved._replace(line=(explicit, *rest.split()), is_sure=True)
+        return _with_listings(resolved, explicit, rest, now, known)
+    command = as_listing_command(first) or _implied_command(bare, resolved)
+    if command is None:
+        return resolved
+    if command == "give" and money_in(bare):
+        command = "offer"  # "who wants my lamp? 5 euro"
+    words = without_verb(text)
+    if first or words != text or command == "request" or _is_first_person(text):
+        options = (_IF_NONE,) if _IF_NONE in resolved.line else ()
+        line = (command, *options, *words.split())
+        resolved = resolved._replace(line=line, is_sure=resolved.is_sure or not first)
+    return _with_listings(resolved, command, words, now, known)
+
+
+def _with_listings(
+    resolved: ResolvedAction, command: ListingCommand, text: str, now: Now, known: KnownHere
+) -> ResolvedAction:
+    try:
+        items = priced_items(text, now) if command == "offer" else []
+        listings = tuple(read_listing(item, command, now, known) for item in items or [text])
+    except UsageError as error:
+        return ResolvedAction(resolved.line, Question.of_error(error), is_sure=resolved.is_sure)
+    reading = listings[0].reading._replace(is_ad=not resolved.line)
+    is_unpriced = reading.do == "sell" and "price" not in reading.values
+    if is_unpriced and resolved.question and not (resolved.line and resolved.question.is_left):
+        return resolved  # the 30 in "sell eggs 30" may be the price
+    return ResolvedAction(resolved.line, None, reading, resolved.is_sure, listings=listings)
+
+
+def _without_side_terms(text: str, now: Now, currency: str) -> str:
+    """Remove the terms that mislead the intent classifier, such as a best-before date."""
+    if not _CONDITIONAL.isdisjoint(map(plain, text.split())):
+        return text
+    rest, verb = take_verb(text)
+    try:
+        terms = take_side_terms(rest, now, currency, is_request=verb == "request")
+    except UsageError:
+        return text
+    return text.removesuffix(rest) + terms.rest if terms.rest else text
+
+
+def _is_first_person(text: str) -> bool:
+    return plain(text.split()[0]).partition("'")[0] in SPEAKERS
+
+
+def _is_chat(text: str) -> bool:
+    return _is_first_person(text) or is_question(text.split())
+
+
+def _implied_command(text: str, resolved: ResolvedAction) -> ListingCommand | None:
+    """Return the command of an ad, or of a sentence that clearly publishes a listing, or None.
+
+    A spoken sentence with a word that the parser doesn't know has none, because that word may
+    change its meaning.
+    """
+    intent = resolved.reading.do if resolved.reading else likely_deed(text)
+    if resolved.reading is not None:
+        is_listing = resolved.reading.is_ad
+    else:
+        is_unknown = resolved.question is None or (resolved.question.is_left and _is_chat(text))
+        group = _OFFER_INTENTS if intent in _OFFER_INTENTS else _WANTED_INTENTS
+        is_listing = not is_unknown and intent != "ride" and says_one_of(text, group)
+    return as_listing_command(LISTING_INTENTS.get(intent)) if is_listing else None
