@@ -57,14 +57,14 @@ def listing_fields(lot: Json, every_s: int | None = None) -> list[tuple[str, str
 
 def _price(lot: Json) -> str:
     """Format the price, with the total if the listing has more than the price covers."""
-    from passby.protocol.price import Price
+    from passby.protocol.price import price_from
 
     if (price := lot.get("price")) is None:
         return _("not set yet")
     shown = price_of(lot)
     if price["minor"] in (0, ANY_PRICE_MINOR) or is_single(lot):
         return shown
-    terms = Price(price["minor"], price["per_amount"], price["currency"])
+    terms = price_from(price)
     total = formatting.money(terms.total_minor(lot["amount"], 0), price["currency"])
     return _("{price}, {total} for all", price=shown, total=total)
 
@@ -80,20 +80,19 @@ def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None
     from passby.node.parsing.prices import show_price
     from passby.node.parsing.sentence_parts import every_said
     from passby.node.parsing.times import local_zone, show_span, show_until, show_window
-    from passby.protocol.i18n import use_catalogue
-    from passby.protocol.price import Price
+    from passby.protocol.i18n import use_catalogue, use_formats
+    from passby.protocol.price import price_from
     from passby.protocol.units import Unit
 
     price, unit, zone = lot.get("price"), Unit(lot["unit"]), local_zone()
     if price is None or price.get("knots") or lot.keys() & {"cell", "carry_to", "swap", "pictures"}:
         return None
     options: list[tuple[str, str | None]] = [("title", lot["name"])]
-    with use_catalogue(None):  # options are read in English
+    with use_catalogue(None), use_formats(None):  # options are read in English
         if not is_single(lot):
             options.append(("amount", show_amount(TypedAmount(lot["amount"], unit))))
         if price["minor"] != ANY_PRICE_MINOR:
-            terms = Price(price["minor"], price["per_amount"], price["currency"])
-            options.append(("price", show_price(terms, unit, 0)))
+            options.append(("price", show_price(price_from(price), unit, 0)))
         if lot.get("per_person"):
             options.append(("per-person", show_amount(TypedAmount(lot["per_person"], unit))))
         if lot.get("window"):

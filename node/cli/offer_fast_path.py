@@ -59,12 +59,15 @@ def offered_at_once(args: list[str]) -> int | None:
 
     from passby.node.api.client import Client
     from passby.node.home.data_directory import Home, default_path
+    from passby.node.parsing.region import Region
     from passby.protocol.errors import LocalError
+    from passby.protocol.i18n import use_formats
 
     path = Path(home_args[0]) if home_args else default_path()
     try:
         node = Client(Home.open(path), "", args)
-        parsed = node.call("POST", "/v1/read", body={"words": " ".join(words)})
+        with use_formats(Region.in_home(path)):
+            parsed = node.call("POST", "/v1/read", body={"words": " ".join(words)})
         lot = parsed.get("lot")
         if not lot or "price" not in lot or parsed["has_borrowed"] or "more" in parsed:
             return None

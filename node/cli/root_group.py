@@ -28,9 +28,10 @@ from passby.node.cli.sentence_routing import (
 )
 from passby.node.home.data_directory import default_path
 from passby.node.i18n.catalogue import catalogue, system_language
+from passby.node.parsing.region import Region
 from passby.protocol.errors import ChangedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.i18n import use_catalogue
+from passby.protocol.i18n import use_catalogue, use_formats
 
 __all__ = [
     "COMMANDS",
@@ -86,6 +87,8 @@ class Commands(LocalisedCommand, click.Group):
         If a sentence asks for several actions, all but the last are run here.
         """
         args, home = unquoted(args), _home_of(ctx, args)
+        region = Region.in_home(home.expanduser() if home else default_path())
+        ctx.with_resource(use_formats(region.neutral() if "--json" in args else region))
         if is_sentence(args):
             from passby.node.cli.sentence_actions import last_line
 

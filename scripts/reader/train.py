@@ -66,6 +66,8 @@ AMONG: Final = 9
 """Sentences replayed per new sentence with `--on`, to prevent catastrophic forgetting."""
 REPEATS: Final = 3
 """Times that each new sentence is drawn per epoch with `--on`, each time with other variations."""
+NEW_SHARE: Final = 0.4
+"""Share of the fine-tuned weights in the result of `--on`. The rest is the previous weights."""
 UNHEARD: Final = 0.02
 """Word dropout rate. Forces the network to infer a label from the surrounding words."""
 NAMED: Final = ("thing", "who", "place", "for", "name")
@@ -378,11 +380,11 @@ if __name__ == "__main__":
     else:
         begin(learner, [word for word, _ in common.most_common(45_000) if word.isalpha()])
     train(learner, everything, all_deeds, is_on=is_on)
-    if is_on:  # Averaging old and new weights forgets less and beats either.
+    if is_on:  # Blending old and new weights forgets less and beats either.
         before = Network(len(all_deeds))
         go_on(before)
         for value, old in zip(
             learner.state_dict().values(), before.state_dict().values(), strict=True
         ):
-            value.add_(old).div_(2)
+            value.lerp_(old, 1 - NEW_SHARE)
     save(learner, everything, all_deeds)
