@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import unicodedata
-from typing import TYPE_CHECKING, Annotated, Final
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Annotated, Final
 
 import msgspec
 import trio
@@ -22,19 +23,14 @@ from passby.node.home.data_directory import Home
 from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
 from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
 from passby.node.market.lost_device_listings import OrphanedListing, left_behind, list_again
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
 from passby.node.storage.chains import CALL
+from passby.node.sync.rollback_check import ReadOnlyMode
 from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import Certificate
 from passby.protocol.trade import Trade, TradeState
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
-
-    from passby.node.home.browser_sessions import BrowserSession, Scope
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
-    from passby.node.sync.rollback_check import ReadOnlyMode
 
 
 class PlacesApi(ApiComponent):

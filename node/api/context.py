@@ -3,30 +3,26 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from passby.node.api.route_registration import ApiComponent
 from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.browser_sessions import BrowserSessions
+from passby.node.home.config import Config
+from passby.node.home.crash_log import DaemonRuns
 from passby.node.home.data_directory import Home
 from passby.node.i18n.catalogue import SwitchableCatalogue
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-    from pathlib import Path
-
-    from passby.node.home.browser_sessions import BrowserSessions
-    from passby.node.home.config import Config
-    from passby.node.home.crash_log import DaemonRuns
-    from passby.node.messages.backup_host import BackupStore
-    from passby.node.messages.daily_backup import DailyBackup
-    from passby.node.network.interface import RelayUse
-    from passby.node.notifications.notice_store import NoticeStore
-    from passby.node.notifications.notifier import Notifier
-    from passby.node.participant import Participant
-    from passby.node.pictures.peer_transfer import Pictures
-    from passby.node.sync.rollback_check import ReadOnlyMode
-    from passby.protocol.errors import LocalError
+from passby.node.messages.backup_host import BackupStore
+from passby.node.messages.daily_backup import DailyBackup
+from passby.node.network.interface import RelayUse
+from passby.node.notifications.notice_store import NoticeStore
+from passby.node.notifications.notifier import Notifier
+from passby.node.participant import Participant
+from passby.node.pictures.peer_transfer import Pictures
+from passby.node.sync.rollback_check import ReadOnlyMode
+from passby.protocol.errors import LocalError
 
 
 @dataclass(eq=False, repr=False)

@@ -11,23 +11,20 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from functools import wraps
 from inspect import signature
-from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
+from typing import Any, Final, TypeVar, cast
 
 import msgspec
 import trio
+from starlette.types import ASGIApp
 
 from passby.node.api.client import refusal
 from passby.node.api.in_process_client import answer_of
 from passby.node.api.ledger import find_entry, find_lot
 from passby.node.feature import route_of
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
 from passby.protocol.errors import Exit, LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from starlette.types import ASGIApp
-
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
 
 OWN_DEVICE_ANSWERS_S: Final = 15
 """Seconds to wait for the user's other device to respond to a forwarded request, if connected.

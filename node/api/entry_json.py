@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Iterator
+from typing import Any, Final
 
 from passby.ledger.fraud_proof import encode_proof, prove_evidence
+from passby.ledger.reader_sqlite import SqliteReader
+from passby.ledger.validation_verdicts import Head
 from passby.node.parsing.json_value import Json, to_jsonable
 from passby.protocol.codec import decode
 from passby.protocol.entry import Body, Entry, Record, encode_record
@@ -14,12 +17,6 @@ from passby.protocol.errors import RemoteError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SIGNATURE_BYTES
 from passby.protocol.limits import PAYLOAD_MAX, RUN_MAX, SEQ_MAX
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from passby.ledger.reader_sqlite import SqliteReader
-    from passby.ledger.validation_verdicts import Head
 
 _STOCK_NAMES: Final = ("lot_seq", "previous_seq", "reserve_seq", "change", "remaining", "reserved")
 _FACT_NAMES: Final[dict[int, tuple[str, ...]]] = {

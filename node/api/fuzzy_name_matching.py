@@ -6,17 +6,15 @@ candidates.
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from passby.node.api.limits import WHICH_SHOWN
 from passby.node.parsing.amount_words import CONTAINERS
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
 
 
 class Purpose(NamedTuple):

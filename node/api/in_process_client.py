@@ -5,24 +5,20 @@ It serves requests from the user's other devices, and simulations.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from hashlib import sha256
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import urlencode
 
 import msgspec
+from starlette.types import ASGIApp
 
 from passby.node.api.client import refusal
 from passby.node.api.route_registration import KEY_HEADER
+from passby.node.parsing.json_value import Json
 from passby.protocol.errors import Exit, LocalError
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from starlette.types import ASGIApp
-
-    from passby.node.parsing.json_value import Json
 
 
 async def answer_of(

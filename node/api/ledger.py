@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import AsyncIterator, Sequence
 
 import trio
 from starlette.responses import Response, StreamingResponse
@@ -14,6 +14,9 @@ from passby.node.api.context import RunningApiComponent
 from passby.node.api.entry_json import chain_pages, entry_json, export_pages, head_json, type_name
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
+from passby.node.storage.chains import Chains
 from passby.node.storage.prune import DAY_MS, checked_keep_ms, plain_freed
 from passby.protocol.entry import Entry, Record, encode_record
 from passby.protocol.entry_types import EntryType
@@ -21,13 +24,6 @@ from passby.protocol.errors import DamagedError, RefusedError, RemoteError, Usag
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer, Stated, encode_payload
 from passby.protocol.root_statements import ForkResolution, Revocation, parse_statement
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
-
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
-    from passby.node.storage.chains import Chains
 
 __all__ = ["LedgerApi", "RecountApi", "find_entry", "find_lot", "type_name"]
 

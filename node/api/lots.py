@@ -6,10 +6,11 @@
 from __future__ import annotations
 
 import re
+from collections.abc import AsyncIterable, Awaitable, Callable, Hashable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
+from typing import Annotated, Any, Final, NamedTuple
 
 import msgspec
 from msgspec import Meta
@@ -27,6 +28,7 @@ from passby.geo.cells import (
 from passby.geo.match import Match, same_product
 from passby.geo.places.reverse_geocode import place_near
 from passby.geo.quantity_matching import can_compare, taken
+from passby.ledger.entry_drafts import Draft
 from passby.ledger.open_lots import open_lot, said_in
 from passby.ledger.write_batch import ImportStep, NoteChanges
 from passby.node.api.context import RunningApiComponent
@@ -51,22 +53,17 @@ from passby.node.market.listing import (
 from passby.node.market.listing_edit_entries import thing_named
 from passby.node.market.market import best_matches, shared_out
 from passby.node.market.passing_requests import copy_key, other_copies
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
+from passby.node.pictures.peer_transfer import Pictures
 from passby.node.pictures.sandbox import PHOTO_MAX
 from passby.node.trade.swaps import each_swaps, nearest_swaps
+from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
 from passby.protocol.payloads import Offer, Request, Window
 from passby.protocol.picture import HASH_BYTES, SKETCH_BYTES, PictureSize
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterable, Awaitable, Callable, Hashable, Iterable, Sequence
-
-    from passby.ledger.entry_drafts import Draft
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
-    from passby.node.pictures.peer_transfer import Pictures
-    from passby.protocol.entry import Record
 
 _MAP_RESOLUTIONS: Final = (8, 7, 6)
 """H3 resolutions that the map supports, starting with the default.

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import msgspec
 
 from passby.geo.lexicon.classify import SURE
@@ -13,9 +11,12 @@ from passby.node.api.limits import ANSWER_AWAITED_MAX_S
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.market.find_lots import share_of
+from passby.node.market.listing import ListingWindow
 from passby.node.messages.message_store import StoredMessage, is_between_devices
+from passby.node.notifications.notice_store import NoticeStore
 from passby.node.parsing.bank_transfer import epc_code
 from passby.node.parsing.json_value import Json, Latitude, Longitude, to_jsonable
+from passby.node.participant import Participant
 from passby.node.storage.trade_queries import (
     offer_of,
     parties_of,
@@ -27,17 +28,12 @@ from passby.node.trade.conversations import Thread, Threads
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.trade.shown_terms_check import SeenLots, check_seen, seen_of
 from passby.protocol.direct_messages import Bid, MessageKind, MessageText, Payment, Quote
+from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer, Request, Window, plain_text
 from passby.protocol.text_folding import folded
-
-if TYPE_CHECKING:
-    from passby.node.market.listing import ListingWindow
-    from passby.node.notifications.notice_store import NoticeStore
-    from passby.node.participant import Participant
-    from passby.protocol.entry import Record
-    from passby.protocol.trade import Trade
+from passby.protocol.trade import Trade
 
 
 class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):

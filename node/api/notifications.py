@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from passby.node.api.context import RunningApiComponent
 from passby.node.api.trade_json import awaits_person, shown_trade
 from passby.node.feature import route
 from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.notifications.notice_store import Notice, notice_id, shown
+from passby.node.parsing.json_value import Json
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from passby.node.parsing.json_value import Json
 
 
 class NotificationsApi(RunningApiComponent):

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Literal, TypedDict
+from typing import Final, Literal, TypedDict
 
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
+from passby.node.participant import Participant
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from passby.node.participant import Participant
 
 _LISTED_MAX: Final = 200
 """Maximum number of partial chains in one response. Strangers can create thousands."""

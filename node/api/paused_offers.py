@@ -6,25 +6,22 @@ when a trade is cancelled because the goods are damaged or gone.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from passby.geo.lexicon.classify import SURE
 from passby.ledger.open_lots import said_in
 from passby.ledger.store_types import until_ms
 from passby.node.api.fuzzy_name_matching import telling_words
 from passby.node.market.listing_edit_entries import paused_amount
+from passby.node.parsing.json_value import Json
 from passby.node.parsing.unavailable_goods_detection import tells_no_longer_good
+from passby.node.participant import Participant
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
-    from passby.protocol.trade import Trade
+from passby.protocol.trade import Trade
 
 _PEOPLE_MAX: Final = 50
 _ENTRIES_MAX: Final = 300

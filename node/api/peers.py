@@ -3,28 +3,26 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import Annotated, Final
 
 import trio
 from msgspec import Meta
 
 from passby.node.api.partial_chains import partial_chain, partial_chain_notes
+from passby.node.api.people import PeopleApi
 from passby.node.api.reachability_advice import keeps_out, router_words, what_helps
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.network.blocklist import Block, BlockKind
+from passby.node.network.reachability import ReachResult
 from passby.node.network.subnets import read_ip, read_subnet, show_address, subnet_of
+from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import show_span
+from passby.node.participant import Participant
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import KEY_BYTES
 from passby.protocol.text_folding import folded
-
-if TYPE_CHECKING:
-    from passby.node.api.people import PeopleApi
-    from passby.node.network.reachability import ReachResult
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
 
 REACH_ALL_S: Final = 8
 """Timeout in seconds for the whole reachability check, during which `passby doctor` waits."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from passby.geo.cells import topics_around
 from passby.ledger.reputation import WHOLE
@@ -13,21 +13,17 @@ from passby.node.api.reachability_advice import ReachabilityAdvice
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.network.interface import DialError
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
 from passby.node.trust.invite_link import Invite
 from passby.node.trust.invite_redemption import InviteAnswer
+from passby.protocol.community_link import CommunityLink
 from passby.protocol.entry_types import PLACED_TYPES
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import KEY_BYTES, is_point
 from passby.protocol.limits import SEQ_MAX
 from passby.protocol.trade_incidents import Mark, MarkKind
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
-    from passby.protocol.community_link import CommunityLink
 
 _FULL_KEY = re.compile("[0-9a-f]{64}")
 _JOIN_NOTES: dict[InviteAnswer | None, str] = {

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated
+from collections.abc import Callable
+from typing import Annotated
 
 import msgspec
 from msgspec import Meta
@@ -16,9 +17,6 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class SuggestPriceBody(msgspec.Struct, forbid_unknown_fields=True):

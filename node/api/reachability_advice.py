@@ -5,20 +5,16 @@ An invite works only if one of the two nodes can be dialled.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from passby.node.home.config import PORT
 from passby.node.network.counts import DialFailure
 from passby.node.network.interface import WEB_FAILURES, DialError
 from passby.node.network.port_mapping_state import OpenedPorts, PortState
 from passby.node.network.subnets import ip_in, is_private_address
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
+from passby.node.trust.invite_link import Invite
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
-    from passby.node.trust.invite_link import Invite
 
 
 def router_json(node: Participant) -> Json:

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import Any, Final, Literal
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.lexicon.classify import SURE
@@ -32,25 +32,23 @@ from passby.node.api.fuzzy_name_matching import (
 )
 from passby.node.api.limits import API_LIST_MAX, WHICH_SHOWN
 from passby.node.api.lots import resting_lot
+from passby.node.api.messages import MessagesApi
 from passby.node.api.route_registration import ApiComponent
+from passby.node.api.trades import TradesApi
 from passby.node.feature import route
 from passby.node.market.listing_edit_entries import paused_amount
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject, between_people
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import moment, show_amount, show_money
+from passby.node.parsing.json_value import Json
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.times import local_zone
+from passby.node.participant import Participant
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from passby.node.api.messages import MessagesApi
-    from passby.node.api.trades import TradesApi
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
 
 WHICH_TRADES_MAX: Final = 100
 """Number of recent trades searched when resolving a name, in addition to all open trades."""

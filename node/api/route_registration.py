@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from importlib import import_module
 from inspect import Parameter, getmembers, isclass, isfunction, signature
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, get_args
+from typing import Any, Final, Generic, TypeVar, get_args
 
 import msgspec
 import trio
@@ -23,12 +23,10 @@ from passby.node.api.limits import API_LIST_MAX
 from passby.node.feature import features, int_query_parameters, parameter_types_of, route_of
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.typed_text import check_length
+from passby.node.participant import Participant
 from passby.node.storage.chains import CALL
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from passby.node.participant import Participant
 
 API_BODY_MAX: Final = 4 * 1024 * 1024
 """Maximum size in bytes of a request body. Fits 500 listings with all their text."""

@@ -7,18 +7,23 @@ others from being parsed.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Literal, TypeVar
+from typing import Annotated, Literal, TypeVar
 
 import msgspec
 import trio
 from msgspec import Meta
 
 from passby.node.api.context import RunningApiComponent, RunningNode
+from passby.node.api.lots import LotsApi
 from passby.node.api.pricing import PricingApi, SuggestPriceBody
 from passby.node.feature import route
+from passby.node.home.config import Config
+from passby.node.home.named_places import OwnPlaces
 from passby.node.nlu.action_ranking import Situation
 from passby.node.nlu.clause_splitting import steps_in
+from passby.node.nlu.dialogue_context import Subject
 from passby.node.nlu.dispatch import meant
 from passby.node.nlu.interpretation_choice import beside
 from passby.node.nlu.listing import Listing, read_listing
@@ -27,10 +32,12 @@ from passby.node.nlu.resolved_action import as_json
 from passby.node.parsing.ambiguity import AmbiguousInput, LocaleConventions, habits_of
 from passby.node.parsing.amounts import AmbiguousMeasure, Measure, TypedAmount, parse_amount
 from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.json_value import Json
 from passby.node.parsing.limits import SENTENCE_MAX
 from passby.node.parsing.listing_cues import take_verb
 from passby.node.parsing.lot_fields import terms_json
 from passby.node.parsing.offer_edits import NothingLeft, read_change
+from passby.node.parsing.offer_sentence import Sentence
 from passby.node.parsing.prices import parse_terms
 from passby.node.parsing.sentence_to_lot import (
     changed_fields,
@@ -49,16 +56,6 @@ from passby.node.parsing.times import local_zone, parse_until, parse_window
 from passby.node.parsing.typed_text import check_length
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from passby.node.api.lots import LotsApi
-    from passby.node.home.config import Config
-    from passby.node.home.named_places import OwnPlaces
-    from passby.node.nlu.dialogue_context import Subject
-    from passby.node.parsing.json_value import Json
-    from passby.node.parsing.offer_sentence import Sentence
 
 T = TypeVar("T")
 Typed = Annotated[str, Meta(max_length=400)]

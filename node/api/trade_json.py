@@ -10,8 +10,9 @@ The descriptions for display come from `trade_text`.
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import trio
 
@@ -21,6 +22,8 @@ from passby.ledger.witness_policy import readable
 from passby.node.api.ledger import type_name
 from passby.node.api.lots import shown_way, shown_window
 from passby.node.api.trade_text import TradeWords, amount_in, answer_to_less, shown_marks
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
 from passby.node.storage.trade_queries import lent_s, parties_of, priced_in, receipts_for, terms_in
 from passby.node.trade.failed_trade_detection import warnings_of
 from passby.node.trade.outstanding_payments import (
@@ -32,20 +35,14 @@ from passby.node.trade.outstanding_payments import (
 )
 from passby.node.trade.pickup_time import pickup_before
 from passby.node.trust.reputation import is_fulfilled
+from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import LotTerms, Offer
 from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_model import CallOff, Custody, brought_to, custody_of
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
-    from passby.protocol.entry import Entry
-    from passby.protocol.trade_next_steps import Step
+from passby.protocol.trade_next_steps import Step
 
 TRADES_AT_ONCE: Final = 64
 """Number of trades to process before yielding to the event loop. Each takes about 0.1 ms."""

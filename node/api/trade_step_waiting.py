@@ -7,16 +7,14 @@ the trade confirmed.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import trio
 
+from passby.node.participant import Participant
 from passby.protocol.entry_types import EntryType
+from passby.protocol.trade import Trade
 from passby.protocol.trade_next_steps import turns
-
-if TYPE_CHECKING:
-    from passby.node.participant import Participant
-    from passby.protocol.trade import Trade
 
 NODES_AGREE_S: Final = 3
 """Seconds to wait for the automatic `confirm` and `commit` entries after a trade is accepted.

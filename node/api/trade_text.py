@@ -8,30 +8,27 @@ transport the goods of others.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from datetime import tzinfo
+from typing import Final, NamedTuple
 
 from passby.ledger.open_lots import cell_until, said_in
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import clock, integer, show_amount, show_money
+from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import from_ms, show_span
+from passby.node.participant import Participant
 from passby.node.storage.trade_queries import owed_minor, priced_in, terms_in
+from passby.node.trust.display_names import Names
+from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType, Receipted
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.payloads import Terms
 from passby.protocol.trade import TAKER, Leg, Trade
 from passby.protocol.trade_incidents import Mark, MarkKind
 from passby.protocol.trade_model import Custody, brought_to, says_call_off
-
-if TYPE_CHECKING:
-    from datetime import tzinfo
-
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
-    from passby.node.trust.display_names import Names
-    from passby.protocol.entry import Entry
-    from passby.protocol.payloads import Terms
-    from passby.protocol.trade_next_steps import Step
-    from passby.protocol.units import Unit
+from passby.protocol.trade_next_steps import Step
+from passby.protocol.units import Unit
 
 # Number of hex digits of an ID in a suggested command.
 

@@ -7,8 +7,9 @@ dispatched through two tables, keyed by the step's name in the route.
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Annotated, Final, NamedTuple
+from typing import Annotated, Final, NamedTuple
 
 import msgspec
 import trio
@@ -19,17 +20,21 @@ from passby.ledger.open_lots import said_in
 from passby.node.api.device_forwarding import forward_trade_step
 from passby.node.api.ledger import find_entry, find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S, API_LIST_MAX
+from passby.node.api.messages import MessagesApi
 from passby.node.api.paused_offers import pause_if_damaged
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.api.trade_json import own_debts, shown_trade
 from passby.node.api.trade_step_waiting import ConfirmationWaiter
 from passby.node.api.trade_text import another_day_words, named_day
+from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
 from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.market.market import shared_out
 from passby.node.parsing.display_formatting import show_money
+from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
+from passby.node.participant import Participant
 from passby.node.storage.trade_queries import offer_of, parties_of
 from passby.node.trade.accept_lowered_price import LoweredPriceError
 from passby.node.trade.directions import directions_links
@@ -59,14 +64,6 @@ from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX, LOTS_PER_PROPOSE_MAX, 
 from passby.protocol.price import sold_in
 from passby.protocol.trade import OPEN_STATES, Trade, TradeState
 from passby.protocol.units import SYMBOL, Unit
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
-
-    from passby.node.api.messages import MessagesApi
-    from passby.node.api.witnesses import WitnessesApi
-    from passby.node.parsing.json_value import Json
-    from passby.node.participant import Participant
 
 NODE_ANSWERS_S: Final = 5
 """Seconds that `accept` waits for the buyer's node to agree to a lowered price.

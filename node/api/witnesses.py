@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from passby.ledger.checkpoint import author_of
 from passby.ledger.witness_policy import NONE, readable
@@ -10,15 +10,13 @@ from passby.node.api.ledger import find_lot
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
+from passby.node.parsing.json_value import Json
 from passby.node.trust.witness_quorum import NoQuorumError, newest_promise
+from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Trade, TradeState
-
-if TYPE_CHECKING:
-    from passby.node.parsing.json_value import Json
-    from passby.protocol.entry import Entry
 
 FRESH_WITHIN_S: Final = 120
 """Maximum age in seconds of a cosignature that is checked before paying in advance.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import time
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 import click
@@ -16,7 +17,6 @@ from passby.protocol.i18n import current_language, gettext_plural, use_catalogue
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
     from datetime import datetime
 
 PREFIX_MIN: Final = 6

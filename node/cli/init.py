@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import unicodedata
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
@@ -16,6 +17,7 @@ from passby.node.cli.discovery_consent import (
 )
 from passby.node.cli.framework import Session, command
 from passby.node.cli.option_parsers import about_here, home_cell, measure_option
+from passby.node.home.data_directory import Home
 from passby.node.parsing import display_formatting as formats
 from passby.node.parsing.region import Region
 from passby.protocol.errors import UsageError
@@ -23,10 +25,7 @@ from passby.protocol.i18n import current_language, use_formats
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from passby.node.home.config import Config
-    from passby.node.home.data_directory import Home
 
 TRIP_NAME: Final = "traveller"
 """Default display name of a trip (pseudonymous travel) device."""

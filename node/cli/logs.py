@@ -5,9 +5,10 @@ from __future__ import annotations
 import json
 import re
 from collections import deque
+from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 import click
 
@@ -16,9 +17,6 @@ from passby.node.daemon.log_files import LogReader
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
 
 _LEVELS: Final = ("debug", "info", "warning", "error", "critical")
 _PEER_ID_PREFIX: Final = re.compile(r"(12D3|Qm)[1-9A-HJ-NP-Za-km-z]*")

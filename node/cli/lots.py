@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Sequence
+from typing import Any
 
 import click
 
@@ -31,9 +32,6 @@ from passby.node.home.shell_quoting import shell_text
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
 
 SHOWN_AT_ONCE = 3
 """Maximum number of matches shown after publishing a request. `passby matches` shows more."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import click
 
@@ -16,9 +17,6 @@ from passby.node.parsing.display_formatting import integer
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @command("peers", "passby peers")

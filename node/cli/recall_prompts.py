@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterable, Sequence
+from typing import Any
 
 import click
 
@@ -10,9 +11,6 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.protocol.errors import Recall, UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
 
 
 def recall_lines(recalls: Iterable[Recall]) -> list[str]:

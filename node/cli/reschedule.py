@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from datetime import datetime, timedelta, tzinfo
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
@@ -14,9 +15,6 @@ from passby.node.parsing.datetime_grammar import Now, read_when
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.times import local_zone
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _FILLER: Final = re.compile(
     r"\b(?:can|could|shall|may) (?:we|i) (?:do|make|meet|find|come|have)\b(?: it)?(?: on)?"

@@ -9,7 +9,8 @@ each candidate.
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from collections.abc import Iterable, Sequence
+from typing import Any, Final, NamedTuple
 
 import click
 
@@ -19,9 +20,6 @@ from passby.node.nlu.phrase_commands import is_question
 from passby.node.parsing.ids import SHOWN_DIGITS, is_id, is_surely_id
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
 
 _HIDDEN_OPTIONS: Final = frozenset({"--ask", "--said", "--moved", "--lent"})
 """Hidden options that are added by sentence routing, and omitted from suggested command lines."""

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import click
 
@@ -29,9 +30,6 @@ from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 _PAGE_MAX: Final = 1000
 """Maximum number of listings that `book` requests, which is the API's limit."""

@@ -5,8 +5,9 @@ These are `propose`, `accept`, `handover`, `return`, `putback`, `receive`, `late
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, TextIO
+from typing import Any, TextIO
 
 import click
 
@@ -57,9 +58,6 @@ from passby.node.cli.trades import tell
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RecalledError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 CODE_FILE_MAX = 256
 """Maximum number of characters read from a `--code-file`, which holds a four-word code."""

@@ -9,9 +9,11 @@ import socket
 import subprocess
 import sys
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from threading import Thread
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import click
 
@@ -28,10 +30,6 @@ from passby.node.home.shell_quoting import shell_word
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 _PORTS_TRIED: Final = 10
 """Number of consecutive ports to try for a new node, as several nodes may share a machine."""

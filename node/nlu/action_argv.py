@@ -8,6 +8,7 @@ is not a plain acceptance.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Mapping
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -27,8 +28,6 @@ from passby.node.parsing.word_table_loader import lines_of, tables, words
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
     from passby.node.nlu.clause_analysis import Clause
     from passby.node.nlu.dialogue_context import Subject
     from passby.node.nlu.parser import KnownHere

@@ -8,6 +8,7 @@ asked for that day. The intent weights are in `action_ranking.txt`.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.nlu import reply_words as known
@@ -18,7 +19,7 @@ from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.word_table_loader import lines_of, tables, words
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
 
     from passby.node.nlu.clause_analysis import Clause
     from passby.node.nlu.dialogue_context import Subject

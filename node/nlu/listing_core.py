@@ -26,6 +26,7 @@ from passby.node.parsing.offer_sentence import (
 from passby.node.parsing.prices import UnclearCurrency
 from passby.node.parsing.quantity_phrase import tidy_name
 from passby.node.parsing.sentence_parts import GAP, cut, words_in
+from passby.node.parsing.sentence_times import Times
 from passby.node.parsing.sentence_words import COLOURS, DENIED, DONE, PERSONS
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
@@ -33,7 +34,6 @@ from passby.protocol.units import Unit
 if TYPE_CHECKING:
     from passby.node.nlu.parser import KnownHere, Labelled
     from passby.node.parsing.datetime_grammar import Now
-    from passby.node.parsing.sentence_times import Times
 
 _TIME_FIELDS: Final = ("at", "from", "until", "every", "lasts")
 

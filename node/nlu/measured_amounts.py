@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, NamedTuple, get_args
+from typing import Final, NamedTuple, get_args
 
 from passby.node.nlu import slot_values
 from passby.node.nlu.tokenizer import words_of
@@ -12,9 +13,6 @@ from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
 from passby.node.parsing.unit_table import base_unit_of
 from passby.protocol.errors import UsageError
 from passby.protocol.units import LENGTH_UNITS, Unit
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _WORDS_MAX: Final = 5
 """Maximum number of words in an amount, as in "1 lb and 4 oz"."""

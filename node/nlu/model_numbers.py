@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterator
+from typing import Final
 
 from passby.node.nlu import slot_values
 from passby.node.nlu.time_slots import tells_time
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.word_table_loader import words
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _LABELS: Final = words("""
     type size grade class model mark mk gen series cat dot sae iso din no nr number

@@ -9,9 +9,10 @@ required field is missing or a word is unaccounted for.
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from datetime import timedelta
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from passby.node.nlu import slot_values
 from passby.node.nlu.clarification import UnclearError, ask_if_unclear, ask_of_ride, left_over
@@ -25,18 +26,14 @@ from passby.node.nlu.tokenizer import TypedWord, words_of
 from passby.node.parsing.am_pm import with_half_of_day
 from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS, PARTS
+from passby.node.parsing.amounts import Measure
 from passby.node.parsing.calendar_words import DAYS_ON, EACH_WEEK, SHORT_WEEKDAYS, WEEKDAYS
+from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import from_ms
 from passby.node.parsing.limits import SENTENCE_MAX
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.word_table_loader import words
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from passby.node.parsing.amounts import Measure
-    from passby.node.parsing.datetime_grammar import Now
 
 __all__ = ["KnownHere", "Question", "ReadSentence", "read"]
 

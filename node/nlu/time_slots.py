@@ -42,6 +42,7 @@ from passby.node.parsing.calendar_words import (
     WEEKDAYS,
     WEEKENDS,
 )
+from passby.node.parsing.clock_phrases import TimeOfDay
 from passby.node.parsing.datetime_grammar import (
     Span,
     When,
@@ -60,7 +61,6 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.nlu.tokenizer import TypedWord
-    from passby.node.parsing.clock_phrases import TimeOfDay
     from passby.node.parsing.datetime_grammar import Now
 
 # --- vocabulary ----------------------------------------------------------------------------

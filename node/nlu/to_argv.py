@@ -7,20 +7,17 @@ second time. A sentence with a field that its command has no option for yields n
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable
+from typing import Any, Final
 
 from passby.node.nlu.listing_values import counted
+from passby.node.nlu.parse_result import ReadSentence
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.calendar_words import DAYS_ON, HOLIDAYS, HOURS_TODAY, MONTHS, WEEKDAYS
 from passby.node.parsing.journey_phrases import has_recurring_days, offers_seats, states_own_journey
 from passby.node.parsing.listing_cues import without_verb
 from passby.node.parsing.prices import DECIMALS
 from passby.node.parsing.word_table_loader import words
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from passby.node.nlu.parse_result import ReadSentence
 
 _UNITS: Final = {"hour": "hours", "day": "days", "seat": "seats", "piece": "pieces"}
 """Maps the parser's unit names to the plurals that commands take. "g" or "ml" need none."""

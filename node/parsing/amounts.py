@@ -11,8 +11,9 @@ from __future__ import annotations
 import re
 import unicodedata
 from fractions import Fraction
-from typing import TYPE_CHECKING, Final, NamedTuple, assert_never
+from typing import Final, NamedTuple, assert_never
 
+from passby.node.parsing.ambiguity import Mark
 from passby.node.parsing.amount_words import (
     AND,
     CONTAINERS,
@@ -48,9 +49,6 @@ from passby.protocol.units import (
     rescale,
     to_base,
 )
-
-if TYPE_CHECKING:
-    from passby.node.parsing.ambiguity import Mark
 
 
 class TypedAmount(NamedTuple):

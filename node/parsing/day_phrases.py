@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from datetime import date, timedelta
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.calendar_words import (
@@ -20,9 +21,6 @@ from passby.node.parsing.calendar_words import (
 )
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _DAY: Final = timedelta(days=1)
 _WEEK: Final = timedelta(days=7)

@@ -6,14 +6,12 @@ import json
 import lzma
 import zipfile
 import zlib
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from pathlib import Path
+from typing import Any, Final, NoReturn
 
 from passby.node.parsing.charset import encoding_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 IMPORT_FILE_MAX: Final = 64 * 1024 * 1024
 """Maximum size of an imported file in bytes, enough for a table of a million products.

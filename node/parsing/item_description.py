@@ -8,9 +8,11 @@ name and amount, and can be parsed like the description of an offer.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from datetime import tzinfo
 from fractions import Fraction
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.amounts import Measure, parse_amount
@@ -26,10 +28,6 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from datetime import tzinfo
 
 
 class ParsedItem(NamedTuple):

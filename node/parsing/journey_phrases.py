@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable
+from typing import Final
 
 from passby.node.parsing.amount_words import NUMBERS
 from passby.node.parsing.calendar_words import EACH_WEEK, WEEKDAYS
@@ -11,9 +12,6 @@ from passby.node.parsing.limits import SENTENCE_MAX
 from passby.node.parsing.money_words import CURRENCIES
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 
 def _any_of(words: Iterable[str]) -> str:

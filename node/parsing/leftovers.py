@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
 from passby.node.parsing.currency_words import is_currency_word
@@ -20,8 +21,6 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from passby.node.parsing.datetime_grammar import Now
 
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from datetime import UTC
-from typing import TYPE_CHECKING
 
 from passby.geo.cells import centre_of, parse_cell
 from passby.node.parsing.csv_escaping import Cell, decimal
+from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import FIELDS, LotField
 from passby.node.parsing.prices import show_price
 from passby.node.parsing.times import from_ms
@@ -14,11 +15,6 @@ from passby.node.parsing.unit_prices import coded_per
 from passby.protocol.errors import UsageError
 from passby.protocol.price import Price, price_from, sold_in
 from passby.protocol.units import SYMBOL, Unit
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from passby.node.parsing.json_value import Json
 
 
 def cells_of(lot: Json, now_ms: int) -> dict[str, Cell]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from datetime import datetime, time
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -43,10 +43,8 @@ from passby.node.parsing.times import from_ms, to_ms
 from passby.node.parsing.word_table_loader import phrases, tables, words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.price import Price
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from passby.protocol.price import Price
 
 QUOTED: Final = re.compile(r"[\"“„«]([^\"“”„«»]{1,120})[\"”“»]")
 

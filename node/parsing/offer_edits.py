@@ -8,8 +8,9 @@ becomes a name.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from datetime import tzinfo
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amounts import Measure, TypedAmount, show_amount
@@ -38,11 +39,7 @@ from passby.node.parsing.sentence_words import RESERVED
 from passby.node.parsing.times import show_span
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from datetime import tzinfo
-
-    from passby.protocol.price import Price
+from passby.protocol.price import Price
 
 __all__ = ["LotFacts", "NothingLeft", "TypedChange", "read_change"]
 

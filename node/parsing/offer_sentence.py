@@ -8,7 +8,9 @@ of the text. The remaining text is the name. `Sentence.understood` summarises th
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Iterator
+from datetime import tzinfo
+from typing import Final, NamedTuple
 
 from passby.node.parsing.ambiguity import UNKNOWN, AmbiguousInput, LocaleConventions
 from passby.node.parsing.amount_words import NUMBERS
@@ -69,10 +71,6 @@ from passby.node.parsing.word_table_loader import words
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from datetime import tzinfo
 
 __all__ = ["ONE", "Sentence", "read_offer", "read_sentence"]
 

@@ -7,8 +7,9 @@ with more decimals than its currency allows is rejected.
 from __future__ import annotations
 
 import re
+from datetime import tzinfo
 from fractions import Fraction
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from passby.node.parsing.ambiguity import AmbiguousInput, Mark, local_decimal_mark
 from passby.node.parsing.amount_words import NUMBERS, PARTS
@@ -34,9 +35,6 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.price import KNOTS_MAX, Price
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from datetime import tzinfo
 
 DECIMALS: Final = {
     "AUD": 2, "BRL": 2, "CAD": 2, "CHF": 2, "CNY": 2, "CZK": 2, "DKK": 2, "EUR": 2, "GBP": 2,

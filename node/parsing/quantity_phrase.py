@@ -7,9 +7,11 @@ that give a size ("backpack, 40 l").
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from fractions import Fraction
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
+from passby.node.parsing.ambiguity import Mark
 from passby.node.parsing.amount_words import (
     AND,
     CONTAINERS,
@@ -46,11 +48,6 @@ from passby.node.parsing.unit_table import FLUID_OUNCE, base_unit_of, code_of, i
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import LENGTH_UNITS, Unit
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from passby.node.parsing.ambiguity import Mark
 
 _DIGITS: Final = re.compile(r"[0-9]+(?:[.,][0-9]+)?|[0-9]*[½⅓⅔¼¾⅛⅜⅝⅞]|(?:[0-9]+-)?[0-9]+/[0-9]+")
 _NUMBER_WITH_UNIT: Final = re.compile(

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from functools import cache
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from passby.node.parsing.ambiguity import UNKNOWN, AmbiguousInput, LocaleConventions, Mark
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS, UNITS
@@ -27,9 +28,6 @@ from passby.node.parsing.sentence_words import (
 )
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 class Priced(NamedTuple):

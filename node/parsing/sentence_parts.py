@@ -3,21 +3,18 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple
+from datetime import datetime, tzinfo
+from typing import Final, NamedTuple
 
 from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.datetime_grammar import Span
 from passby.node.parsing.month_arithmetic import months_in
 from passby.node.parsing.prices import TypedPrice, show_money, show_price
 from passby.node.parsing.times import from_ms, show_hours, show_moment, show_until
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
+from passby.protocol.price import Price
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from datetime import datetime, tzinfo
-
-    from passby.node.parsing.datetime_grammar import Span
-    from passby.protocol.price import Price
 
 ONE: Final = TypedAmount(1, Unit.PIECE)
 

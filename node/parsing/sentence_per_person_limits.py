@@ -6,7 +6,7 @@ Also extracts the place, the opening verb, and phrases about lending, pickup and
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.amount_words import AND, CONTAINERS, NUMBERS, OF, PARTS, UNITS
@@ -19,6 +19,7 @@ from passby.node.parsing.amounts import (
 )
 from passby.node.parsing.calendar_words import LENGTHS
 from passby.node.parsing.money_words import CENTS, CURRENCIES, PER
+from passby.node.parsing.prices import TypedPrice
 from passby.node.parsing.quantity_phrase import take_amount
 from passby.node.parsing.sentence_parts import SaidWord, cut, words_in
 from passby.node.parsing.sentence_words import (
@@ -36,9 +37,6 @@ from passby.node.parsing.word_table_loader import words as words_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from passby.node.parsing.prices import TypedPrice
 
 _MAXIMUM: Final = (
     r"(?:max(?:imum|imal|imaal)?\.?|at most|up to|no more than|not more than|limit(?:ed to)?"

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 from datetime import time, tzinfo
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from passby.node.parsing.amounts import Counted, TypedAmount, show_amount
 from passby.node.parsing.datetime_grammar import Now, Span
 from passby.node.parsing.sentence_parts import ONE, Sentence
+from passby.node.parsing.sentence_times import Times
 from passby.node.parsing.sentence_words import TURNS
 from passby.node.parsing.times import from_ms, show_span
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from passby.node.parsing.sentence_times import Times
 
 MEETING_MS: Final = 30 * 60_000
 """Length of the pickup window for a single time such as "at seven": half an hour."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.parsing.amount_words import PACKS
@@ -16,15 +16,13 @@ from passby.node.parsing.lot_fields import terms_json
 from passby.node.parsing.numbers import DIGITS
 from passby.node.parsing.offer_edits import LotFacts, TypedChange
 from passby.node.parsing.sentence_money import take_falling
+from passby.node.parsing.sentence_parts import Sentence
 from passby.node.parsing.times import show_span
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.loan_due_dates import DAY_S, is_due_with_window
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
-
-if TYPE_CHECKING:
-    from passby.node.parsing.sentence_parts import Sentence
 
 NAME_MAX: Final = 120
 """Maximum length of a listing's name in characters.

@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from datetime import datetime, time, timedelta
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from passby.node.parsing.ambiguity import AmbiguousInput, Mark
+from passby.node.parsing.amounts import Measure, TypedAmount
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.numbers import shown
@@ -16,9 +17,6 @@ from passby.node.parsing.reporting_periods import parse_period
 from passby.node.parsing.times import parse_moment, show_moment
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-
-if TYPE_CHECKING:
-    from passby.node.parsing.amounts import Measure, TypedAmount
 
 _DATE_WORDS_MAX: Final = 6
 _DAY_MS: Final = 86_400_000

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from fractions import Fraction
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import Any, Final, Literal
 
 from passby.node.parsing.amounts import (
     Measured,
@@ -19,9 +20,6 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.price import Price, price_in_unit, sold_in
 from passby.protocol.units import LENGTH_UNITS, MM_PER_METRE, Unit
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 
 def is_convertible(per: TypedAmount, unit: Unit) -> bool:
