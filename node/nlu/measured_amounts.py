@@ -10,6 +10,7 @@ from passby.node.nlu import slot_values
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.amount_words import OF
 from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
+from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.unit_table import base_unit_of
 from passby.protocol.errors import UsageError
 from passby.protocol.units import LENGTH_UNITS, Unit
@@ -19,6 +20,7 @@ _WORDS_MAX: Final = 5
 _MEASURED_UNITS: Final = frozenset({Unit.GRAM, Unit.MILLILITRE, *LENGTH_UNITS})
 _ALSO_OTHER_WORDS: Final = frozenset({"stone", "foot", "yard", "inch", "in", "pt", "ons", "t"})
 """Units that often mean something else after a number: "2 stone planters", "3 in total"."""
+_STAND_IN: Final = "2 kg"
 
 
 class MeasuredSpan(NamedTuple):
@@ -51,6 +53,26 @@ def measured_amounts(text: str) -> Iterator[MeasuredSpan]:
 def _is_measured(phrase: str) -> bool:
     parsed = slot_values.amount(phrase)
     return parsed is not None and base_unit_of(parsed.fields.get("unit", "")) in _MEASURED_UNITS
+
+
+def with_familiar_amounts(text: str) -> tuple[str, list[int]]:
+    """Replace amounts such as "1 lb 4 oz", which the tagger was not trained on, with "2 kg".
+
+    Returns the new text, and for each position in it (including its end) the position in `text`.
+    """
+    familiar, positions, copied = "", list[int](), 0
+    for start, end, has_of in measured_amounts(text):
+        *numbers, unit = text[start:end].casefold().split()
+        parsed = slot_values.amount(text[start:end])
+        name = parsed.fields["unit"] if parsed else ""
+        is_known = name in ("g", "ml", "m") and len(numbers) < 2 and text[start].isdecimal()
+        is_size_or_money = base_unit_of(name) in LENGTH_UNITS or unit in CURRENCIES
+        if is_known or (is_size_or_money and not has_of):
+            continue
+        familiar += text[copied:start] + _STAND_IN
+        positions += [*range(copied, start + 1), *[end] * (len(_STAND_IN) - 1)]
+        copied = end
+    return familiar + text[copied:], [*positions, *range(copied, len(text) + 1)]
 
 
 def is_size_in(name: str, amount: TypedAmount) -> bool:
