@@ -82,7 +82,6 @@ FURTHER: Final = {
         "say": "messages",
         "answer": "reply",
         "bid": "quotes",
-        "counter": "counter",
         "quote": "quotes",
         "quotes": "quotes",
     },
@@ -97,7 +96,7 @@ FURTHER: Final = {
         "rate": "trades",
     },
     "Trust and ledger": {"vouch": "peers", "reputation": "trades"},
-    "This program": {"read": "read", "version": "daemon", "health": "daemon"},
+    "This program": {"read": "read_command", "version": "daemon", "health": "daemon"},
 }
 """The commands that `passby --help` lists without a summary, including those of features."""
 
@@ -108,6 +107,7 @@ UNLISTED: Final = {
     "unhide": "hide",
     "remind": "notifications",
     "leave": "backup",
+    "counter": "counter",
     "pay": "pay",
     "refund": "pay",
     "swap": "buy",

@@ -32,6 +32,7 @@ from passby.node.cli.price_prompt import agreed_price, typed_price, with_origina
 from passby.node.cli.render_lots import named, price_of
 from passby.node.cli.resolve_names import NamedThing, can_be_done, number_chosen, retyped
 from passby.node.cli.sentence_confirmation import show_first
+from passby.node.home.shell_quoting import shell_text
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.ambiguity import AmbiguousInput, habits_of
 from passby.node.parsing.lot_fields import FIELDS, terms_json
@@ -429,7 +430,7 @@ def _check_can_ask_price(session: Session, words: Sequence[str]) -> None:
     # In "sell eggs 30", the last number may be the price.
     priced = [*name, "for", last] if name and last.isdecimal() else [*words, "for", "5"]
     priced_line = retyped(session, words, [*priced, "euro" if currency == "EUR" else currency])
-    raise UsageError(question, f"{priced_line}\n{session.line('give ' + ' '.join(words))}")
+    raise UsageError(question, f"{priced_line}\n{session.line('give ' + shell_text(words))}")
 
 
 def _read_terms(

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Callable, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -21,7 +19,7 @@ from passby.node.cli.framework import (
     command_hooks,
     run_instead,
 )
-from passby.node.cli.lot_input import ANY, TypedLot, check_no_door_words, has_best_before, read_lot
+from passby.node.cli.lot_input import ANY, TypedLot, check_no_door_words, read_lot
 from passby.node.cli.option_parsers import measure_option
 from passby.node.cli.price_prompt import suggestion_options
 from passby.node.cli.render_lots import match_lines, price_of, said_of, together_lines
@@ -29,9 +27,13 @@ from passby.node.cli.resolve_names import are_several_ids, is_named, which
 from passby.node.cli.sentence_confirmation import confirm_listings
 from passby.node.cli.sentence_parsing import parsed_listings
 from passby.node.cli.trade_state_text import day
+from passby.node.home.shell_quoting import shell_text
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
 
 SHOWN_AT_ONCE = 3
 """Maximum number of matches shown after publishing a request. `passby matches` shows more."""
@@ -291,7 +293,7 @@ def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
         # An inventory item that was never listed, as in "I sold my bike for 40 euro".
         raise RefusedError(
             _("That is not on offer. If it is gone, note it:"),
-            session.line(f"thing sold {shlex.join(lot)}"),
+            session.line(f"thing sold {shell_text(lot)}"),
         )
     if are_several_ids(lot):
         lot_ids = list(dict.fromkeys(map(session.identity, lot)))
@@ -341,9 +343,11 @@ def _split_priced_items(options: dict[str, Any]) -> list[str]:
         options[key] for key in ("amount", "category", "gtin", "carry", "swap", "lowest", "photo")
     ):
         return []
-    from passby.node.parsing.sentence_to_lot import each_priced
+    from passby.node.parsing.datetime_grammar import Now
+    from passby.node.parsing.listing_terms import priced_items
+    from passby.node.parsing.times import local_zone
 
-    return [] if has_best_before(options["name"]) else each_priced(" ".join(options["name"]))
+    return priced_items(" ".join(options["name"]), Now(formatting.now_ms(), local_zone()))
 
 
 def _post_each(session: Session, sentences: list[str], option_values: dict[str, Any]) -> None:
@@ -481,7 +485,9 @@ def _for_sale_hint(session: Session, matches: list[dict[str, Any]]) -> str:
         "{who} sells one for {price}. To ask whether it can be borrowed: {command}",
         who=formatting.who(offer.get("author_name"), offer["author"]),
         price=price_of(offer),
-        command=session.line(f"ask {formatting.short(offer['id'])} {_('can I borrow it?')}"),
+        command=session.line(
+            f"ask {formatting.short(offer['id'])} {shell_text(_('can I borrow it?'))}"
+        ),
     )
 
 
@@ -554,7 +560,7 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
             owner=owner,
         )
         if not session.can_ask:
-            retry_line = session.line(f"offer --mine {' '.join(words)}")
+            retry_line = session.line(f"offer --mine {shell_text(words)}")
             raise UsageError(question, _("If so: {command}", command=retry_line))
         agree(question)
         return

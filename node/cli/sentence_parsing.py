@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import click
 
-from passby.node.cli.framework import Session
 from passby.node.cli.option_parsers import measure_of
 from passby.protocol.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
+    from passby.node.cli.framework import Session
     from passby.node.nlu.parser import KnownHere
     from passby.node.parsing.datetime_grammar import Now
 
@@ -110,7 +110,8 @@ def heard(
             pass  # the node is shutting down or is an older version, so parse locally
         else:
             return response
-    from passby.node.nlu.dispatch import as_json, meant
+    from passby.node.nlu.dispatch import meant
+    from passby.node.nlu.resolved_action import as_json
 
     known = _parser_context(session)
     action = meant(words, commands, now or _now(), known)

@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 import re
 from itertools import dropwhile
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from passby.node.cli.command_suggestions import (
@@ -31,6 +30,8 @@ from passby.node.parsing.ids import is_id
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from passby.node.cli.sentence_parsing import InterpretedLine
 
 
@@ -220,7 +221,7 @@ def _is_open(command: str, words: list[str], parsed: InterpretedLine) -> bool:
         return True
     if not parsed.question:
         return False
-    from passby.node.nlu.dispatch import is_plain
+    from passby.node.nlu.intent_choice import is_plain
 
     return command in BINDING and not is_plain(" ".join(rest))
 

@@ -5,9 +5,8 @@ These are `propose`, `accept`, `handover`, `return`, `putback`, `receive`, `late
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any, TextIO
+from typing import TYPE_CHECKING, Any, TextIO
 
 import click
 
@@ -58,6 +57,9 @@ from passby.node.cli.trades import tell
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RecalledError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 CODE_FILE_MAX = 256
 """Maximum number of characters read from a `--code-file`, which holds a four-word code."""
@@ -374,7 +376,7 @@ def return_command(session: Session, *, words: tuple[str, ...], code: str | None
         current = session.get(f"/v1/trades/{trade}")
         if current["role"] == "lister":
             deposits = formatting.facts(deposit_facts(session, current))
-            session.out(current, lambda: [*deposits, said_at_return(current)])
+            session.out(current, lambda: [*deposits, session.addressed(said_at_return(current))])
             return
         code = asked_at_door(session, current)
     _take_step(session, trade, "return", {"code": " ".join(code.lower().split())})
@@ -428,7 +430,7 @@ def receive_command(
     if money and amount is not None:
         raise click.UsageError("--amount is for goods. With --money, use --paid.")
     if every and (not money or paid is not None):
-        raise click.UsageError("--all needs --money, and cannot be combined with --paid.")
+        raise click.UsageError("Use --all only with --money, and without --paid.")
     if money:
         if text is None and _settle_several(session, trade, paid, every=every, yes=yes):
             return
@@ -507,8 +509,11 @@ def _settle_several(
     "passby later 5c77aa01",
 )
 @click.argument("words", nargs=-1, metavar="[TRADE] [WHEN, WHY]")
+@click.option("--to", metavar="TIME", help='The new date: "friday 18:00".')
 @text_option
-def later_command(session: Session, *, words: tuple[str, ...], text: str | None) -> None:
+def later_command(
+    session: Session, *, words: tuple[str, ...], text: str | None, to: str | None = None
+) -> None:
     """Ask for another day to meet, or say yes to the one that they ask for.
 
     WHEN is the last moment to hand over. Without it, you agree to what they ask for; "another day"
@@ -516,7 +521,9 @@ def later_command(session: Session, *, words: tuple[str, ...], text: str | None)
     The goods stay set aside until then, once all have agreed.
     """
     tokens, is_any_day = without_asking(words)
-    name_words, when, why = (list(tokens), "", "") if is_any_day else _with_moment(tokens)
+    name_words, when, why = (
+        (list(tokens), to or "", "") if is_any_day or to else _with_moment(tokens)
+    )
     mentioned_id = meant_in(session, why) if when and why and not name_words else None
     target = thing_in(session, "later", [mentioned_id] if mentioned_id else name_words)
     why = reason_in(" ".join((*target.rest, why)))
@@ -577,7 +584,7 @@ def cancel_command(
     If you name a request or offer of yours that has no open trade, the listing is closed.
     """
     if relist and not no_show:
-        raise click.UsageError("--relist works only with --no-show.")
+        raise click.UsageError("Use --relist only with --no-show.")
     if no_show:
         tell_nobody_came(session, which(session, "later", trade), relist=relist, yes=yes)
         return

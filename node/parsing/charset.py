@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import codecs
 import re
-from pathlib import Path
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from pathlib import Path
 
 
 class Encoding(NamedTuple):
