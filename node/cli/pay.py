@@ -16,7 +16,6 @@ from passby.node.cli.option_parsers import price_in, price_option
 from passby.node.cli.resolve_names import can_be_done, which
 from passby.node.cli.settle_all import is_total, names_person, pay_all, without_all
 from passby.node.cli.trade_state_text import seen
-from passby.node.home.shell_quoting import shell_text
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
@@ -165,10 +164,8 @@ def refund_command(
     price = parsed.price if amount is None else price_option(session, amount)
     if price is None or price.minor > refundable_minor or price.currency != currency:
         # A recorded refund cannot be retracted, so never guess the sum.
-        line = session.line(
-            f"refund {formatting.short(trade['id'])} "
-            + shell_text(formatting.money(refundable_minor, currency))
-        )
+        whole_sum = formatting.typed_money(refundable_minor, currency)
+        line = session.line(f"refund {formatting.short(trade['id'])} {whole_sum}")
         raise UsageError(
             _("You got {money} for it.", money=formatting.money(refundable_minor, currency)), line
         )

@@ -56,6 +56,8 @@ _PublicAddress = Annotated[
 _Subnet = Annotated[str, Meta(pattern=r"^[0-9A-Fa-f.:]{2,45}(/[0-9]{1,3})?\Z")]
 PushService = Annotated[str, Meta(max_length=200, pattern=r"^https?://[a-z0-9.-]+(:[0-9]{1,5})?\Z")]
 _TOPIC: Final = r"^https?://[a-z0-9.-]+(:[0-9]{1,5})?/[\w-]{1,64}\Z"
+_NTFY_AUTH: Final = r"^([!-9;-~]+|[^:\x00-\x1f\x7f]*:[^\x00-\x1f\x7f]+)\Z"
+"""Matches an access token, or USER:PASSWORD."""
 _HTTPS: Final = r"^https://[a-z0-9.-]+(:\d{1,5})?\Z"
 
 
@@ -84,6 +86,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     tell: bool = True
     witness: bool = True
     radius_m: Annotated[int, Meta(ge=0, le=20_000_000)] = DEFAULT_RADIUS_M
+    country: Annotated[str, Meta(pattern=r"^[A-Z]{2}\Z")] | None = None
     currency: Annotated[str, Meta(pattern=r"^[A-Z]{3}\Z")] = "EUR"
     measure: Annotated[str, Meta(pattern=r"^(us|imperial)\Z")] | None = None
     crowd: Annotated[int, Meta(ge=1, le=100)] = 1
@@ -119,6 +122,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     ntfy: (
         Annotated[str, Meta(max_length=500, pattern=r"^https?://[^/\s@?#]+/[\w-]{1,64}\Z")] | None
     ) = None
+    ntfy_auth: Annotated[str, Meta(max_length=500, pattern=_NTFY_AUTH)] | None = None
     ntfy_details: bool = True
     offers_max: Annotated[int, Meta(ge=0, le=1_000_000)] = 0
     metrics: Annotated[str, Meta(pattern=r"^(off|\d{1,3}(\.\d{1,3}){3}:\d{1,5})\Z")] = "off"
@@ -133,10 +137,21 @@ AT_ONCE: Final = frozenset(
     {
         *("language", "page_language", "theme", "place", "pay_to", "page_home", "hints", "pool"),
         *("notify", "notify_command", "notify_quiet", "fits_alerts", "public_addresses"),
-        *("public_discovery", "discovery_servers"),
+        *("public_discovery", "discovery_servers", "ntfy", "ntfy_auth", "ntfy_details"),
     }
 )
 """The settings that a running node applies without a restart."""
+_CREDENTIALS: Final = frozenset({"ntfy_auth"})
+"""The settings whose values are never displayed."""
+_NEVER_QUOTED: Final = _CREDENTIALS | {"ntfy"}
+"""The settings whose invalid values are left out of error messages. A URL may hold a password."""
+_MASK: Final = "********"
+
+
+def shown_value(config: Config, key: str) -> object:
+    """Return the value of a setting for display, with a mask in place of a password or token."""
+    value = getattr(config, key)
+    return _MASK if value and key in _CREDENTIALS else value
 
 
 def _allowed_values(key: str) -> str:
@@ -215,9 +230,10 @@ def _convert(fields: dict[str, Any], where: str) -> Config:
                 _("{where}: {key} is missing.", where=where, key=key),
                 _("Add {key}: {allowed}.", key=key, allowed=_allowed_values(key)),
             ) from None
+        detail = f" ({fields[key]!r})." if key in fields else f": {error}."
         raise ConfigError(
             _("{where}: {value} does not fit", where=where, value=key or _("a value"))
-            + (f" ({fields[key]!r})." if key in fields else f": {error}."),
+            + ("." if key in _NEVER_QUOTED else detail),
             (
                 _("`{key}` is {allowed}.", key=key, allowed=_allowed_values(key))
                 if key in KEYS
@@ -272,7 +288,8 @@ def _suggest_key(key: str) -> str:
     """Return "Did you mean ...?" with the known key closest to `key`, or "" if none is close."""
     import difflib
 
-    matches = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.5)
+    matches = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.65)
+    matches += [known for known in KEYS if key and key in known]
     return _("Did you mean {key!r}?", key=matches[0]) if matches else ""
 
 
@@ -339,10 +356,39 @@ def with_value(text: str, key: str, typed: str) -> str:
         raise UsageError(_("There is no key {key!r}.", key=key), nearest(key))
     if any("\ud800" <= letter <= "\udfff" for letter in typed):
         # Surrogates stand for undecodable bytes, which TOML cannot represent.
-        raise UsageError(
-            _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            _("It is {allowed}.", allowed=_allowed_values(key)),
-        )
+        raise _invalid_value(key, typed)
+    if key in _CREDENTIALS and typed == _MASK:
+        return text  # a client has sent back the value that it was shown
+    return _with_ntfy_topic(text, typed) if key == "ntfy" else _with_value(text, key, typed)
+
+
+def _invalid_value(key: str, typed: str) -> UsageError:
+    return UsageError(
+        _("That is not a valid value for `{key}`.", key=key)
+        if key in _NEVER_QUOTED
+        else _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
+        _("It is {allowed}.", allowed=_allowed_values(key)),
+    )
+
+
+def _with_ntfy_topic(text: str, typed: str) -> str:
+    """Set `ntfy`, and move any credentials in the URL to `ntfy_auth`.
+
+    A change of server clears `ntfy_auth`, so that one server never receives another's token.
+    """
+    from passby.node.home.ntfy_settings import check_topic, server_of, split_credentials
+
+    url, auth = split_credentials(typed)
+    edited = _with_value(text, "ntfy", url)
+    old, new_url = parse(text, strict=False), parse(edited, strict=False).ntfy
+    if new_url is not None:
+        check_topic(new_url)
+    if auth or (old.ntfy_auth and old.ntfy and server_of(old.ntfy) != server_of(url)):
+        return _with_value(edited, "ntfy_auth", auth or "none")
+    return edited
+
+
+def _with_value(text: str, key: str, typed: str) -> str:
     config = parse(text, strict=False)
     # Banks print an IBAN in groups, some of them with non-breaking spaces.
     value = _parse_value(key, " ".join(typed.upper().split()) if key == "pay_to" else typed)
@@ -360,10 +406,7 @@ def with_value(text: str, key: str, typed: str) -> str:
     try:
         expected = _convert({**_as_dict(config), key: value}, "config.toml")
     except ConfigError:
-        raise UsageError(
-            _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            _("It is {allowed}.", allowed=_allowed_values(key)),
-        ) from None
+        raise _invalid_value(key, typed) from None
     line = f"# {key} =" if value is None else f"{key} = {_toml_value(value)}"
     pattern = re.compile(rf"^[ \t]*(?:#[ \t]*)?{key}[ \t]*=.*$", re.MULTILINE)
     edited, count = pattern.subn(lambda _: line, text, count=1)

@@ -377,6 +377,7 @@ def _digest(key: str) -> str:
 
 _CHOSEN: Final = (
     *("name", "cell", "place", "pay_to", "language", "currency", "measure", "notify_quiet"),
+    "country",
     *(
         "radius_m",
         "crowd",
@@ -415,6 +416,7 @@ _FIXED_SETTINGS: Final[dict[str, Any]] = {
     "certificate_key": None,
     "push_services": (),
     "ntfy": None,
+    "ntfy_auth": None,
     "ntfy_details": True,
     "metrics": "off",
     "guests": "off",
