@@ -47,6 +47,7 @@ from passby.node.parsing.shelf_life import (
 )
 from passby.node.parsing.times import local_zone, parse_until, parse_window
 from passby.node.parsing.typed_text import check_length
+from passby.node.parsing.unit_prices import cut_to_length, is_convertible
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -182,7 +183,7 @@ class ParsePreviewApi(RunningApiComponent):
                     whole.value,
                 )
         return {
-            "lot": {key: value for key, value in lot.items() if value is not None},
+            "lot": cut_to_length({key: value for key, value in lot.items() if value is not None}),
             "every_s": sentence.every_s if body.side == "offer" else None,
             "notes": [*sentence.notes, *loan_notes(body.side, sentence)],
             "understood": list(sentence.understood),
@@ -242,7 +243,7 @@ class ParsePreviewApi(RunningApiComponent):
 def _price_json(side: str, sentence: Sentence, amount: TypedAmount, currency: str) -> Json | None:
     """Return the sentence's price. It is for all, if the form has an amount in another unit."""
     price = sentence.price
-    if price and isinstance(price.per, TypedAmount) and price.per.unit is not amount.unit:
+    if price and isinstance(price.per, TypedAmount) and not is_convertible(price.per, amount.unit):
         sentence = sentence._replace(price=price._replace(per="all"))
     return price_of_sentence(side, sentence, amount, currency)
 

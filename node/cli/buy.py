@@ -39,6 +39,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
+    from passby.node.parsing.amounts import TypedAmount
     from passby.node.parsing.prices import TypedPrice
 
 
@@ -122,7 +123,7 @@ def _buy_once(
     lot = _lot(session, deal.words, is_sure=yes, is_lent=lent)
     acknowledged = tell_known(session, lot["id"], anyway=anyway)
     typed_amount = deal.amount if amount is None else amount_option(session, amount, measure)
-    quantity = None if typed_amount is None else in_unit(typed_amount, lot["unit"])
+    quantity = None if typed_amount is None else _quantity_of(lot, typed_amount)
     if quantity is None and lot["unit"] == Unit.SEAT:
         quantity = 1  # default to one seat rather than every free seat
     quantity = _capped_amount(session, lot, quantity)
@@ -174,6 +175,16 @@ def _is_title(session: Session, words: tuple[str, ...]) -> bool:
     offers = session.get("/v1/which", **{"for": "take"}, words=" ".join(words))["found"]
     typed = set(telling_words(" ".join(words)))
     return any(typed <= set(telling_words(offer["name"])) for offer in offers)
+
+
+def _quantity_of(lot: dict[str, Any], typed: TypedAmount) -> int:
+    """Convert a typed amount to the listing's unit. The "6 ft" of a "6 ft ladder" is one piece."""
+    if lot["unit"] == Unit.PIECE and typed.unit is not Unit.PIECE:
+        from passby.node.nlu.measured_amounts import is_size_in
+
+        if is_size_in(lot["name"] or "", typed):
+            return 1
+    return in_unit(typed, lot["unit"], lot["price"].get("sold_in"))
 
 
 def _time_expression(words: tuple[str, ...]) -> str | None:

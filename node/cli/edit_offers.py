@@ -459,7 +459,8 @@ def _before(session: Session, text: str) -> dict[str, Any] | None:
     return {
         "side": "offer",
         "amount": amount,
-        "price": {"minor": minor, "per_amount": per_amount, "currency": currency},
+        "price": {"minor": minor, "per_amount": per_amount, "currency": currency}
+        | ({"sold_in": payload["sold_in"]} if "sold_in" in payload else {}),
         **{key: payload[key] for key in (*_COPIED_FIELDS, *_COPIED_TERMS) if payload.get(key)},
     }
 

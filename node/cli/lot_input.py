@@ -114,11 +114,17 @@ def read_lot(
         lend: whether the listing is a loan, or None to infer that from the sentence.
     """
     from passby.node.parsing.sentence_to_lot import joined_text, loan_notes, lot_of_sentence
+    from passby.node.parsing.unit_prices import cut_to_length, in_finest_unit
+    from passby.protocol.units import Unit
 
     sentence = _sentence_of(session, side, price, given, has_default=bool(otherwise), lend=lend)
     amount = sentence.amount
     if given["amount"]:
         amount = amount_option(session, given["amount"], given["measure"])
+    if amount.unit is Unit.METRE and sentence.per_person is None:
+        limits = (given.get(field.option) for field in FIELDS if field.kind in ("part", "share"))
+        lengths = (amount_option(session, text, None) for text in limits if text)
+        amount = in_finest_unit(amount, lengths, given.get("per") or price or "")
     lot = lot_of_sentence(
         side,
         sentence,
@@ -165,7 +171,7 @@ def read_lot(
     if given.get("every"):
         every_s = interval_option(given["every"])
     return TypedLot(
-        {key: value for key, value in lot.items() if value is not None},
+        cut_to_length({key: value for key, value in lot.items() if value is not None}),
         every_s,
         (*sentence.notes, *loan_notes(side, sentence)),
         sentence.is_lent or bool(given.get("borrow")),

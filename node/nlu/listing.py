@@ -37,6 +37,7 @@ from passby.node.parsing.sentence_to_lot import (
     with_hour,
 )
 from passby.node.parsing.times import show_span
+from passby.node.parsing.unit_prices import cut_to_length
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -74,7 +75,7 @@ class Listing(NamedTuple):
         if price := price_of_sentence(side, sentence, sentence.amount, currency):
             lot["price"] = price
         return {
-            "lot": lot,
+            "lot": cut_to_length(lot),
             "every_s": sentence.every_s if side == "offer" else None,
             "notes": [*sentence.notes, *loan_notes(side, sentence)],
             "understood": list(sentence.understood),

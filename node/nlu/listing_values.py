@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from datetime import datetime, time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
+from passby.node.nlu.slot_values import typed_amount
 from passby.node.parsing.amount_words import CONTAINERS, ENGLISH_CONTAINERS
 from passby.node.parsing.amounts import Counted, TypedAmount
 from passby.node.parsing.datetime_grammar import Span
@@ -12,11 +13,13 @@ from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.month_arithmetic import MONTH_S
 from passby.node.parsing.offer_sentence import ListingParts, inferred_amount
 from passby.node.parsing.prices import TypedPrice
+from passby.node.parsing.region import current_region
 from passby.node.parsing.sentence_parts import ONE, Sentence
 from passby.node.parsing.sentence_per_person_limits import in_unit_of
 from passby.node.parsing.sentence_times import Times
+from passby.node.parsing.unit_table import Measure, base_unit_of
 from passby.node.parsing.word_table_loader import words
-from passby.protocol.units import Unit
+from passby.protocol.units import LENGTH_UNITS, MM_PER_METRE, Unit
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -62,6 +65,8 @@ def counted(thing: str) -> tuple[str, str]:
 
 def quantity(value: float, unit_name: str | None) -> TypedAmount:
     """Convert one of the tagger's amounts, such as 1.5 in "hour", to base units."""
+    if unit_name and base_unit_of(unit_name) in (Unit.GRAM, Unit.MILLILITRE, *LENGTH_UNITS):
+        return typed_amount(value, unit_name, cast("Measure | None", current_region().measure))
     unit, size = _UNITS.get(unit_name or "", (Unit.PIECE, 1))
     return TypedAmount(round(value * size), unit)
 
@@ -160,6 +165,8 @@ def iso_time(at_ms: int, now: Now) -> str:
 
 
 def _in_tagger_unit(amount: TypedAmount) -> tuple[float, str]:
+    if amount.unit is Unit.MILLIMETRE:
+        return _whole(amount.value / MM_PER_METRE), "m"
     if amount.unit is Unit.MINUTE:
         name = "hour" if amount.value % _UNITS["day"][1] else "day"
     else:

@@ -7,10 +7,11 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from passby.node.nlu import slot_values
+from passby.node.nlu.measured_amounts import measured_amounts
 from passby.node.nlu.model_numbers import model_numbers
 from passby.node.parsing.amount_words import CONTAINERS
 from passby.node.parsing.calendar_words import MONTHS
-from passby.node.parsing.money_words import EACH
+from passby.node.parsing.money_words import CURRENCIES, EACH
 from passby.node.parsing.word_table_loader import words
 
 if TYPE_CHECKING:
@@ -170,20 +171,23 @@ def _with_months(tagged: list[Tagged], text: str) -> list[Tagged]:
 
 
 def _with_units(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Move a unit of weight or volume from the item name to the amount, as in "250gr"."""
-    spans = list(tagged)
-    for index, (amount, thing) in enumerate(pairwise(tagged)):
-        unit, _, name = text[thing.start : thing.end].partition(" ")
-        if (amount.label, thing.label) == ("amount", "thing") and name:
-            parsed = slot_values.amount(f"{text[amount.start : amount.end]} {unit}")
-            if (
-                parsed
-                and parsed.fields.get("unit") in ("g", "ml")
-                and text[amount.end - 1].isdecimal()
-            ):
-                spans[index] = amount._replace(end=thing.start + len(unit))
-                spans[index + 1] = thing._replace(start=thing.end - len(name))
-    return spans
+    """Label all of a weight, volume or length as the amount, if the tagger found a part of it."""
+    for start, end, has_of in measured_amounts(text):
+        labels = {span.label for span in tagged if span.start < end and span.end > start}
+        has_amount = any(span.label == "amount" for span in tagged)
+        is_partial = "amount" in labels and len(labels) > 1
+        is_partial |= sum(start <= span.start < end for span in tagged) > 1 and labels == {"amount"}
+        is_no_price = (
+            "price" in labels and text[start:end].rpartition(" ")[2].casefold() not in CURRENCIES
+        )
+        is_missed = (has_of or is_no_price) and not has_amount and labels <= {"", "thing", "price"}
+        if is_missed or (is_partial and (has_of or labels.isdisjoint(("price", "per")))):
+            tagged = _with_span(tagged, "amount", start, end)
+            if has_of:
+                tagged = _with_span(
+                    tagged, "", end + 1, end + 1 + len(text[end:].split(maxsplit=1)[0])
+                )
+    return tagged
 
 
 def _with_model_numbers(tagged: list[Tagged], text: str) -> list[Tagged]:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
+from passby.node.nlu.measured_amounts import with_familiar_amounts
 from passby.node.parsing.ids import SHOWN_DIGITS, SURE_ID
 
 if TYPE_CHECKING:
@@ -85,8 +86,15 @@ class SentenceNetwork:
 
         `text` must contain at least one token.
         """
-        intents, tagged = self._predict_cached(text)
-        return dict(intents), list(tagged)
+        familiar, positions = with_familiar_amounts(text)
+        intents, tagged = self._predict_cached(familiar)
+        spans = []
+        for span in tagged:
+            end = positions[span.end]
+            start = end - len(text[positions[span.start] : end].lstrip())
+            if start < end:
+                spans.append(span._replace(start=start, end=end))
+        return dict(intents), spans
 
     def _labelled(self, text: str) -> tuple[dict[str, float], list[Tagged]]:
         tokens = list(TOKEN.finditer(text))

@@ -14,6 +14,7 @@ from passby.node.parsing.amounts import (
     AmbiguousMeasure,
     Measure,
     TypedAmount,
+    converted,
     parse_amount,
     show_amount,
 )
@@ -35,7 +36,7 @@ from passby.node.parsing.sentence_words import (
 from passby.node.parsing.word_table_loader import words as words_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.units import Unit
+from passby.protocol.units import LENGTH_UNITS, Unit
 
 if TYPE_CHECKING:
     from passby.node.parsing.prices import TypedPrice
@@ -189,7 +190,7 @@ def _is_limit(amount: TypedAmount, rest: str, price: TypedPrice | None, phrase: 
     per = price.per if price is not None else None
     if amount.unit is Unit.PIECE or (isinstance(per, TypedAmount) and per.unit is amount.unit):
         return True
-    if amount.unit is Unit.METRE or HOLDERS.intersection(word.low for word in words_in(rest)):
+    if amount.unit in LENGTH_UNITS or HOLDERS.intersection(word.low for word in words_in(rest)):
         return False
     as_limit = " ".join([*phrase.split()[:-1], "a person"])
     raise AmbiguousInput(
@@ -207,8 +208,8 @@ def in_unit_of(amount: TypedAmount, person: TypedAmount) -> TypedAmount:
     Raises:
         UsageError: the units do not match, as with a limit of 2 apples out of 10 kg.
     """
-    if person.unit is amount.unit:
-        return person
+    if (limit := converted(person, amount.unit)) is not None:
+        return limit
     if {person.unit, amount.unit} == {Unit.PIECE, Unit.SEAT}:
         return TypedAmount(person.value, amount.unit)
     raise UsageError(

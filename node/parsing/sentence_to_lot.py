@@ -20,7 +20,7 @@ from passby.node.parsing.times import show_span
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.loan_due_dates import DAY_S, is_due_with_window
-from passby.protocol.price import Price
+from passby.protocol.price import price_from
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
@@ -239,7 +239,7 @@ def lot_facts(lot: dict[str, Any]) -> LotFacts:
     return LotFacts(
         lot["name"] or "",
         TypedAmount(lot["remaining"] or 1, Unit(lot["unit"])),
-        Price(price["minor"], price["per_amount"], price["currency"]),
+        price_from({**price, "knots": ()}),
         lot["until_ms"],
         Span(window["from_ms"], window["until_ms"]) if window else None,
         is_lent=bool(lot["lent_s"]),
