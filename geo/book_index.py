@@ -40,7 +40,7 @@ from passby.geo.limits import ANY_PRICE_MINOR, DEFAULT_RADIUS_M
 from passby.geo.product_kinds import UNKNOWN, base_kind, is_matched_by_spelling, is_unknown
 from passby.geo.quantity_matching import comparable
 from passby.protocol.price import sold_in
-from passby.protocol.units import LENGTH_UNITS, Unit
+from passby.protocol.units import LENGTH_UNITS
 
 COVERS_REMEMBERED: Final = 4096
 """Maximum number of cached neighbourhoods, each a set of about 80 grid cells.
@@ -346,7 +346,11 @@ def marked(slot: int, lot: BookLot) -> int:
     pass every price filter.
     """
     price = lot.price
-    if price.knots or sold_in(price) or (lot.side == Side.REQUEST and price.minor >= ANY_PRICE_MINOR):
+    if (
+        price.knots
+        or sold_in(price)
+        or (lot.side == Side.REQUEST and price.minor >= ANY_PRICE_MINOR)
+    ):
         cost = _wildcard_cost(lot.side)
     else:
         cost = min(price.minor * _PRICE_SCALE // price.per_amount, _COST_MAX)

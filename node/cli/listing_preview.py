@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.cli import formatting
@@ -12,6 +12,8 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.parsing.json_value import Json
+
+_TIME_OPTIONS: Final = ("until", "best-before", "trusted-until")
 
 
 def listing_fields(lot: Json, every_s: int | None = None) -> list[tuple[str, str]]:
@@ -76,11 +78,11 @@ def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None
     or a place, whose name is no longer known.
     """
     from passby.node.parsing.amounts import TypedAmount, show_amount
-    from passby.node.parsing.datetime_grammar import Span
     from passby.node.parsing.prices import show_price
     from passby.node.parsing.sentence_parts import every_said
     from passby.node.parsing.times import local_zone, show_span, show_until, show_window
     from passby.protocol.i18n import use_catalogue, use_formats
+    from passby.protocol.payloads import Window
     from passby.protocol.price import price_from
     from passby.protocol.units import Unit
 
@@ -96,12 +98,11 @@ def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None
         if lot.get("per_person"):
             options.append(("per-person", show_amount(TypedAmount(lot["per_person"], unit))))
         if lot.get("window"):
-            options.append(("window", show_window(Span(**lot["window"]), zone)))
+            options.append(("window", show_window(Window(**lot["window"]), zone)))
         if lot.get("lent_s"):
             options.append(("lend", show_span(lot["lent_s"] * 1000)))
-        for name in ("until", "best-before", "trusted-until"):
-            if at_ms := lot.get(f"{name.replace('-', '_')}_ms"):
-                options.append((name, show_until(at_ms, zone)))
+        moments = ((name, lot.get(f"{name.replace('-', '_')}_ms")) for name in _TIME_OPTIONS)
+        options += [(name, show_until(at_ms, zone)) for name, at_ms in moments if at_ms]
         options.append(("every", every_said(every_s).removeprefix("every ") if every_s else None))
     options += [*(("fits", model) for model in lot.get("fits", ())), ("text", lot.get("text"))]
     return [lot["side"], *(f"--{name}={value}" for name, value in options if value)]

@@ -216,7 +216,8 @@ def _sentence_of(
     has_fields = any(value for key, value in options.items() if key not in _SENTENCE_OPTIONS)
     is_title = len(words) == 1 and (has_fields or price is not None)
     if not is_title and not options.get("carry"):
-        command = "request" if side == "request" else "give" if options.get("is_gift") else "offer"
+        command: ListingCommand = "give" if options.get("is_gift") else "offer"
+        command = "request" if side == "request" else command
         return _read_listing(session, words, command, options, lend=lend, is_dated=is_dated)
     if side == "request":
         words = _without_on_the_way(session, words)

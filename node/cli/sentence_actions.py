@@ -106,7 +106,8 @@ def _line(
 ) -> list[str]:
     """Resolve words to a command line, accepting an uncertain guess only with user confirmation.
 
-    `is_resolved` means that the words are a command line already. `--yes` is removed for a command that does not have that option.
+    `is_resolved` means that the words are a command line already.
+    `--yes` is removed for a command that does not have that option.
     """
     try:
         line = [*words, *options]

@@ -114,7 +114,7 @@ def choose_command(
         return ResolvedAction(tuple(phrase_match.line) if phrase_match else ())
     # A sentence without a verb may be a reply, or a bid on a neighbour's offer, so the parser's
     # command is not used for it.
-    line = (not parsed.is_ad and line_of(parsed, text)) or ()
+    line = (not parsed.is_ad and line_of(parsed, text)) or []
     if phrase_match and parsed.do == "rule" and phrase_match.line[0] == "edit":
         phrase_match = None  # "from now on decline …" is a rule, not an edit
     if phrase_match and not line:

@@ -107,7 +107,7 @@ def _without_side_terms(text: str, now: Now, currency: str) -> str:
 
 
 def _is_first_person(text: str) -> bool:
-    return plain(text.split()[0]).partition("'")[0] in SPEAKERS
+    return plain(text.split(maxsplit=1)[0]).partition("'")[0] in SPEAKERS
 
 
 def _is_chat(text: str) -> bool:

@@ -41,7 +41,7 @@ def without_opening(text: str, spans: Sequence[Tagged]) -> str:
 
 
 def _starts_name(opening: str, rest: str) -> bool:
-    """Return whether a single word belongs to the name after it: "Dr Martens", "free range eggs"."""
+    """Return whether one word belongs to the name after it: "Dr Martens", "free range eggs"."""
     word = opening.strip()
     if word.casefold() == "free":
         return not says_free(opening + rest)

@@ -9,7 +9,7 @@ required field is missing or a word is unaccounted for.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from datetime import timedelta
 from functools import cache, partial
 from typing import Any, Final, NamedTuple
@@ -133,7 +133,8 @@ def labelled_values(text: str, intent: str, now: Now, known: KnownHere) -> Label
     spans = relabelled(tagged, text, is_edit=False, is_published=True) if tagged else []
     collector = _CollectedValues(intent, text, now, writing_of(text, known))
     doubts = []
-    for step in (*(partial(collector.take, span) for span in spans), collector.values_together):
+    steps: list[Callable[[], object]] = [partial(collector.take, span) for span in spans]
+    for step in (*steps, collector.values_together):
         try:
             step()
         except UnclearError as unclear:

@@ -12,15 +12,13 @@ differently:
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator, Sequence
 from functools import cache, lru_cache
 from itertools import pairwise, takewhile
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from passby.node.parsing.word_table_loader import tables, words
 from passby.protocol.text_folding import folded
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
 
 TARGETS_MAX: Final = 16
 """Maximum number of targets per text, which is the limit of an offer's `fits` list."""

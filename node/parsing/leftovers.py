@@ -17,6 +17,7 @@ from passby.node.parsing.sentence_money import is_side_price, money_in, sum_in
 from passby.node.parsing.sentence_parts import words_in
 from passby.node.parsing.sentence_times import take_times
 from passby.node.parsing.sentence_words import DONE
+from passby.node.parsing.unit_table import is_unit
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -54,6 +55,8 @@ _PRICE_CONDITION: Final = re.compile(
     r"|(?<![\w.,])\d+ (?:for|für|voor|pour|por) (?:\d+(?:[.,]\d\d)?$|[€$£])"
 )
 _LONE_NUMBER: Final = re.compile(r"(?:about |ca\.? |~)?(?!(?:19|20)\d\d$)\d+(?:[.,]\d+)*")
+_QUANTITY_OF: Final = re.compile(r"[\d.,/]+ ?(?P<unit>[^\W\d_]+\.?(?: oz)?) of(?= )")
+"""Matches "2 kg of" at the start of a title, where it can't be a size."""
 _ALTERNATIVES: Final = re.compile(r"(?i)^\d\S* (?:or|oder) \d\S*")
 
 
@@ -82,6 +85,8 @@ def _in_title(title: str, now: Now, currency: str) -> Iterator[tuple[str, str]]:
         yield name, "--text"
     if alternatives := _ALTERNATIVES.search(name):
         yield alternatives[0], "--amount"
+    if (quantity := _QUANTITY_OF.match(name)) and is_unit(quantity["unit"]):
+        yield quantity[0].removesuffix(" of"), "--amount"
     yield from _in_clause(name, now, currency, is_name=True)
     for clause in others:
         yield from _in_clause(clause, now, currency, is_name=False)

@@ -151,7 +151,7 @@ def read_parts(
     *,
     lend: bool | None,
 ) -> ListingParts:
-    """Cut the values out of a description. The arguments and errors are those of `read_sentence`."""
+    """Cut the values out of a description. See `read_sentence` for the arguments and errors."""
     check_length(text)
     rest, names = _mask_quoted(_RANGE_DASH.sub("-", with_former_prices_quoted(text)))
     rest, verb = take_opening(_APPROXIMATELY.sub("", _POLITE.sub("", rest)).strip())

@@ -321,7 +321,8 @@ _HAGGLE: Final = re.compile(
     r"(?<![^\s,(])(?:(?P<open>VHB|VB|ONO|OVNO|OBO|OIRO|TEAB|t\.e\.a\.b\.?|negotiable"
     r"|or (?:near(?:est)?|best) offer|verhandelbar|verhandlungsbasis|verhandlungssache"
     r"|bieden mag|bieden|à débattre|negociable)"
-    r"|(?P<fixed>FP|(?<=[0-9€$£] )firm|fixed(?=\s*(?:$|[,;]))|festpreis|fixed price|price is fixed|no haggling"
+    r"|(?P<fixed>FP|(?<=[0-9€$£] )firm"
+    r"|fixed(?=\s*(?:$|[,;]))|festpreis|fixed price|price is fixed|no haggling"
     r"|no offers|vaste prijs|prix fixe|precio fijo))(?=$|[\s,.;)!])",
     re.IGNORECASE,
 )

@@ -14,9 +14,9 @@ from passby.node.parsing.amounts import (
     Measure,
     TypedAmount,
     amount_in,
-    value_in,
     parse_amount,
     show_amount,
+    value_in,
 )
 from passby.node.parsing.gtin import parse_gtin, product_gtin
 from passby.node.parsing.prices import (
