@@ -238,6 +238,16 @@ def nearest_place(at: Point) -> Place | None:
     return None
 
 
+def country_at(at: Point) -> str:
+    """Return the two-letter code of the country at a point, or "" in an uninhabited area.
+
+    This is the country of the nearest place, so it can be wrong within a few kilometres of a
+    border. For a cell, pass `centre_of(cell)`.
+    """
+    nearest = nearest_place(at)
+    return "" if nearest is None else nearest.country
+
+
 def town_around(at: Point) -> Place | None:
     """Return the town that residents at a point would call their own, or None if none is near.
 
