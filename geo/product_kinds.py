@@ -18,6 +18,7 @@ An offer matches a request in any of these cases:
 - Neither name is in the lexicon, and the offer's core name is the requested one, apart from typos
   and extra words in front.
 - One name is not in the lexicon, and is a compound that the other stands for.
+- The request is in a script without spaces, such as Japanese, and the offer's title contains it.
 
 The category that the author chose matters only where the name does not identify the product.
 """
@@ -33,8 +34,10 @@ from passby.geo.categories import SEPARATOR, ancestors, includes_category
 from passby.geo.lexicon.classify import SURE, Lexicon, alike_things, is_listed
 from passby.geo.lexicon.core_name import CoreName, is_named_by, is_named_by_compound
 from passby.geo.lexicon.name_index import slug
+from passby.geo.lexicon.unspaced_names import is_named_in
 from passby.geo.ride_matching import is_taken_along, is_way, without_destination
 from passby.protocol.text_folding import folded
+from passby.protocol.unspaced_scripts import UNSPACED_CHARACTER, has_unspaced
 
 ALIKE_REMEMBERED: Final = 16_384
 """Maximum number of kinds whose trigram signatures are cached.
@@ -85,6 +88,8 @@ def kind_of(side: Side, name: str, category: str, names: Lexicon) -> str:
     text = " ".join(core.name) or name
     if core.model:
         text += f" ({' '.join(core.model)})"
+    if has_unspaced(text):
+        text = name  # the rules for core names rely on spaces and European word order
     # A leading ">" would turn the kind into that of a ride.
     return UNKNOWN + " ".join(folded(text).split()).lstrip("> ")[:KIND_LETTERS_MAX]
 
@@ -237,11 +242,19 @@ def letters_of(kind: str | None) -> Letters:
         return 1, 0
     bits = 1
     name = _core_name_of(kind).name if is_unknown(kind) else _compounds_of(kind)[0]
-    for triple in triples(" ".join(name)):
-        bits |= 1 << crc32(triple.encode()) % (2 * _LETTER_BITS)
+    for gram in _grams(name_of(kind) if has_unspaced(name_of(kind)) else " ".join(name)):
+        bits |= 1 << crc32(gram.encode()) % (2 * _LETTER_BITS)
     if not is_unknown(kind):
         bits = bits & ~1 | 2
     return bits & 2**_LETTER_BITS - 1, bits >> _LETTER_BITS
+
+
+def _grams(name: str) -> set[str]:
+    """Return the trigrams of `name`, but single characters for scripts without spaces."""
+    if not has_unspaced(name):
+        return triples(name)
+    rest = " ".join(UNSPACED_CHARACTER.sub(" ", name).split())
+    return {*UNSPACED_CHARACTER.findall(name), *triples(rest)}
 
 
 def name_of(kind: str) -> str:
@@ -281,6 +294,8 @@ def is_spelt_alike(one: str, other: str) -> bool:
     """
     if is_way(one) or is_way(other):
         return is_way(one) and is_way(other) and is_taken_along(one, other)
+    if has_unspaced(other) and is_named_in(name_of(one), name_of(other)):
+        return True
     offered, asked = _core_name_of(one), _core_name_of(other)
     return (
         base_kind(one) == base_kind(other)

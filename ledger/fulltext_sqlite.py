@@ -19,6 +19,7 @@ from typing import Final, NamedTuple
 from passby.ledger import schema
 from passby.ledger.schema import SqliteError, translate_errors
 from passby.protocol.text_folding import FOLDING, folded
+from passby.protocol.unspaced_scripts import space_out
 
 TEXT_INDEXED_MAX: Final = 2_000
 """Maximum number of characters of a description to index. The important words come first."""
@@ -32,15 +33,19 @@ TEXT_QUERY_MAX: Final = 256
 # Search queries as users type them: words in any order, with the last one possibly incomplete.
 #
 # Matching ignores case, accents and variant forms of a letter. Characters other than letters and
-# digits only separate words. No input is an error, and there are no operators.
+# digits only separate words. No input is an error, and there are no operators. In scripts without
+# spaces, each character is indexed as a word, and a typed word is a phrase of its characters.
 
 _WORD: Final = re.compile(r"[^\W_]+")
+_EMOJI_MARKS: Final = re.compile("[\ufe00-\ufe0f\u20e3]")
+"""Matches the marks that follow emoji. Other marks, such as Thai tones, are part of a word."""
 _STEM_MIN: Final = 3
 
 
 def _normalise(text: str) -> str:
     """Fold text for comparison, removing lone surrogates and NULs, which would truncate it."""
-    return folded(text.replace("\0", " ").encode("utf-8", "ignore").decode())
+    text = folded(text.replace("\0", " ").encode("utf-8", "ignore").decode())
+    return text if text.isascii() else _EMOJI_MARKS.sub(" ", text)
 
 
 def full_text_query(text: str) -> str | None:
@@ -54,7 +59,7 @@ def full_text_query(text: str) -> str | None:
     if not words:
         return None
     # Quoting disables FTS5 syntax. "dot-4" becomes a phrase of two consecutive words.
-    quoted = ['"' + word.replace('"', '""') + '"' for word in words[:TEXT_WORDS_MAX]]
+    quoted = ['"' + space_out(word).replace('"', '""') + '"' for word in words[:TEXT_WORDS_MAX]]
     return " ".join(quoted) + "*"
 
 
@@ -78,10 +83,10 @@ def _words_match(first: str, second: str) -> bool:
 
 _SERIAL_BITS: Final = 32
 _SERIAL_MASK: Final = 2**_SERIAL_BITS - 1
-_VERSION: Final = FOLDING
+_VERSION: Final = FOLDING + 1
 """Format version of the index file, which is rebuilt if its version differs.
 
-It follows the version of text folding, and must also increase when the tables change.
+It follows the version of text folding, and must also increase when the tables or tokens change.
 """
 _WEIGHTS: Final = "8, 4, 2, 1"
 """BM25 weights of the name, brand, category and description columns."""
@@ -157,7 +162,7 @@ class TextIndex:
         for table in _TABLES:
             self._db.execute(
                 f"CREATE VIRTUAL TABLE {table} USING fts5(name, brand, category, text,"
-                " tokenize = 'unicode61 remove_diacritics 2')"
+                " tokenize = \"unicode61 remove_diacritics 2 categories 'L* N* Co M*'\")"
             )
         self._db.execute(f"PRAGMA user_version={_VERSION}")
         self._db.execute("COMMIT")
@@ -197,10 +202,10 @@ class TextIndex:
                     [
                         (
                             row_number,
-                            _normalise(lot.name),
-                            _normalise(lot.brand),
-                            _normalise(lot.category),
-                            _normalise(lot.text[:TEXT_INDEXED_MAX]),
+                            space_out(_normalise(lot.name)),
+                            space_out(_normalise(lot.brand)),
+                            space_out(_normalise(lot.category)),
+                            space_out(_normalise(lot.text[:TEXT_INDEXED_MAX])),
                         )
                         for row_number, lot in rows
                         if lot.side == side

@@ -1,26 +1,36 @@
-"""Offline geocoding of text such as "Haarlem", "Neustadt near Kassel" or "1012 AB".
+"""Offline geocoding of text such as "Haarlem", "Portland OR", "Neustadt near Kassel" or "1012 AB".
 
-Candidates are ranked by their closeness to the user's location and by their population. If two
-places are about equally likely, `find_place` does not guess, but raises an error that names both.
-The search accepts names in other languages and tolerates differences in accents and case, as well
-as small typos.
+Candidates are ranked by their closeness to the user's location and by their population. If no place
+is clearly the likeliest, `find_place` does not guess, but raises an error that lists the choices.
+The search accepts names in other languages and scripts, and tolerates differences in accents and
+case, as well as small typos.
 """
 
 from __future__ import annotations
 
 import re
 from bisect import bisect_left
-from collections.abc import Iterable, Sequence
-from functools import lru_cache
-from importlib.resources import files
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import islice
 from typing import Final, NamedTuple
 
 from passby.geo.limits import PLACES_FOUND_MAX
+from passby.geo.places.regions import (
+    country_called,
+    country_name,
+    full_name,
+    is_within,
+    regions_called,
+    regions_resembling,
+    state_name,
+)
 from passby.geo.places.reverse_geocode import (
     WORLD,
     Place,
     PlaceTable,
     Point,
+    Region,
     all_countries,
     apart_km,
     fold,
@@ -30,7 +40,6 @@ from passby.geo.places.reverse_geocode import (
     text_of,
 )
 from passby.protocol.errors import UsageError
-from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
 PLACE_NAME_MAX: Final = 120
@@ -166,44 +175,28 @@ def _postcode_place(row: str, text: str, country: str, note: str = "") -> Place:
     _, latitude, longitude = row.split("\t")
     point = float(latitude), float(longitude)
     town, code = nearest_place(point), text.strip().upper()
-    return Place(f"{code}, {town.name}" if town else code, *point, 0, country, note)
-
-
-# Country names, for parsing and display. A line of `countries.txt` has a country code, the English
-# name, the German name and then any other names (Dutch, French, Spanish or colloquial). A country
-# may have several lines.
-
-
-@lru_cache(maxsize=1)
-def _country_names() -> dict[str, list[str]]:
-    names: dict[str, list[str]] = {}
-    text = files("passby.geo.places").joinpath("countries.txt").read_text("utf-8")
-    for line in text.splitlines():
-        names.setdefault(line[:2], []).extend(line[3:].split(";"))
-    return names
-
-
-@lru_cache(maxsize=1)
-def _country_codes() -> dict[str, str]:
-    return {fold(name): code for code, names in _country_names().items() for name in names}
-
-
-def country_called(text: str) -> str:
-    """Return the two-letter code of the country named `text`, or "" if there is none."""
-    return _country_codes().get(fold(text), "")
-
-
-def country_name(code: str) -> str:
-    """Return a country's name in German if that is the current language, or else in English.
-
-    An unknown country code is returned unchanged.
-    """
-    names = _country_names().get(code, [code])
-    return names[min(len(names) - 1, current_language().startswith("de"))]
+    if town is None:
+        return Place(code, *point, 0, country, note)
+    regions = town.regions if town.country == country else ()
+    return Place(f"{code}, {town.name}", *point, 0, country, note, regions)
 
 
 LIKELIER: Final = 5
 """Factor by which a place must be likelier than its rivals to be chosen without asking the user."""
+_FAR_LIKELIER: Final = 10
+"""Factor by which a place's population must exceed that of a rival on another continent."""
+_CONTINENT_KM: Final = 3_000
+"""Distance beyond which two places count as being on different continents."""
+_LOCAL_KM: Final = 100
+"""Distance within which a place counts as near the user, or near the town after a comma."""
+_REGIONAL_KM: Final = 300
+"""Distance within which the user may mean a town even if a distant city has the same name."""
+_CHOICES_MAX: Final = 6
+"""Maximum number of places that the user is asked to choose from."""
+_WORLD_POPULATION_MIN: Final = 15_000
+"""Population from which a place is in the `WORLD` table, as set in `scripts/make_places.py`."""
+_REGIONS_NESTED_MAX: Final = 3
+"""Maximum number of regions after a place name: a county, a state and a country."""
 _SAME_PLACE_KM: Final = 4
 """Distance within which two results count as one place, such as a town and its centre."""
 _POPULATION_OFFSET: Final = 1_000
@@ -232,6 +225,9 @@ _FUZZY_CANDIDATES_MAX: Final = 64
 _QUALIFIER_SEPARATOR: Final = re.compile(
     r"\s+(?:near|by|bei|nahe|bij|près de|cerca de|vicino a|in)\s+|\s*,\s*", re.IGNORECASE
 )
+_REGION_SEPARATOR: Final = re.compile(r"\s+in\s+|\s*[,(/]\s*|\s+")
+_UNSPACED_ADDRESS: Final = re.compile(r"(?P<region>\w{2,3}?[都道府県省市]) ?(?P<town>\w{2,})")
+"""Matches a Japanese or Chinese address such as 東京都渋谷区, which starts with the region."""
 _NAME_SUFFIX: Final = re.compile(
     r"(?:a|am|an|aan|auf|bei|b|by|bij|d|de|del|della|den|der|di|do|en|i|im|in|la|le|les|lez|near|"
     r"nad|o|ob|on|op|sous|sul|sur|the|under|upon|v d|vor) .+"
@@ -251,16 +247,43 @@ class NoSuchPlaceError(UsageError):
     """Raised when the text matches no known place."""
 
 
+class PlaceChoice(NamedTuple):
+    """One of the places that an ambiguous text may mean.
+
+    Attributes:
+        text: a search text that finds this place.
+        label: the name to display, with the state and the country.
+    """
+
+    place: Place
+    text: str
+    label: str
+
+
+class AmbiguousPlaceError(UsageError):
+    """Raised when the user has to choose between places. The hint lists their search texts."""
+
+    def __init__(self, message: str, choices: Sequence[PlaceChoice], hint: str = "") -> None:
+        *others, last = (f'"{choice.text}"' for choice in choices)
+        if others and not hint:
+            hint = _("Use {others} or {last}.", others=", ".join(others), last=last)
+        super().__init__(message, hint or _("Use a town, such as {town}.", town=last))
+        self.choices = choices
+
+
 class _Origin(NamedTuple):
-    """The reference point from which place names are ranked.
+    """The reference point from which place names are ranked, and the regions to search.
 
     Attributes:
         at: the location, or None to rank by population alone.
         pull: the exponent of the distance. Higher values favour near places over large ones.
+        within: for each region name that the user typed, the regions that it may mean. A result
+            must lie in one region of each group.
     """
 
     at: Point | None
     pull: int = 2
+    within: tuple[tuple[Region, ...], ...] = ()
 
     def weight(self, place: Place) -> float:
         """Return a place's ranking weight by a gravity model: population over distance**pull."""
@@ -270,50 +293,95 @@ class _Origin(NamedTuple):
         return people / (apart_km(place.at, self.at) + _DISTANCE_OFFSET_KM) ** self.pull
 
     def likeliest(self, places: Iterable[Place]) -> list[Place]:
-        """Return `places` without duplicates, most likely first."""
-        return sorted(dict.fromkeys(places), key=lambda place: -self.weight(place))
+        """Return those of `places` that are in the searched regions, most likely first."""
+        inside = (
+            place
+            for place in dict.fromkeys(places)
+            if all(is_within(place, regions) for regions in self.within)
+        )
+        return sorted(inside, key=lambda place: -self.weight(place))
+
+    def countries(self) -> list[str]:
+        """Return the countries of the searched regions, or else those around the location."""
+        if not self.within:
+            return [] if self.at is None else home_countries(self.at)
+        groups = [{region.country for region in regions} for regions in self.within]
+        return sorted(set.intersection(*groups))
 
     def tables(self) -> list[PlaceTable]:
-        return [] if self.at is None else [table(country) for country in home_countries(self.at)]
+        return [table(country) for country in self.countries()]
+
+    def is_closer_than(self, place: Place, distance_km: float) -> bool:
+        return self.at is not None and apart_km(place.at, self.at) <= distance_km
+
+    def is_near(self, place: Place) -> bool:
+        """Return whether `place` is close or large enough for people here to have it in mind."""
+        return self.is_closer_than(place, _LOCAL_KM) or (
+            self.is_closer_than(place, _CONTINENT_KM) and self.weight(place) > _CONFIDENT_WEIGHT
+        )
+
+    def rules_out(self, place: Place, rival: Place) -> bool:
+        """Return whether `place` is so much likelier than `rival` that no question is needed."""
+        distance_km = apart_km(place.at, rival.at)
+        if distance_km <= _SAME_PLACE_KM:
+            return True
+        if distance_km < _CONTINENT_KM or self.is_near(place) or self.is_near(rival):
+            return self.weight(place) >= LIKELIER * self.weight(rival)
+        # Being on the user's continent says little if neither place is near.
+        if rival.people >= _TOWN_POPULATION_MIN and self.is_closer_than(rival, _REGIONAL_KM):
+            return False
+        return place.people >= _FAR_LIKELIER * (rival.people + _POPULATION_OFFSET)
+
+    def clear_choice(self, places: Sequence[Place]) -> Place | None:
+        """Return the place that rules out all others, or None. `places` must not be empty."""
+        favourites = places[0], max(places, key=lambda place: place.people)
+        return next(
+            (place for place in favourites if all(self.rules_out(place, p) for p in places)), None
+        )
 
 
 def find_place(text: str, home: Point | None) -> Place:
     """Resolve `text` to the one place that a user near `home` most likely means.
 
     Args:
-        text: a town, district or postcode. It may be qualified with another place after "near",
-            "in" or a comma.
+        text: a town, district or postcode. It may be followed by a county, state or country, or by
+            another place after "near", "in" or a comma.
         home: the user's latitude and longitude in degrees, or None if unknown.
 
     Raises:
         NoSuchPlaceError: no place matches.
-        UsageError: several places are about equally likely (the hint names two), or the postcode
-            exists in several countries.
+        AmbiguousPlaceError: no place is clearly the likeliest, `text` names a whole region, or the
+            postcode exists in several countries.
     """
-    places, around = _search(text, home)
+    text = " ".join(text.split())[:PLACE_NAME_MAX]
+    places, around = _search(text, _Origin(home))
     if not places and is_postcode(text):
         places = _find_postcode_anywhere(text)
         if len(places) > 1:
-            raise UsageError(
-                _("In which country is {code}?", code=text.strip()),
+            raise AmbiguousPlaceError(
+                _("In which country is {code}?", code=text),
+                [
+                    PlaceChoice(place, f"{text} {country_name(place.country)}", full_name(place))
+                    for place in around.likeliest(places)[:PLACES_FOUND_MAX]
+                ],
                 _("Write the country or the town beside it, as in 10999 Berlin."),
             )
+    if towns := _towns_of_region(text, places, around):
+        raise AmbiguousPlaceError(
+            _("{name} is a region or a country. Which town do you mean?", name=text),
+            [
+                PlaceChoice(town, full_name(town), full_name(town))
+                for town in [*dict.fromkeys((*towns, *places))][:_CHOICES_MAX]
+            ],
+        )
     if not places:
         raise NoSuchPlaceError(
-            _("{name} is no place that passby knows.", name=repr(text.strip())),
+            _("{name} is no place that passby knows.", name=repr(text)),
             _("Write a larger town near it, a postcode, or degrees, as in 52.375,4.884."),
         )
-    first = places[0]
-    for other in places[1:]:
-        if around.weight(other) * LIKELIER <= around.weight(first):
-            break
-        if apart_km(first.at, other.at) > _SAME_PLACE_KM:
-            first_label, other_label = (_disambiguate(place, places) for place in (first, other))
-            raise UsageError(
-                _("Which {name}?", name=text.strip()),
-                _('Write "{one}" or "{other}".', one=first_label, other=other_label),
-            )
-    return first
+    if (place := around.clear_choice(places)) is not None:
+        return place
+    raise AmbiguousPlaceError(_("Which {name}?", name=text), _choices(places, around))
 
 
 def search_places(text: str, home: Point | None, most: int = PLACES_FOUND_MAX) -> list[Place]:
@@ -324,14 +392,16 @@ def search_places(text: str, home: Point | None, most: int = PLACES_FOUND_MAX) -
         home: the user's latitude and longitude in degrees, or None if unknown.
         most: the maximum number of results.
     """
-    places = _search(text, home)[0]
+    places, around = _search(" ".join(text.split())[:PLACE_NAME_MAX], _Origin(home))
     if not places and is_postcode(text):
-        places = _find_postcode_anywhere(text)
+        return _find_postcode_anywhere(text)[:most]
+    if places and (place := around.clear_choice(places)) is not None:
+        places = [*dict.fromkeys((place, *places))]
     return places[:most]
 
 
-def _search(text: str, home: Point | None) -> tuple[list[Place], _Origin]:
-    text, around = " ".join(text.split())[:PLACE_NAME_MAX], _Origin(home)
+def _search(text: str, around: _Origin) -> tuple[list[Place], _Origin]:
+    """Return the candidates for `text`, most likely first, and the origin that ranked them."""
     if len(fold(text)) < 2:
         return [], around
     if parts := code_and_rest(text):
@@ -342,30 +412,110 @@ def _search(text: str, home: Point | None) -> tuple[list[Place], _Origin]:
         return around.likeliest(place for place in places if place), around
     if candidates := _find_by_name(text, around):
         return candidates, around
+    return _search_qualified(text, around)
+
+
+def _search_qualified(text: str, around: _Origin) -> tuple[list[Place], _Origin]:
+    """Search for a text that is not just a place name, trying the most exact readings first."""
+    if address := _UNSPACED_ADDRESS.fullmatch(text):
+        text = f"{address['town']}, {address['region']}"
+    readings = [*_region_readings(text, around, regions_called)]
+    for name, origin in readings:
+        if candidates := _find_by_name(name, origin):
+            return candidates, origin
+    for name, origin in (*readings, (text, around)):
+        if result := _find_near_town(name, origin):
+            return result
+    for name, origin in _region_readings(text, around, regions_resembling, only_last=True):
+        if candidates := _find_by_name(name, origin):
+            return candidates, origin
+    # A state or country after a comma is binding: "Paris, Japan" must not fall back to France.
+    binding = [(name, origin) for name, origin in readings if "," in text[len(name) :]]
+    for name, origin in (*reversed(readings), *(() if binding else [(text, around)])):
+        if candidates := _find_loosely(name, origin):
+            return candidates, origin
+    # An unknown district of a city that is also a state, as in "Plagwitz, Berlin".
+    for _name, origin in reversed(binding):
+        towns = _find_by_some_words(text, origin)
+        if towns := [town for town in towns if town.people >= _REFERENCE_POPULATION_MIN]:
+            return towns, origin
+    return [], around
+
+
+def _region_readings(
+    text: str, around: _Origin, lookup: Callable[[str], list[Region]], *, only_last: bool = False
+) -> Iterator[tuple[str, _Origin]]:
+    """Yield each way to read `text` as a name followed by regions, the longest region name first.
+
+    Each result is the name, and `around` restricted to the regions. With `only_last`, just the last
+    comma-separated part or the last word is read as a region.
+    """
+    if len(around.within) >= _REGIONS_NESTED_MAX:
+        return
+    splits = [*_REGION_SEPARATOR.finditer(text, max(0, text.rfind(",")))][-_WORDS_MAX:]
+    if only_last:
+        splits = splits[:1] if "," in text else splits[-1:]
+    for split in splits:
+        name, qualifier = text[: split.start()].strip(), text[split.end() :]
+        if fold(name) and fold(qualifier) and (regions := lookup(qualifier)):
+            origin = around._replace(within=(*around.within, tuple(regions)))
+            if origin.countries():
+                yield name, origin
+                yield from _region_readings(name, origin, regions_called)
+
+
+def _find_near_town(text: str, around: _Origin) -> tuple[list[Place], _Origin] | None:
+    """Resolve text such as "Neustadt near Kassel" or "Richmond, London", or return None."""
     for split in reversed(list(_QUALIFIER_SEPARATOR.finditer(text))):
         name, qualifier = text[: split.start()], text[split.end() :]
-        if country := _country(qualifier):
-            if candidates := around.likeliest(_find_in_tables(name, [table(country)])):
-                return candidates, around
-        elif fold(name) and (centres := _search(qualifier, home)[0]):
-            near = _Origin(centres[0].at, pull=5)
-            if candidates := _find_by_name(name, near):
-                return candidates, near
+        if not fold(name) or len(fold(qualifier)) < 2:
+            continue
+        reach_km = _LOCAL_KM if "," in split[0] else _REGIONAL_KM
+        # After a comma, a loose match would turn the name of a state into some similar town.
+        is_exact = "," in split[0] and not is_postcode(qualifier)
+        centres = _find_by_name(qualifier, around) if is_exact else _search(qualifier, around)[0]
+        for centre in centres[:_CHOICES_MAX]:
+            near = _Origin(centre.at, 5, around.within)
+            places = near.likeliest(_find_in_tables(name, near.tables())) or _find_by_name(
+                name, near
+            )
+            if nearby := [place for place in places if near.is_closer_than(place, reach_km)]:
+                return nearby, near
+    return None
+
+
+def _find_loosely(text: str, around: _Origin) -> list[Place]:
+    """Return the places that match `text` with typos, in a foreign village, or only in part."""
     # If the user's location is known, a typo is more likely than a village abroad.
-    fallbacks = (
-        [_find_misspelt, _find_in_all_countries]
-        if home
-        else [_find_in_all_countries, _find_misspelt]
-    )
+    fallbacks = [_find_misspelt]
+    if not around.within:
+        fallbacks.insert(around.at is not None, _find_in_all_countries)
     fallbacks.append(_find_by_some_words)
-    return next(
-        (candidates for fallback in fallbacks if (candidates := fallback(text, around))), []
-    ), around
+    return next((places for fallback in fallbacks if (places := fallback(text, around))), [])
 
 
-def _country(text: str) -> str:
-    """Return the country code for `text`, which is a code or a country name, or "" if neither."""
-    return text if re.fullmatch("[A-Z]{2}", text) else country_called(text)
+def _towns_of_region(text: str, places: Sequence[Place], around: _Origin) -> list[Place]:
+    """Return the largest towns of the region `text`, unless it may mean one of `places`.
+
+    Without this check, "Virginia" would silently resolve to a town in South Africa.
+    """
+    if len(fold(text)) <= _SHORT_LETTERS and places:
+        return []
+    regions = regions_called(text) if len(fold(text)) > 2 and "," not in text else []
+    if not regions or (places and around.is_near(places[0]) and _is_exact(places[0], text)):
+        return []
+    largest = max(regions, key=lambda region: region.people)
+    for place in places:
+        is_rival = _FAR_LIKELIER * place.people > largest.people
+        # Two signs are enough: "New York" is not the city's exact name, but the other two hold.
+        if sum((_is_exact(place, text), is_rival, is_within(place, [largest]))) >= 2:
+            return []
+    towns = (town for town in table(largest.country) if is_within(town, [largest]))
+    return [*islice(towns, _CHOICES_MAX // 2)]
+
+
+def _is_exact(place: Place, text: str) -> bool:
+    return not place.note and _name_matches(place.name, fold(text))
 
 
 def _find_postcode_anywhere(code: str) -> list[Place]:
@@ -382,7 +532,11 @@ def _find_qualified_postcode(code: str, beside: str, origin: _Origin) -> list[Pl
     if country := country_called(beside):
         place = place_of_code(code, country)
         return [place] if place else []
-    towns = _find_by_name(beside, origin)[:PLACES_FOUND_MAX]
+    for region in regions_called(beside):
+        place = place_of_code(code, region.country)
+        if place and not place.note and is_within(place, [region]):
+            return [place]
+    towns = _search(beside, origin)[0][:PLACES_FOUND_MAX]
     for town in towns:
         place = place_of_code(code, town.country)
         if place and apart_km(place.at, town.at) < _CODE_NEAR_KM:
@@ -400,7 +554,7 @@ def _find_by_some_words(text: str, around: _Origin) -> list[Place]:
             if len(fold(name)) <= _SHORT_LETTERS or not name[0].isupper():
                 continue
             rest = " ".join((*words[:start], *words[start + size :]))
-            if country := _country(rest):
+            if country := country_called(rest):
                 return around.likeliest(_find_in_tables(name, [table(country)]))
             note = _("{place} is taken; {rest} is not known.", place=name, rest=rest)
             towns = (
@@ -419,10 +573,19 @@ def _find_by_name(text: str, around: _Origin) -> list[Place]:
     """Return the places named `text`, searching abroad only if no domestic match is strong."""
     home_tables = around.tables()
     places = _find_in_tables(text, home_tables)
+    if around.within:
+        return around.likeliest(places)
     if not any(around.weight(place) > _CONFIDENT_WEIGHT for place in places):
         places += _find_in_tables(text, [table(WORLD)])
-        if len(fold(text)) <= _SHORT_LETTERS:
+        if len(fold(text)) <= _SHORT_LETTERS and fold(text).isascii():
             places = [place for place in places if around.weight(place) > _SHORT_WEIGHT]
+        elif places and not any(
+            around.is_closer_than(place, _REGIONAL_KM)
+            or place.people >= LIKELIER * _WORLD_POPULATION_MIN
+            for place in places
+        ):
+            # A distant small town may have namesakes that are just too small for the world table.
+            places += _find_in_all_countries(text, around)
     if not places:
         # "Zuidoost" for Amsterdam-Zuidoost: only people nearby use such a partial name.
         partial_matches = _find_in_tables(text, home_tables, within=True)
@@ -449,7 +612,7 @@ def _find_in_tables(
     With `within`, only primary names are searched, and `text` may be just part of a name.
     """
     for words in _spellings(text):
-        places = []
+        places, largest_namesake = [], Counter[str]()
         for place_table in tables:
             for number in place_table.lines_with(words):
                 names = place_table.names(number)[: 1 if within else None]
@@ -457,7 +620,11 @@ def _find_in_tables(
                 if matched_name is None and not (within and words in fold(names[0])):
                     continue
                 place = place_table.place(number)
-                if matched_name is not None and not fold(place.name).startswith(words):
+                if matched_name in (None, names[0]):
+                    largest_namesake |= Counter({place.country: place.people})
+                elif place.people < largest_namesake[place.country]:
+                    continue  # a former name: Newton, Massachusetts was once called Cambridge
+                elif matched_name and not fold(place.name).startswith(words):
                     # A user who types "München" should see that name, not "Munich".
                     place = place._replace(name=text if text[:1].isupper() else matched_name)
                 places.append(place)
@@ -499,7 +666,7 @@ def _find_misspelt(text: str, around: _Origin) -> list[Place]:
     if not key.isascii() or len(key) < _ONE_TYPO_LENGTH_MIN:
         return []
     lines: dict[str, list[tuple[PlaceTable, int]]] = {}
-    for place_table in (*around.tables(), table(WORLD)):
+    for place_table in around.tables() if around.within else (*around.tables(), table(WORLD)):
         for number, name in place_table.usual_names():
             lines.setdefault(name, []).append((place_table, number))
     candidates = [
@@ -520,21 +687,44 @@ def _find_misspelt(text: str, around: _Origin) -> list[Place]:
 # --- Disambiguation ----------------------------------------------------------------------
 
 
+def _choices(places: Sequence[Place], around: _Origin) -> list[PlaceChoice]:
+    """Return the places to offer: the likeliest, always including the largest, without twins."""
+    largest = sorted(places, key=lambda place: -place.people)[: _CHOICES_MAX // 2]
+    others = [place for place in places if place not in largest][: _CHOICES_MAX - len(largest)]
+    distinct: list[Place] = []
+    for place in around.likeliest((*largest, *others)):
+        if all(apart_km(place.at, other.at) > _SAME_PLACE_KM for other in distinct):
+            distinct.append(place)
+    texts = (_disambiguate(place, places) for place in distinct)
+    return [
+        PlaceChoice(place, text, full_name(place, text if "," not in text else ""))
+        for place, text in zip(distinct, texts, strict=True)
+    ]
+
+
 def disambiguate(places: Sequence[Place]) -> list[str]:
     """Return a search text for each of `places` that distinguishes it from the others."""
     return [_disambiguate(place, places) for place in places]
 
 
 def _disambiguate(place: Place, others: Sequence[Place]) -> str:
-    """Return the name of `place`, qualified by country or nearby town if `others` share it."""
-    namesakes = [other for other in others if _name_matches(other.name, fold(place.name))]
-    if len(namesakes) == 1:
+    """Return the name of `place`, with a state, country or nearby town if `others` share it."""
+    namesakes = [
+        other
+        for other in others
+        if _name_matches(other.name, fold(place.name))
+        and apart_km(other.at, place.at) > _SAME_PLACE_KM
+    ]
+    if not namesakes:
         return place.name
-    if sum(other.country == place.country for other in namesakes) == 1:
-        return f"{place.name}, {country_name(place.country)}"
+    state = state_name(place)
+    if not any(other.country == place.country for other in namesakes):
+        return full_name(place)
+    if state and not any(state_name(other) == state for other in namesakes):
+        return f"{place.name}, {state}, {country_name(place.country)}"
     towns = (town for town in table(place.country) if town.people >= _REFERENCE_POPULATION_MIN)
     reference_towns = [town for town in towns if fold(place.name) not in fold(town.name)]
     if not reference_towns:
-        return f"{place.name}, {country_name(place.country)}"
+        return full_name(place)
     reference_town = _Origin(place.at).likeliest(reference_towns)[0]
     return _("{place} near {town}", place=place.name, town=reference_town.name)

@@ -10,7 +10,7 @@ import math
 import re
 from collections import Counter
 from collections.abc import Iterator
-from functools import lru_cache
+from functools import cache, lru_cache
 from importlib.resources import files
 from itertools import repeat
 from typing import Final, NamedTuple
@@ -45,6 +45,24 @@ _SEPARATORS_TO_SPACES: Final = bytes.maketrans(b"-/_", b"   ")
 _DROPPED: Final = b"'.()`\""
 
 
+class Region(NamedTuple):
+    """A country or one of its subdivisions.
+
+    Attributes:
+        country: the two-letter code of the country.
+        level: 0 for the country itself, 1 for a state or province, 2 for others such as a county.
+        people: the total population of its places.
+        code: its ISO 3166 letter code without the country prefix, such as "OR", or "".
+        names: its English name, followed by its native and other names.
+    """
+
+    country: str
+    level: int
+    people: int
+    code: str
+    names: tuple[str, ...]
+
+
 class Place(NamedTuple):
     """A named location: a town, a district, a postcode area or a landmark.
 
@@ -52,6 +70,7 @@ class Place(NamedTuple):
         people: the population, or 0 if unknown.
         country: the two-letter country code, or empty for a landmark.
         note: a remark for the user about an inexact match. Usually empty.
+        regions: the subdivisions of the country that contain the place, the state first.
     """
 
     name: str
@@ -60,6 +79,7 @@ class Place(NamedTuple):
     people: int = 0
     country: str = ""
     note: str = ""
+    regions: tuple[Region, ...] = ()
 
     @property
     def at(self) -> Point:
@@ -85,24 +105,23 @@ class PlaceTable:
 
     def place(self, number: int) -> Place:
         """Return the place on line `number` of the table, counting from 0."""
-        parts = self._lines[number].decode().split("\t")
-        country = self._country or parts[4]
-        return Place(parts[0], float(parts[1]), float(parts[2]), int(parts[3]), country)
+        parts = [*self._lines[number].decode().split("\t"), ""]
+        return _place(self._country or parts[5], *parts[:5])
 
     def names(self, number: int) -> list[str]:
         """Return all names of the place on line `number`, starting with its primary name."""
         parts = self._lines[number].decode().split("\t")
-        others = parts[4 if self._country else 5 :]
+        others = parts[5 if self._country else 6 :]
         return [parts[0], *(others[0].split(";") if others else ())]
 
     def usual_names(self) -> Iterator[tuple[int, str]]:
         """Yield each place's line number and primary name, folded and without spaces.
 
-        Names in non-Latin scripts are skipped.
+        Names in non-Latin scripts, and names with punctuation that folding keeps, are skipped.
         """
         for number, line in enumerate(self.folded[1:].split(b"\n")):
             name = line.partition(b"\t")[0].replace(b" ", b"")
-            if name and name.isascii():
+            if name.isalnum():
                 yield number, name.decode()
 
     def lines_with(self, words: str) -> list[int]:
@@ -122,6 +141,28 @@ class PlaceTable:
                     line_numbers.append(number)
             position = self.folded.find(needle, end)
         return line_numbers
+
+
+def _place(country: str, *fields: str) -> Place:
+    name, latitude, longitude, people, numbers = fields
+    regions = tuple(_region(int(number)) for number in numbers.split(",") if number)
+    return Place(name, float(latitude), float(longitude), int(people), country, "", regions)
+
+
+@lru_cache(maxsize=1)
+def _region_lines() -> list[bytes]:
+    return text_of("regions").splitlines()
+
+
+@cache
+def _region(number: int) -> Region:
+    country, level, people, code, names = _region_lines()[number].decode().split("\t")
+    return Region(country, int(level), int(people), code, tuple(names.split(";")))
+
+
+def all_regions() -> list[Region]:
+    """Return all countries and their subdivisions."""
+    return [_region(number) for number in range(len(_region_lines()))]
 
 
 def text_of(name: str) -> bytes:
@@ -307,13 +348,14 @@ def _places_in_square(south: int, west: int) -> list[Place]:
     """Return the places in the one-degree square with this south-west corner."""
     # Parse only lines whose whole degrees match, because a country has up to 20,000 lines.
     line = re.compile(
-        rf"^([^\t\n]+)\t({_integer_part(south)}\.\d+)\t({_integer_part(west)}\.\d+)\t(\d+)",
+        rf"^([^\t\n]+)\t({_integer_part(south)}\.\d+)\t({_integer_part(west)}\.\d+)"
+        r"\t(\d+)\t?([\d,]*)",
         re.MULTILINE,
     )
     return [
-        Place(name, float(latitude), float(longitude), int(people), country)
+        _place(country, *fields)
         for country in countries_at((south, west))
-        for name, latitude, longitude, people in line.findall(text_of(country).decode())
+        for fields in line.findall(text_of(country).decode())
     ]
 
 

@@ -6,15 +6,18 @@ candidates.
 
 from __future__ import annotations
 
+import unicodedata
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
 from typing import Final, NamedTuple
 
+from passby.geo.lexicon.unspaced_names import is_named_in
 from passby.node.api.limits import WHICH_SHOWN
 from passby.node.parsing.amount_words import CONTAINERS
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
+from passby.protocol.unspaced_scripts import has_unspaced, space_out
 
 
 class Purpose(NamedTuple):
@@ -69,7 +72,14 @@ _ID_PREFIX_MIN: Final = 4
 
 def plain_words(text: str) -> list[str]:
     """Split `text` into words, ignoring case, accents and punctuation."""
-    return "".join(letter if letter.isalnum() else " " for letter in folded(text)).split()
+    return "".join(letter if _is_in_word(letter) else " " for letter in folded(text)).split()
+
+
+def _is_in_word(letter: str) -> bool:
+    """Return whether `letter` is alphanumeric or a vowel or tone mark, but not an emoji's mark."""
+    return letter.isalnum() or (
+        "\u0900" <= letter < "\u2000" and unicodedata.category(letter)[0] == "M"
+    )
 
 
 _CONTAINERS: Final = frozenset().union(*map(plain_words, CONTAINERS))
@@ -217,9 +227,11 @@ def _word_score(
         return _EXACT
     if any(_are_inflections(word, name_word) for name_word in name_words):
         return _INFLECTION
+    if has_unspaced(word) and word in (name := " ".join(name_words)):
+        return _PREFIX if is_named_in(name, word) else _KEYWORD
     if len(word) > 1 and any(name_word.startswith(word) for name_word in name_words):
         return _PREFIX
-    if word in extra_words:
+    if word in extra_words or word in space_out(" ".join(name_words)).split():
         return _KEYWORD
     return int(
         len(word) >= _TYPO_LENGTH_MIN

@@ -56,6 +56,7 @@ from passby.node.market.passing_requests import copy_key, other_copies
 from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.pictures.peer_transfer import Pictures
+from passby.node.pictures.refusals import too_many_bytes
 from passby.node.pictures.sandbox import PHOTO_MAX
 from passby.node.trade.swaps import each_swaps, nearest_swaps
 from passby.protocol.entry import Record
@@ -598,9 +599,8 @@ class PicturesApi(RunningApiComponent):
     @route("POST /v1/pictures")
     async def add(self, photo: AsyncIterable[bytes]) -> Json:
         """Store an uploaded photo and return its reference, for use in an offer's `pictures`."""
-        return {
-            "picture": (await self._running.pictures.add(await whole_body(photo, PHOTO_MAX))).hex()
-        }
+        data = await whole_body(photo, PHOTO_MAX, too_many_bytes)
+        return {"picture": (await self._running.pictures.add(data)).hex()}
 
     @route("GET /v1/pictures/{id}")
     async def jpeg(self, id: str, size: str = "") -> Response:

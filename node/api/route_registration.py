@@ -143,17 +143,27 @@ def language_in(headers: Mapping[str, str], usual: str = "") -> str:
     return headers.get("accept-language", usual).split(",")[0].split(";")[0].strip()
 
 
-async def whole_body(parts: AsyncIterable[bytes], most: int) -> bytes:
-    """Read a streamed request body. Raises `UsageError` if it is longer than `most` bytes."""
+async def whole_body(
+    parts: AsyncIterable[bytes], most: int, too_long: Callable[[], UsageError] | None = None
+) -> bytes:
+    """Read a streamed request body of at most `most` bytes.
+
+    Raises:
+        UsageError: the body is longer. If given, `too_long` creates this error.
+    """
     data = bytearray()
     async for chunk in parts:
         # Drain an oversized body, or the client would get a broken pipe instead of the error.
         if len(data) <= most:
             data += chunk
     if len(data) > most:
-        raise UsageError(
-            _("A request may have {api_body_max} bytes.", api_body_max=most),
-            "Send fewer at a time.",
+        raise (
+            too_long()
+            if too_long
+            else UsageError(
+                _("A request may have {api_body_max} bytes.", api_body_max=most),
+                "Send fewer at a time.",
+            )
         )
     return bytes(data)
 

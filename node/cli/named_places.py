@@ -25,8 +25,16 @@ place_command.examples = ("passby place add school 52.37,4.88",)
 @click.argument("place")
 def place_add(session: Session, *, name: str, place: str) -> None:
     """Give a place a name. Only you see it: it stays in your home folder and in your backups."""
+    from passby.geo.places.geocode import AmbiguousPlaceError
+    from passby.node.cli.place_prompt import ask_for_place
+
     places = _places(session)
-    landmark = places.add(name, place)
+    while True:
+        try:
+            landmark = places.add(name, place)
+            break
+        except AmbiguousPlaceError as error:
+            place = ask_for_place(session, error)
     session.out(
         _record(landmark),
         lambda: [
@@ -70,10 +78,11 @@ def _places(session: Session) -> OwnPlaces:
 
 
 def _town(landmark: Landmark) -> str:
+    from passby.geo.places.regions import full_name
     from passby.geo.places.reverse_geocode import nearest_place
 
     town = nearest_place((landmark.latitude, landmark.longitude))
-    return town.name if town else f"{landmark.latitude:.3f},{landmark.longitude:.3f}"
+    return full_name(town) if town else f"{landmark.latitude:.3f},{landmark.longitude:.3f}"
 
 
 def _record(landmark: Landmark) -> dict[str, object]:

@@ -24,6 +24,7 @@ from passby.geo.cells import (
 )
 from passby.geo.limits import PLACES_FOUND_MAX
 from passby.geo.places.geocode import find_place, search_places
+from passby.geo.places.regions import full_name
 from passby.geo.places.reverse_geocode import Place, Point, fold, nearest_place, town_around
 from passby.node.home.atomic_files import PrivateFile
 from passby.protocol.errors import RefusedError, UsageError
@@ -112,12 +113,14 @@ class TypedPlace(NamedTuple):
         at: the latitude and longitude in degrees, as precisely as they are known.
         cell: the H3 cell that may be published, in text form.
         note: a remark for the user about how the input was interpreted, usually empty.
+        label: the name with its state and country, or "" if it is not a place on the map.
     """
 
     name: str
     at: Point
     cell: str
     note: str = ""
+    label: str = ""
 
 
 class OwnPlaces:
@@ -197,7 +200,7 @@ class OwnPlaces:
         """Resolve `text`, which may be a named place, a town, a postcode, coordinates or a cell.
 
         Raises:
-            UsageError: no place matches, or several match equally well. The hint then names two.
+            UsageError: no place matches, or several match equally well. The hint then lists them.
         """
         if (exact := _parse_exact(text)) is not None:
             return exact
@@ -299,4 +302,5 @@ def _parse_exact(text: str) -> TypedPlace | None:
 
 
 def _to_typed_place(place: Place) -> TypedPlace:
-    return TypedPlace(place.name, place.at, cell_text(cell_at(*place.at)), place.note)
+    label = full_name(place) if place.country else ""
+    return TypedPlace(place.name, place.at, cell_text(cell_at(*place.at)), place.note, label)

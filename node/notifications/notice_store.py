@@ -19,6 +19,7 @@ import trio
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import PrivateFile, in_thread
+from passby.node.i18n.right_to_left import isolate
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext_plural
@@ -169,11 +170,11 @@ def notification_payload(notices: Sequence[Notice]) -> Json:
     """Return the JSON payload that delivery channels receive for a batch of notifications.
 
     It has the summary under "text", the common kind (or "several") under "kind", and the individual
-    notifications under "notices".
+    notifications under "notices". Right-to-left names in the summary are isolated for display.
     """
     kinds = {notice.kind for notice in notices}
     return {
-        "text": summarise(notices),
+        "text": isolate(summarise(notices)),
         "kind": next(iter(kinds)) if len(kinds) == 1 else "several",
         "notices": [shown(notice) for notice in notices],
     }

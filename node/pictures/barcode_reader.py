@@ -7,16 +7,16 @@ explains why it runs in a separate process.
 
 from __future__ import annotations
 
-import io
 import json
 import math
 import sys
 from typing import Final
 
 import zxingcpp
-from PIL import Image, ImageOps
+from PIL import Image
 
-from passby.node.pictures.sandbox import FORMATS, PHOTO_PIXELS_MAX, read_confined
+from passby.node.pictures.decode import decode
+from passby.node.pictures.sandbox import read_confined
 
 CODES_MAX: Final = 16
 """Maximum number of barcodes returned for one photo. Enough for a photo of a shelf."""
@@ -36,12 +36,7 @@ def read_codes(data: bytes) -> list[str]:
         ValueError, OSError: the data is not a supported image, or the image has too many pixels.
     """
     for side in _SCAN_SIZES_PX:
-        with Image.open(io.BytesIO(data), formats=FORMATS) as image:
-            if image.width * image.height > PHOTO_PIXELS_MAX:
-                raise ValueError("too many pixels")
-            image.draft("L", (side, side))
-            grey = ImageOps.exif_transpose(image).convert("L")
-        grey.thumbnail((side, side), Image.Resampling.BOX)
+        grey = decode(data, side, Image.Resampling.BOX).convert("L")
         barcodes = [code for code in zxingcpp.read_barcodes(grey) if not _is_half_ean13(code)]
         if barcodes:
             centre = grey.width / 2, grey.height / 2

@@ -26,6 +26,7 @@ from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
 from passby.node.network.rpc import ask, read_framed
 from passby.node.network.token_bucket import Buckets
+from passby.node.pictures.refusals import refusal, too_many_bytes
 from passby.node.pictures.sandbox import PHOTO_MAX, SHRINK_WITHIN_S, SHRUNK_AT_ONCE
 from passby.node.pictures.store import PictureStore
 from passby.node.storage.chains import Chains
@@ -33,7 +34,6 @@ from passby.protocol.codec import encode_uvarint
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RemoteError, UsageError
-from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PICTURE_HOPS_MAX, PICTURE_MAX, SMALL_PICTURE_MAX
 from passby.protocol.payloads import Offer
 from passby.protocol.picture import (
@@ -407,24 +407,24 @@ class PhotoResizer:
             UsageError: the file is too large or cannot be read as an image.
         """
         if len(data) > PHOTO_MAX:
-            raise UsageError(
-                _("A photo may have {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller one."
-            )
+            raise too_many_bytes()
         if data.startswith(SHRUNK) and len(data) <= _SHRUNK_MAX:
             return _parse_resized(data[len(SHRUNK) :])
         async with self._limiter:
-            return _parse_resized(await run_image_subprocess("resize", data) or b"")
+            return _parse_resized(await run_image_subprocess("resize", data, check=True) or b"")
 
 
-async def run_image_subprocess(module: str, photo: bytes) -> bytes | None:
+async def run_image_subprocess(module: str, photo: bytes, *, check: bool = False) -> bytes | None:
     """Run a module of this package as a subprocess, with `photo` on stdin, and return stdout.
 
-    Returns None if the subprocess fails or times out.
+    Returns None if the subprocess fails or times out, unless `check` is true.
 
     Raises:
+        UsageError: with `check`, the subprocess failed or timed out. The message gives the reason.
         CodeReplacedError: passby was upgraded while this node was running, so the subprocess could
             not start or has failed.
     """
+    report = None
     with trio.move_on_after(SHRINK_WITHIN_S):
         process = await trio.run_process(
             [sys.executable, "-P", "-m", f"passby.node.pictures.{module}"],
@@ -436,7 +436,11 @@ async def run_image_subprocess(module: str, photo: bytes) -> bytes | None:
         )
         if process.returncode and installation.is_replaced():
             raise installation.CodeReplacedError  # the upgrade caused the failure, not the photo
-        return process.stdout if process.returncode == 0 else None
+        if process.returncode == 0:
+            return process.stdout
+        report = process.stdout
+    if check:
+        raise refusal(photo, report)
     return None
 
 

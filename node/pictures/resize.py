@@ -12,9 +12,10 @@ import io
 import sys
 from typing import Final
 
-from PIL import Image, ImageOps
+from PIL import Image
 
-from passby.node.pictures.sandbox import FORMATS, PHOTO_PIXELS_MAX, read_confined
+from passby.node.pictures.decode import decode
+from passby.node.pictures.sandbox import read_confined
 from passby.protocol.limits import (
     PICTURE_MAX,
     PICTURE_SIDE_MAX,
@@ -23,7 +24,6 @@ from passby.protocol.limits import (
 )
 
 _QUALITIES: Final = (82, 70, 55, 40)
-_WHITE: Final = (255, 255, 255)
 
 
 def shrink(data: bytes) -> bytes:
@@ -34,18 +34,7 @@ def shrink(data: bytes) -> bytes:
     Raises:
         ValueError, OSError: the data is not a supported image, or the image has too many pixels.
     """
-    with Image.open(io.BytesIO(data), formats=FORMATS) as image:
-        if image.width * image.height > PHOTO_PIXELS_MAX:
-            raise ValueError("too many pixels")
-        # For a JPEG, decode only as many pixels as are needed.
-        image.draft("RGB", (PICTURE_SIDE_MAX, PICTURE_SIDE_MAX))
-        image.load()
-        upright = ImageOps.exif_transpose(image)
-        upright.thumbnail((PICTURE_SIDE_MAX, PICTURE_SIDE_MAX), Image.Resampling.LANCZOS)
-        # Make transparent areas white. Copying into a new image also drops all metadata.
-        flattened = Image.new("RGB", upright.size, _WHITE)
-        rgba = upright.convert("RGBA")
-        flattened.paste(rgba, mask=rgba)
+    flattened = decode(data, PICTURE_SIDE_MAX)
     sketch = flattened.resize((2, 2), Image.Resampling.BOX).tobytes()
     small = _encode_jpeg(flattened, SMALL_PICTURE_SIDE_MAX, SMALL_PICTURE_MAX)
     return (

@@ -15,16 +15,24 @@ from typing import Final
 from PIL import Image
 
 SHRINK_MEMORY_MAX: Final = 1024**3
-"""Memory limit of the image decoding process in bytes. Fits all pixels of a photo, plus a copy."""
+"""Memory limit of the image decoding process in bytes. Fits `PHOTO_PIXELS_MAX` pixels."""
 
 FORMATS: Final = ("JPEG", "PNG", "WEBP", "GIF", "AVIF")
+
+TOO_MANY_PIXELS: Final = b"too-many-pixels"
+OUT_OF_MEMORY: Final = b"out-of-memory"
+
+
+class TooManyPixelsError(ValueError):
+    """An image is too large to decode. The arguments are its width and height."""
 
 
 def read_confined(read: Callable[[bytes], bytes]) -> int:
     """Apply resource limits, pass stdin through `read` to stdout, and return the exit code.
 
     The exit code is 1 if `read` raises one of Pillow's errors for an invalid image, and 0 on
-    success.
+    success. If the image is too large, stdout has `OUT_OF_MEMORY`, or `TOO_MANY_PIXELS` followed by
+    the width and height.
     """
     resource.setrlimit(resource.RLIMIT_CPU, (SHRINK_WITHIN_S, SHRINK_WITHIN_S))
     if sys.platform == "linux":  # other systems also count memory that was never used
@@ -40,7 +48,13 @@ def read_confined(read: Callable[[bytes], bytes]) -> int:
     resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
     try:
         output = read(data)
-    except (ValueError, OSError, MemoryError, SyntaxError):
+    except TooManyPixelsError as error:
+        sys.stdout.buffer.write(b"%s %d %d" % (TOO_MANY_PIXELS, *error.args))
+        return 1
+    except MemoryError:
+        sys.stdout.buffer.write(OUT_OF_MEMORY)
+        return 1
+    except (ValueError, OSError, SyntaxError):
         return 1
     sys.stdout.buffer.write(output)
     return 0
@@ -48,12 +62,12 @@ def read_confined(read: Callable[[bytes], bytes]) -> int:
 
 # Limits on uploaded photos. Sizes are in bytes, and durations have their unit in the name.
 
-PHOTO_MAX: Final = 32 * 2**20
-"""Maximum size of an uploaded image file in bytes. Few camera or phone photos exceed 12 MB."""
+PHOTO_MAX: Final = 80 * 2**20
+"""Maximum size of an uploaded image file in bytes. Leaves room for a 200-megapixel JPEG."""
 PHOTO_PIXELS_MAX: Final = 120_000_000
-"""Maximum number of pixels in an uploaded photo, which covers the largest that phones take.
+"""Maximum number of pixels to decode. More would need more memory than `SHRINK_MEMORY_MAX`.
 
-More pixels would need more memory than `SHRINK_MEMORY_MAX`.
+A JPEG may have many more, because it is decoded at a reduced size.
 """
 SHRINK_WITHIN_S: Final = 30
 """Timeout in seconds for processing one photo. A small computer needs 3 s for a large photo."""

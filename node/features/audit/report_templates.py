@@ -20,8 +20,9 @@ def _environment() -> Environment:
 
     from passby.node.cli.framework import clean
     from passby.node.web.http_base import make_environment
+    from passby.node.web.text_direction import mark
 
     # Ledger text is untrusted, so remove characters that hide text or change its direction.
     return make_environment().overlay(
-        finalize=lambda value: value if isinstance(value, Markup) else clean(str(value))
+        finalize=lambda value: value if isinstance(value, Markup) else mark(clean(str(value)))
     )

@@ -14,9 +14,9 @@ from passby.node.features.items.open_food_facts import FoodFacts
 from passby.node.home.config import Config
 from passby.node.parsing.json_value import Json
 from passby.node.pictures.peer_transfer import Pictures, run_image_subprocess
+from passby.node.pictures.refusals import too_many_bytes
 from passby.node.pictures.sandbox import PHOTO_MAX, SHRUNK_AT_ONCE
 from passby.protocol.errors import UsageError
-from passby.protocol.i18n import gettext as _
 
 
 class ProductCodes:
@@ -62,7 +62,7 @@ class ProductCodes:
         Raises:
             UsageError: the photo is unreadable or contains no product code.
         """
-        texts = await self._reader.codes(await whole_body(photo, PHOTO_MAX))
+        texts = await self._reader.codes(await whole_body(photo, PHOTO_MAX, too_many_bytes))
         codes, first_error = [], None
         for text in texts:
             try:
@@ -90,15 +90,10 @@ class CodeReader:
             UsageError: the photo is too large or unreadable, or contains no barcode.
         """
         if len(photo) > PHOTO_MAX:
-            raise UsageError(
-                _("A photo may have {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller one."
-            )
+            raise too_many_bytes()
         async with self._limiter:
-            output = await run_image_subprocess("barcode_reader", photo)
-        if output is None:
-            raise UsageError(
-                "This photo cannot be read.", "Photos are JPEG, PNG, WebP, GIF or AVIF."
-            )
+            output = await run_image_subprocess("barcode_reader", photo, check=True)
+        assert output is not None
         texts = msgspec.json.decode(output, type=list[str])
         if not texts:
             raise UsageError(

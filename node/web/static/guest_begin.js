@@ -31,7 +31,7 @@ listWords(find("words"), words);
 async function offerPlaces(text) {
   const { places } = await asked(await fetch(`${here}/places?text=${encodeURIComponent(text)}`));
   find("places").hidden = !places.length;
-  find("places").replaceChildren(...places.map((place) => chip("place", `${place.latitude},${place.longitude}`, place.name)));
+  find("places").replaceChildren(...places.map((place) => chip("place", `${place.latitude},${place.longitude}`, place.label)));
   find("place").scrollIntoView({ block: "center" });
 }
 

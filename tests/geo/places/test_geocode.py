@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from passby.geo.cells import cell_at
-from passby.geo.places.geocode import find_place, search_places
+from passby.geo.places.geocode import (
+    AmbiguousPlaceError,
+    NoSuchPlaceError,
+    find_place,
+    search_places,
+)
 from passby.geo.places.reverse_geocode import (
     Point,
     all_countries,
     apart_km,
+    country_at,
     nearest_place,
     place_near,
     table,
@@ -123,8 +131,12 @@ def test_a_bare_postcode_abroad_asks_for_its_country() -> None:
     ("text", "home", "either"),
     [
         ("Frankfurt", BERLIN, ("Frankfurt (Oder)", "Frankfurt am Main")),
-        ("Bloemendaal", AMSTERDAM, ("Bloemendaal near Haarlem", "Bloemendaal near Gouda")),
-        ("Paris", LOS_ANGELES, ("Paris, France", "Paris near Dallas")),
+        (
+            "Bloemendaal",
+            AMSTERDAM,
+            ("Bloemendaal, North Holland, Netherlands", "Bloemendaal, South Holland, Netherlands"),
+        ),
+        ("Hyderabad", BERLIN, ("Hyderabad, Telangana, India", "Hyderabad, Sindh, Pakistan")),
     ],
 )
 def test_two_likely_places_are_both_named_and_each_answer_finds_its_own(
@@ -137,7 +149,7 @@ def test_two_likely_places_are_both_named_and_each_answer_finds_its_own(
     assert apart_km(one.at, other.at) > 20
 
 
-@pytest.mark.parametrize("text", ["", "x", "?!", "Hintertupfingen", "Москва", "a\tb\nc", "-", ","])
+@pytest.mark.parametrize("text", ["", "x", "?!", "Hintertupfingen", "Ыыыыы", "a\tb\nc", "-", ","])
 def test_what_is_no_place_is_refused_with_a_hint(text: str) -> None:
     with pytest.raises(UsageError, match="is no place") as refused:
         find_place(text, BERLIN)
@@ -180,3 +192,40 @@ def test_every_table_can_be_read() -> None:
         places = list(table(country))
         assert places
         assert all(-90 <= place.latitude <= 90 for place in places)
+
+
+def _queries() -> list[list[str]]:
+    lines = Path(__file__).with_name("queries.txt").read_text("utf-8").splitlines()
+    return [[*map(str.strip, line.split("|"))] for line in lines if not line.startswith("#")]
+
+
+def _point(text: str) -> Point:
+    latitude, longitude = map(float, text.split())
+    return latitude, longitude
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("text", "home", "expected"), _queries())
+def test_a_query_resolves_or_offers_choices_that_resolve(
+    text: str, home: str, expected: str
+) -> None:
+    origin = _point(home) if home else None
+    if expected == "unknown":
+        with pytest.raises(NoSuchPlaceError):
+            find_place(text, origin)
+    elif expected == "ask":
+        with pytest.raises(AmbiguousPlaceError) as asked:
+            find_place(text, origin)
+        assert len(asked.value.choices) > 1
+        for choice in asked.value.choices:
+            assert f'"{choice.text}"' in asked.value.hint
+            assert apart_km(find_place(choice.text, origin).at, choice.place.at) <= 4
+    else:
+        assert apart_km(find_place(text, origin).at, _point(expected)) < 25
+
+
+@pytest.mark.parametrize(
+    ("at", "country"), [((45.52, -122.68), "US"), ((35.69, 139.69), "JP"), ((0, -30), "")]
+)
+def test_a_point_has_the_country_of_the_nearest_place(at: Point, country: str) -> None:
+    assert country_at(at) == country
