@@ -100,6 +100,9 @@ def listing_kind(side: Side, name: str, category: str, names: Lexicon) -> str:
     is_transport = includes_category(_CARRIAGE, category) or is_way(without_destination(kind))
     if is_whole(kind) or is_transport:
         return kind
+    if has_unspaced(name) and not has_unspaced(kind):
+        # The kind comes from a Latin word such as a brand, so keep the rest of the title as well.
+        return kind + _COMPOUND + " ".join(folded(name).split())[:KIND_LETTERS_MAX]
     compounds = (" ".join(folded(" ".join(words)).split()) for words in names.compounds(name))
     usable = (text for text in compounds if " " in text and len(text) <= KIND_LETTERS_MAX)
     return _COMPOUND.join((kind, *usable))
@@ -116,7 +119,7 @@ def is_matched_by_spelling(kind: str) -> bool:
 
 
 def _compounds_of(kind: str) -> list[list[str]]:
-    return [compound.split() for compound in kind.split(_COMPOUND)[1:]]
+    return [text.split() for text in kind.split(_COMPOUND)[1:] if " " in text]
 
 
 @lru_cache(maxsize=ALIKE_REMEMBERED)
@@ -241,20 +244,25 @@ def letters_of(kind: str | None) -> Letters:
     if is_way(kind):
         return 1, 0
     bits = 1
-    name = _core_name_of(kind).name if is_unknown(kind) else _compounds_of(kind)[0]
-    for gram in _grams(name_of(kind) if has_unspaced(name_of(kind)) else " ".join(name)):
+    name = " ".join(_core_name_of(kind).name) if is_unknown(kind) else kind.split(_COMPOUND)[1]
+    for gram in _grams(name, _unspaced_title(kind)):
         bits |= 1 << crc32(gram.encode()) % (2 * _LETTER_BITS)
     if not is_unknown(kind):
         bits = bits & ~1 | 2
     return bits & 2**_LETTER_BITS - 1, bits >> _LETTER_BITS
 
 
-def _grams(name: str) -> set[str]:
+def _grams(name: str, unspaced_title: str) -> set[str]:
     """Return the trigrams of `name`, but single characters for scripts without spaces."""
-    if not has_unspaced(name):
+    if not unspaced_title:
         return triples(name)
     rest = " ".join(UNSPACED_CHARACTER.sub(" ", name).split())
-    return {*UNSPACED_CHARACTER.findall(name), *triples(rest)}
+    return {*UNSPACED_CHARACTER.findall(unspaced_title), *triples(rest)}
+
+
+def _unspaced_title(kind: str) -> str:
+    """Return the title that a kind has if it is in a script without spaces, or else ""."""
+    return next(filter(has_unspaced, kind.removeprefix(UNKNOWN).split(_COMPOUND)), "")
 
 
 def name_of(kind: str) -> str:
@@ -294,7 +302,7 @@ def is_spelt_alike(one: str, other: str) -> bool:
     """
     if is_way(one) or is_way(other):
         return is_way(one) and is_way(other) and is_taken_along(one, other)
-    if has_unspaced(other) and is_named_in(name_of(one), name_of(other)):
+    if has_unspaced(other) and is_named_in(_unspaced_title(one), _unspaced_title(other)):
         return True
     offered, asked = _core_name_of(one), _core_name_of(other)
     return (

@@ -193,6 +193,8 @@ _REGIONAL_KM: Final = 300
 """Distance within which the user may mean a town even if a distant city has the same name."""
 _CHOICES_MAX: Final = 6
 """Maximum number of places that the user is asked to choose from."""
+_NAMESAKE_POPULATION_MIN: Final = 30_000
+"""Population from which a town's own name rivals a distant city's alternative name."""
 _WORLD_POPULATION_MIN: Final = 15_000
 """Population from which a place is in the `WORLD` table, as set in `scripts/make_places.py`."""
 _REGIONS_NESTED_MAX: Final = 3
@@ -228,6 +230,11 @@ _QUALIFIER_SEPARATOR: Final = re.compile(
 _REGION_SEPARATOR: Final = re.compile(r"\s+in\s+|\s*[,(/]\s*|\s+")
 _UNSPACED_ADDRESS: Final = re.compile(r"(?P<region>\w{2,3}?[都道府県省市]) ?(?P<town>\w{2,})")
 """Matches a Japanese or Chinese address such as 東京都渋谷区, which starts with the region."""
+_DIRECTION: Final = re.compile(
+    r"(?:north|south|east|west|nord|sud|ost|est|ouest|oost|noord|zuid|norte|sur|este|oeste| )+"
+    r"|cent(?:ral|re|er|ro)"
+)
+"""Matches a word that names a region in some country, but a district in "Hamburg, Nord"."""
 _NAME_SUFFIX: Final = re.compile(
     r"(?:a|am|an|aan|auf|bei|b|by|bij|d|de|del|della|den|der|di|do|en|i|im|in|la|le|les|lez|near|"
     r"nad|o|ob|on|op|sous|sul|sur|the|under|upon|v d|vor) .+"
@@ -325,6 +332,9 @@ class _Origin(NamedTuple):
         distance_km = apart_km(place.at, rival.at)
         if distance_km <= _SAME_PLACE_KM:
             return True
+        is_notable = rival.people >= _NAMESAKE_POPULATION_MIN and not self.is_near(place)
+        if is_notable and _is_alternative_name(place) and not _is_alternative_name(rival):
+            return False  # Munich is "Monaco" in Italian
         if distance_km < _CONTINENT_KM or self.is_near(place) or self.is_near(rival):
             return self.weight(place) >= LIKELIER * self.weight(rival)
         # Being on the user's continent says little if neither place is near.
@@ -431,6 +441,8 @@ def _search_qualified(text: str, around: _Origin) -> tuple[list[Place], _Origin]
             return candidates, origin
     # A state or country after a comma is binding: "Paris, Japan" must not fall back to France.
     binding = [(name, origin) for name, origin in readings if "," in text[len(name) :]]
+    if _DIRECTION.fullmatch(fold(text.rpartition(",")[2])):
+        binding = []
     for name, origin in (*reversed(readings), *(() if binding else [(text, around)])):
         if candidates := _find_loosely(name, origin):
             return candidates, origin
@@ -466,13 +478,14 @@ def _region_readings(
 
 def _find_near_town(text: str, around: _Origin) -> tuple[list[Place], _Origin] | None:
     """Resolve text such as "Neustadt near Kassel" or "Richmond, London", or return None."""
-    for split in reversed(list(_QUALIFIER_SEPARATOR.finditer(text))):
+    for split in reversed([*_QUALIFIER_SEPARATOR.finditer(text)][-_REGIONS_NESTED_MAX:]):
         name, qualifier = text[: split.start()], text[split.end() :]
         if not fold(name) or len(fold(qualifier)) < 2:
             continue
         reach_km = _LOCAL_KM if "," in split[0] else _REGIONAL_KM
         # After a comma, a loose match would turn the name of a state into some similar town.
         is_exact = "," in split[0] and not is_postcode(qualifier)
+        is_exact |= len(_QUALIFIER_SEPARATOR.findall(qualifier)) > 1  # limits the recursion
         centres = _find_by_name(qualifier, around) if is_exact else _search(qualifier, around)[0]
         for centre in centres[:_CHOICES_MAX]:
             near = _Origin(centre.at, 5, around.within)
@@ -512,6 +525,11 @@ def _towns_of_region(text: str, places: Sequence[Place], around: _Origin) -> lis
             return []
     towns = (town for town in table(largest.country) if is_within(town, [largest]))
     return [*islice(towns, _CHOICES_MAX // 2)]
+
+
+def _is_alternative_name(place: Place) -> bool:
+    listed = nearest_place(place.at)
+    return listed is not None and listed.name != place.name
 
 
 def _is_exact(place: Place, text: str) -> bool:

@@ -100,7 +100,12 @@ def full_name(place: Place, name: str = "") -> str:
 
     If given, `name` replaces the name of `place`.
     """
-    parts = [*(name or place.name).split(", "), state_name(place), country_name(place.country)]
+    state, country = state_name(place), country_name(place.country)
+    parts = [
+        *(name or place.name).split(", "),
+        "" if _key(state) == _key(country) else state,
+        country,
+    ]
     by_key: dict[str, str] = {}
     for part in filter(None, parts):
         by_key.setdefault(_key(part), part)

@@ -201,6 +201,9 @@ def _match_score(words: Sequence[str], candidate: Candidate) -> int:
         worst = min(worst, score)
         if not worst:
             return 0
+    unspaced_words = " ".join(filter(has_unspaced, words))
+    if worst == _KEYWORD and is_named_in(" ".join(name_words), unspaced_words):
+        worst = _PREFIX  # the title is about this product, not about an accessory for it
     # Bonus for a complete name, so that "sofa" prefers "sofa" and the swap "sofa + honey" to "sofa
     # cover".
     lot_names = (plain_words(lot_name) for lot_name in candidate.name.split(" + "))
@@ -227,8 +230,8 @@ def _word_score(
         return _EXACT
     if any(_are_inflections(word, name_word) for name_word in name_words):
         return _INFLECTION
-    if has_unspaced(word) and word in (name := " ".join(name_words)):
-        return _PREFIX if is_named_in(name, word) else _KEYWORD
+    if has_unspaced(word) and word in " ".join(name_words):
+        return _KEYWORD
     if len(word) > 1 and any(name_word.startswith(word) for name_word in name_words):
         return _PREFIX
     if word in extra_words or word in space_out(" ".join(name_words)).split():

@@ -29,10 +29,10 @@ def place_add(session: Session, *, name: str, place: str) -> None:
     from passby.node.cli.place_prompt import ask_for_place
 
     places = _places(session)
-    while True:
+    landmark = None
+    while landmark is None:
         try:
             landmark = places.add(name, place)
-            break
         except AmbiguousPlaceError as error:
             place = ask_for_place(session, error)
     session.out(

@@ -24,7 +24,7 @@ from passby.geo.cells import (
 )
 from passby.geo.limits import PLACES_FOUND_MAX
 from passby.geo.places.geocode import find_place, search_places
-from passby.geo.places.regions import full_name
+from passby.geo.places.regions import country_name, full_name
 from passby.geo.places.reverse_geocode import Place, Point, fold, nearest_place, town_around
 from passby.node.home.atomic_files import PrivateFile
 from passby.protocol.errors import RefusedError, UsageError
@@ -268,8 +268,13 @@ def around_zone(zone: str) -> Point | None:
 
     This determines in which country places are searched before the user has set a location.
     """
-    region, _, town = zone.rpartition("/")
-    matches = search_places(town.replace("_", " "), None, 1) if region else []
+    from babel.core import get_global
+
+    zone = get_global("zone_aliases").get(zone, zone)
+    country, town = get_global("zone_territories").get(zone, ""), zone.rpartition("/")[2]
+    if not country.isalpha():  # "Etc/UTC" has no location, although UTC is a code for Utrecht
+        return None
+    matches = search_places(f"{town.replace('_', ' ')}, {country_name(country)}", None, 1)
     return matches[0].at if matches else None
 
 

@@ -24,7 +24,8 @@ _FOLLOWERS = """(phrase) => {
       range.setEnd(node, to);
       return range.getBoundingClientRect();
     });
-    if (name.width && Math.abs(name.top - next.top) < 8) results.push([node.data, next.left > name.left]);
+    const isOneLine = name.width && Math.abs(name.top - next.top) < 8;
+    if (isOneLine) results.push([node.data, next.left > name.left]);
   }
   return results;
 }"""

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 import pytest
 
 from passby.geo.book_lots import Side
 from passby.geo.lexicon.classify import SURE, shipped_names
-from passby.geo.product_kinds import is_of, listing_kind
+from passby.geo.product_kinds import is_of, is_spelt_alike, listing_kind
 from passby.ledger.fulltext_sqlite import LotText, TextIndex
 from passby.node.api.fuzzy_name_matching import Candidate, named_by, telling_words
 
@@ -17,10 +19,12 @@ PRODUCTS = [
     ("自転車", "自転車26インチ 美品"),
     ("自転車", "【美品】ブリヂストンの自転車、お譲りします"),
     ("ｶﾒﾗ", "Canonデジタルカメラ"),
+    ("テレビ", "Sony TV 液晶テレビ"),
+    ("椅子", "Stokke, 子供の椅子"),
     ("机", "子供の学習机"),
     ("木製 椅子", "木製の椅子"),
     ("自行车", "九成新山地自行车便宜卖"),
-    ("沙发", "宜家三人沙发，自提"),
+    ("沙发", "宜家三人沙发\uff0c自提"),
     ("จักรยาน", "ขายจักรยานเด็กสีแดง"),
     ("เก้าอี้", "โต๊ะและเก้าอี้ไม้สัก"),
     ("의자", "원목의자 팝니다"),
@@ -87,3 +91,10 @@ def test_characters_in_another_order_or_with_other_marks_are_not_found(
 def test_a_latin_word_is_found_without_spaces_around_it(name: str, title: str) -> None:
     assert _is_found(name, title)
     assert _resolution(name, title) != "none"
+
+
+def test_a_title_with_a_known_brand_can_be_compared_with_any_other() -> None:
+    titles = ["Canonデジタルカメラ", "Sony TV 液晶テレビ", "テーブル", "theremin"]
+    kinds = [listing_kind(Side.OFFER, title, "other", shipped_names()) for title in titles]
+    for one, other in product(kinds, repeat=2):
+        assert is_spelt_alike(one, other) == (one == other)

@@ -68,7 +68,7 @@ def test_init_says_where_a_home_is_so_that_turned_degrees_are_noticed(
 ) -> None:
     given = ["--at", "4.884,-52.375", "--name", "A", "--yes"]
     assert run(["--home", str(tmp_path / "home"), "init", *given]) == 0
-    assert "in or near Macouria (GF)." in capsys.readouterr().out
+    assert "in or near Macouria, Guyane, French Guiana (GF)." in capsys.readouterr().out
 
 
 def test_the_environment_names_the_home(

@@ -61,3 +61,9 @@ def test_there_is_room_for_so_many_names(places: OwnPlaces) -> None:
         places.add("one more", "52.37,4.88")
     with pytest.raises(UsageError, match="no name for a place"):
         places.add(" ", "52.37,4.88")
+
+
+def test_only_a_geographic_time_zone_gives_a_location() -> None:
+    assert around_zone("Etc/UTC") is None
+    assert around_zone("US/Eastern") == around_zone("America/New_York") is not None
+    assert apart_km(around_zone("America/Argentina/Cordoba") or (0, 0), (-31.41, -64.19)) < 5
