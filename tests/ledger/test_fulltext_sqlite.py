@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+import sqlite3
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
@@ -214,3 +215,13 @@ def test_a_lot_is_what_is_wanted_when_it_has_all_its_words(
     text: str, wanted: str, speaks: bool
 ) -> None:
     assert contains_words(text, wanted) is speaks
+
+
+def test_an_index_without_character_tokens_is_emptied_for_rebuilding(tmp_path: Path) -> None:
+    path = tmp_path / "words.db"
+    with closing(TextIndex(path)) as index:
+        index.put([LotText(b"1", 0, 1, "木製の椅子", "", "other", "")])
+    with closing(sqlite3.connect(path)) as db:
+        db.execute("PRAGMA user_version=2")
+    with closing(TextIndex(path)) as index:
+        assert index.ids() == b""

@@ -8,7 +8,7 @@ import pytest
 
 from passby.geo.cells import cell_at, parse_cell
 from passby.geo.places.reverse_geocode import apart_km
-from passby.node.home.named_places import LANDMARKS_MAX, OwnPlaces, UnnamedPlaceError
+from passby.node.home.named_places import LANDMARKS_MAX, OwnPlaces, UnnamedPlaceError, around_zone
 from passby.protocol.errors import RefusedError, UsageError
 
 HAARLEM = (52.381, 4.637)
