@@ -715,7 +715,7 @@ def _choices(places: Sequence[Place], around: _Origin) -> list[PlaceChoice]:
             distinct.append(place)
     texts = (_disambiguate(place, places) for place in distinct)
     return [
-        PlaceChoice(place, text, full_name(place, text if "," not in text else ""))
+        PlaceChoice(place, text, text if "," in text else full_name(place, text))
         for place, text in zip(distinct, texts, strict=True)
     ]
 

@@ -101,6 +101,9 @@ def full_name(place: Place, name: str = "") -> str:
     If given, `name` replaces the name of `place`.
     """
     state, country = state_name(place), country_name(place.country)
+    has_exonym = any(region.level == 1 and len(region.names) > 1 for region in place.regions)
+    if has_exonym and current_language().startswith("de") and place.country not in _GERMAN_SPEAKING:
+        state = ""  # English names such as "North Holland" have no translation in the data
     parts = [
         *(name or place.name).split(", "),
         "" if _key(state) == _key(country) else state,
