@@ -54,6 +54,7 @@ class PlacesApi(ApiComponent):
             "places": [
                 {
                     "name": place.name,
+                    "label": place.label or place.name,
                     "latitude": place.at[0],
                     "longitude": place.at[1],
                     "cell": place.cell,

@@ -232,6 +232,7 @@ def home_cell_at(session: Session, place: str) -> str:
     An interactive session prompts again until a place is recognised. Otherwise an unrecognised
     place raises `UsageError`.
     """
+    from passby.node.cli.place_prompt import ask_for_place
     from passby.node.home.named_places import OwnPlaces
 
     places = OwnPlaces(None, None, about_here())
@@ -239,10 +240,7 @@ def home_cell_at(session: Session, place: str) -> str:
         try:
             location = places.find(place)
         except UsageError as error:
-            if not session.can_ask:
-                raise
-            click.echo(f"{error.message} {error.hint}")
-            place = click.prompt(_("Town, postcode or degrees"))
+            place = ask_for_place(session, error)
             continue
         if location.note:
             session.note(location.note)
@@ -252,12 +250,13 @@ def home_cell_at(session: Session, place: str) -> str:
 def _describe_location(cell: str) -> str:
     """Describe a cell's location, so that the user notices swapped latitude and longitude."""
     from passby.geo.cells import centre_of, parse_cell
+    from passby.geo.places.regions import full_name
     from passby.geo.places.reverse_geocode import nearest_place
 
     latitude, longitude = centre_of(parse_cell(cell))
     town = nearest_place((latitude, longitude))
     if town is not None:
-        return _("in or near {town} ({country})", town=town.name, country=town.country)
+        return _("in or near {town} ({country})", town=full_name(town), country=town.country)
     north = _("north" if latitude >= 0 else "south")
     east = _("east" if longitude >= 0 else "west")
     return _(

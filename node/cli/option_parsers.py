@@ -171,6 +171,7 @@ def place_option(session: Session, text: str) -> TypedPlace:
     If that fails, an interactive session prompts for another value. For a personal name such as
     "school", the user's answer is saved under that name.
     """
+    from passby.node.cli.place_prompt import ask_for_place
     from passby.node.home.named_places import OwnPlaces, UnnamedPlaceError
 
     places = OwnPlaces.of(session.home)
@@ -179,12 +180,9 @@ def place_option(session: Session, text: str) -> TypedPlace:
         try:
             place = places.find(text)
         except UsageError as error:
-            if not session.can_ask:
-                raise
-            click.echo(f"{error.message} {session.addressed(error.hint)}")
             if isinstance(error, UnnamedPlaceError):
                 name = error.name
-            text = click.prompt(_("Town, postcode or degrees"))
+            text = ask_for_place(session, error)
             continue
         if name:
             places.add(name, text)

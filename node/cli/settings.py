@@ -43,13 +43,18 @@ def name_command(session: Session, *, words: tuple[str, ...]) -> None:
 @click.argument("words", nargs=-1, metavar="PLACE")
 def move_command(session: Session, *, words: tuple[str, ...]) -> None:
     """Move house: your offers there come along, and you see the neighbours of the new place."""
+    from passby.geo.cells import centre_of, parse_cell
+    from passby.geo.places.regions import full_name
+    from passby.geo.places.reverse_geocode import nearest_place
+
     place = " ".join(words)
     if not place:
         raise UsageError("Where do you live now?", session.line("move Zandvoort"))
     change(session, "cell", place)
     cell = session.home.config().cell
     _take_up(session, "cell", cell)
-    town = clean(formatting.place(cell))
+    nearest = nearest_place(centre_of(parse_cell(cell)))
+    town = clean(formatting.place(cell) if nearest is None else full_name(nearest))
     session.out(
         {"cell": cell},
         lambda: [_("You live in or near {place} now. Your offers come along.", place=town)],

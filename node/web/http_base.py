@@ -20,12 +20,13 @@ from passby.node import installation
 from passby.node.home.backup import BACKUP_MAX
 from passby.node.manifest import manifests
 from passby.node.web.security import HEADERS
+from passby.node.web.text_direction import IsolatingTemplate, mark
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import current_language, gettext_plural
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PICTURES_MAX
 
-PHOTO_FORM_MAX: Final = 64 * 2**20
+PHOTO_FORM_MAX: Final = 96 * 2**20
 """Maximum size in bytes of a form with photos.
 
 Fits four full-size photos from a good phone, as sent by a browser without JavaScript.
@@ -79,9 +80,11 @@ def make_environment() -> Environment:
         undefined=StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,
+        finalize=mark,
     )
+    environment.template_class = IsolatingTemplate
     environment.globals |= {
-        "_": gettext_html,
+        "_": _gettext_marked,
         "gettext_plural": _plural,
         "language": current_language,
         "direction": direction,
@@ -92,10 +95,14 @@ def make_environment() -> Environment:
 def gettext_html(template: str, /, **values: Any) -> Markup:
     """Translate `template` and format it with `values`, escaping everything but `Markup`.
 
-    Templates call this function as `_()`.
+    Templates call this function as `_()`, through `_gettext_marked`.
     """
     text = escape(_(template))
     return text.format(**values) if values else text
+
+
+def _gettext_marked(template: str, /, **values: object) -> Markup:
+    return gettext_html(template, **{name: mark(value) for name, value in values.items()})
 
 
 def _plural(number: int, singular: str, plural: str, /, **values: object) -> str:

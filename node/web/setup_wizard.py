@@ -10,7 +10,7 @@ import logging
 import os
 import secrets
 import socket
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Final, cast
@@ -26,8 +26,8 @@ from starlette.responses import HTMLResponse, PlainTextResponse, RedirectRespons
 from starlette.routing import Mount, Route
 from starlette.types import ASGIApp
 
-from passby.geo.places.geocode import country_name, disambiguate, search_places
-from passby.geo.places.reverse_geocode import Place, Point
+from passby.geo.places.geocode import AmbiguousPlaceError
+from passby.geo.places.reverse_geocode import Point
 from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
 from passby.node.home.browser_sessions import BrowserSessions, remove_opening_page
@@ -42,7 +42,6 @@ from passby.node.trust.invite_link import Invite
 from passby.node.web import avatars
 from passby.node.web.backup_upload import open_uploaded_backup
 from passby.node.web.http_base import (
-    PLACES_SHOWN,
     RESTORE,
     STATIC,
     SecurityHeaders,
@@ -270,9 +269,7 @@ class SetupWizard:
         return home
 
     def _render_form(self, form: Mapping[str, str], error: LocalError | None = None) -> Response:
-        choices: list[Place] = []
-        if isinstance(error, _UnclearPlaceError) and error.place:
-            choices = search_places(error.place, _time_zone_location(), PLACES_SHOWN)
+        choices = error.choices if isinstance(error, _UnclearPlaceError) else ()
         return self._page(
             "begin",
             200 if error is None else status_of(error),
@@ -280,7 +277,7 @@ class SetupWizard:
             typed=form,
             asks_discovery=self._asks_discovery,
             is_place_unclear=isinstance(error, _UnclearPlaceError),
-            choices=[*zip(_with_country(choices), choices, strict=True)],
+            choices=[(choice.label, choice.place) for choice in choices],
             error=None if error is None else shown_error(error),
         )
 
@@ -292,14 +289,6 @@ class SetupWizard:
 def _allows_discovery(form: Mapping[str, str]) -> bool:
     """Return whether the user agreed to public discovery. A missing answer means no."""
     return form.get("public_discovery") == "yes"
-
-
-def _with_country(places: Sequence[Place]) -> list[str]:
-    """Return labels that distinguish same-named places, each ending with its country."""
-    labelled = zip(
-        disambiguate(places), map(country_name, (place.country for place in places)), strict=True
-    )
-    return [name if name.endswith(country) else f"{name}, {country}" for name, country in labelled]
 
 
 def _avatar_row(home: Home) -> Response:
@@ -322,7 +311,7 @@ class _UnclearPlaceError(UsageError):
             error.message if place else _("Where do you live, roughly?"),
             _("Name the town, or a larger one beside it; or a postcode."),
         )
-        self.place = place
+        self.choices = error.choices if isinstance(error, AmbiguousPlaceError) else ()
 
 
 async def ask_in_browser(
