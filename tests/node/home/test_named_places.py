@@ -8,7 +8,7 @@ import pytest
 
 from passby.geo.cells import cell_at, parse_cell
 from passby.geo.places.reverse_geocode import apart_km
-from passby.node.home.named_places import LANDMARKS_MAX, OwnPlaces, UnnamedPlaceError
+from passby.node.home.named_places import LANDMARKS_MAX, OwnPlaces, UnnamedPlaceError, around_zone
 from passby.protocol.errors import RefusedError, UsageError
 
 HAARLEM = (52.381, 4.637)
@@ -61,3 +61,9 @@ def test_there_is_room_for_so_many_names(places: OwnPlaces) -> None:
         places.add("one more", "52.37,4.88")
     with pytest.raises(UsageError, match="no name for a place"):
         places.add(" ", "52.37,4.88")
+
+
+def test_only_a_geographic_time_zone_gives_a_location() -> None:
+    assert around_zone("Etc/UTC") is None
+    assert around_zone("US/Eastern") == around_zone("America/New_York") is not None
+    assert apart_km(around_zone("America/Argentina/Cordoba") or (0, 0), (-31.41, -64.19)) < 5
