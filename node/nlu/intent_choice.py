@@ -117,6 +117,9 @@ def choose_command(
     line = (not parsed.is_ad and line_of(parsed, text)) or []
     if phrase_match and parsed.do == "rule" and phrase_match.line[0] == "edit":
         phrase_match = None  # "from now on decline …" is a rule, not an edit
+    is_priced_ad = parsed.is_ad and "price" in parsed.values
+    if phrase_match and is_priced_ad and phrase_match.line[0] in _TRADE_STEPS:
+        phrase_match = None  # "wellies size 28, 4€" proposes no time
     if phrase_match and not line:
         return ResolvedAction(tuple(phrase_match.line), reading=parsed)
     if phrase_match and phrase_match.line[0] != line[0]:
@@ -158,6 +161,7 @@ def _is_likely(command: str, text: str) -> bool:
     return intent in intents.get(command, ()) and not (intent == "ride" and SEVERAL.search(text))
 
 
+_TRADE_STEPS: Final = listed("later cancel dispute accept receive handover return")
 _OFFER_COMMANDS: Final = listed("offer give lend")
 _SELF_CHECKING: Final = listed("offer give lend ride book")
 """Commands for which a pattern match is safe to run even if the parser has a question.

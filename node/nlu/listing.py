@@ -16,7 +16,7 @@ from passby.node.nlu.parser import KnownHere, says_one_of
 from passby.node.nlu.phrase_commands import is_question
 from passby.node.parsing.am_pm import with_clear_hour
 from passby.node.parsing.journey_phrases import on_the_way_note
-from passby.node.parsing.leftovers import check_leftovers, check_opening
+from passby.node.parsing.leftovers import check_leftovers, check_wording
 from passby.node.parsing.listing_cues import take_label
 from passby.node.parsing.listing_terms import SideTerms, take_side_terms
 from passby.node.parsing.offer_sentence import (
@@ -26,7 +26,7 @@ from passby.node.parsing.offer_sentence import (
 )
 from passby.node.parsing.prices import TypedPrice, parse_price, show_money
 from passby.node.parsing.sentence_audience import check_trust
-from passby.node.parsing.sentence_parts import until_said
+from passby.node.parsing.sentence_parts import until_said, window_said
 from passby.node.parsing.sentence_per_person_limits import take_lending
 from passby.node.parsing.sentence_to_lot import (
     CellOf,
@@ -115,6 +115,7 @@ def read_listing(
     terms = take_side_terms(
         text, now, known.currency, is_request=command == "request", is_dated=is_dated
     )
+    check_wording(terms.rest)
     rest = with_clear_hour(with_hour(terms.rest))
     intent = _likely_intent(text, command)
     if command == "lend" or (
@@ -122,7 +123,6 @@ def read_listing(
     ):
         lend = True
     parts, remarks, words = read_core(rest, intent, now, known, lend=lend)
-    check_opening(text)
     check_trust(" ".join(remarks), text)
     check_leftovers(parts.open_name, remarks, now, known.currency)
     price = parts.stated.price
@@ -137,10 +137,32 @@ def read_listing(
     words = {field: phrase for field, phrase in words.items() if field in values}
     reading = ReadSentence(intent, values, words, because=remarks)
     sentence = complete_sentence(parts, now)
+    if "from" in words and "until" not in words:
+        sentence = _open_ended(sentence, now)
     sentence = with_shelf_life(
         sentence, terms.shelf_life, now, known.currency, known.measure, known.habits
     )
     return _with_side_terms(Listing(command, sentence, reading), terms, now, known)
+
+
+def _open_ended(sentence: Sentence, now: Now) -> Sentence:
+    """Extend the window of "available from Friday", so that the listing doesn't end on that day."""
+    window = sentence.window
+    if (
+        window is None
+        or sentence.is_lent
+        or sentence.every_s
+        or "T" in iso_time(window.from_ms, now)
+    ):
+        return sentence
+    extended = window._replace(until_ms=window.until_ms + _OPEN_WINDOW_MS)
+    old, new = (window_said(span, now.tz, is_moment=False) for span in (window, extended))
+    understood = tuple(new if phrase == old else phrase for phrase in sentence.understood)
+    return sentence._replace(window=extended, understood=understood)
+
+
+_OPEN_WINDOW_MS: Final = 14 * 86_400_000
+"""How long a pickup window lasts if only its first day is named."""
 
 
 def _with_side_terms(listing: Listing, terms: SideTerms, now: Now, known: KnownHere) -> Listing:

@@ -21,7 +21,9 @@ from passby.node.parsing.offer_sentence import (
     read_parts,
 )
 from passby.node.parsing.prices import UnclearCurrency
+from passby.node.parsing.shelf_life import quotes_masked
 from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.nlu.parser import KnownHere, Labelled
@@ -55,12 +57,24 @@ def read_core(text: str, intent: str, now: Now, known: KnownHere, *, lend: bool 
     for doubt in labelled.doubts:
         if not NEXT.isdisjoint(" ".join(doubt.words).casefold().split()) and '"' not in text:
             raise UsageError(doubt.question)  # the grammar would guess which "next friday" it is
+    _check_is_public(text, intent, labelled, known)
     parts = _by_grammar(without_opening(text, labelled.spans), labelled, now, known, lend=lend)
     parts = with_tagged_values(parts, labelled.reading, text, now)
     name, remarks = split_title(parts.stated.name, parts.open_name, text, labelled.spans)
     open_name = name if parts.open_name == parts.stated.name else parts.open_name
     parts = parts._replace(stated=parts.stated._replace(name=name), open_name=open_name)
     return Core(parts, remarks, labelled.reading.words)
+
+
+def _check_is_public(text: str, intent: str, labelled: Labelled, known: KnownHere) -> None:
+    """Raise `UsageError` if an offer is addressed to one person, as in "lend my drill to Anna"."""
+    names = {labelled.reading.words.get("who", ""), *known.people} - {""}
+    for name in sorted(names) if intent in ("sell", "give", "lend") else ():
+        if re.search(rf"(?i)\b(?:to|an|aan) {re.escape(name)}(?![\w'’])", quotes_masked(text)):
+            raise UsageError(
+                _("Everyone nearby can see an offer, so it can't be only for {name}.", name=name),
+                _("Leave the name out, or answer their request with `passby quote --new-offer`."),
+            )
 
 
 def _by_grammar(

@@ -17,7 +17,7 @@ from passby.node.parsing.offer_sentence import (
 )
 from passby.node.parsing.quantity_phrase import tidy_name
 from passby.node.parsing.sentence_parts import GAP, cut, words_in
-from passby.node.parsing.sentence_words import COLOURS, DENIED, DONE, PERSONS
+from passby.node.parsing.sentence_words import BEFORE, COLOURS, DENIED, DONE, PERSONS
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 
@@ -76,7 +76,7 @@ def _with_price(
     price = tagged.stated.price
     if price is None:
         return parts
-    is_price = parts.stated.per_person is None and not _may_be_in_name(reading, text)
+    is_price = parts.stated.per_person is None and _is_asking_price(reading, text)
     if parts.stated.price is None and is_price:
         parts = _moved(parts, reading.words["price"], price=price._replace(per=None))
     known = parts.stated.price
@@ -112,11 +112,19 @@ def _with_times(
     return parts._replace(times=tagged.times, open_name=name) if name else parts
 
 
-def _may_be_in_name(reading: ReadSentence, text: str) -> bool:
-    """Return whether the tagger's price is a bare number right after the name, as in "eggs 30"."""
-    number = reading.words.get("price", "")
-    is_bare = number.isdecimal() and "per" not in reading.values
-    return is_bare and f"{reading.words.get('thing')} {number}" in text
+def _is_asking_price(reading: ReadSentence, text: str) -> bool:
+    """Return whether the tagger's price can be trusted.
+
+    It can't in "was 80 euro", and a bare number can't in "eggs 30" or "for 5 zorks".
+    """
+    words = reading.words["price"]
+    before, __, after = text.rpartition(words)
+    if before.rstrip(" :").rpartition(" ")[2].casefold() in BEFORE - {"new", "neu"}:
+        return False
+    if not words.isdecimal() or "per" in reading.values:
+        return True
+    following = after.split()[:1] if after.startswith(" ") else []
+    return not before.endswith(f"{reading.words.get('thing')} ") and is_framing(" ".join(following))
 
 
 def _find(phrase: str, text: str) -> re.Match[str] | None:

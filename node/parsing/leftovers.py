@@ -12,11 +12,13 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
 from passby.node.parsing.currency_words import is_currency_word
+from passby.node.parsing.money_words import FOR
 from passby.node.parsing.offer_sentence import left_over
 from passby.node.parsing.sentence_money import is_side_price, money_in, sum_in
 from passby.node.parsing.sentence_parts import words_in
 from passby.node.parsing.sentence_times import take_times
 from passby.node.parsing.sentence_words import DONE
+from passby.node.parsing.shelf_life import quotes_masked
 from passby.node.parsing.unit_table import is_unit
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -48,6 +50,7 @@ _RECURRING_DAYS: Final = re.compile(
     r"|doordeweeks|(?:bi|semi)-?(?:weekly|monthly))\b",
     re.IGNORECASE,
 )
+_WEEKENDS: Final = re.compile(r"\b(?:weekends|weekdays|wochenends|werktags)\b", re.IGNORECASE)
 _TIME_CONDITION: Final = re.compile(r"(?i)expir|before|until|bis\b|later|später|day|tag|dag")
 _PRICE_CONDITION: Final = re.compile(
     r"(?i)\b(?:half[ -]price|halbe[rn] preis|halve prijs|moitié prix|mitad de precio)\b"
@@ -60,11 +63,30 @@ _QUANTITY_OF: Final = re.compile(r"[\d.,/]+ ?(?P<unit>[^\W\d_]+\.?(?: oz)?) of(?
 _ALTERNATIVES: Final = re.compile(r"(?i)^\d\S* (?:or|oder) \d\S*")
 
 
-def check_opening(text: str) -> None:
-    """Raise `LeftoverError` if a description starts like "or lend" or "not", after the verb."""
-    first = text.partition(" ")[0]
-    if first in ("or", "oder", "not", "nicht", "niet", "whether", "unless"):
-        raise LeftoverError(first, "--title")
+_CONTRADICTION: Final = re.compile(
+    r"^(?:or|oder|not|nicht|niet|whether|unless)\b"
+    r"|(?i:\b(?:don'?t|do not|not|never|won'?t) (?:want to |to |for )?(?:sell|sale|lend|give|offer)\b"
+    r"(?! (?:me|separately|to|in|individually))|\bnicht (?:zu )?(?:verkaufen|verleihen)\b)"
+)
+_MULTI_BUY: Final = re.compile(
+    r"(?:,\s|\s(?:or|oder|of)\s)(\d+ (?:for|für|voor|pour|por) \S*\d[^,;]*)"
+)
+
+
+def check_wording(text: str) -> None:
+    """Raise `LeftoverError` for a phrase that the parsers would take for something else.
+
+    These are a negated verb, a second price for a bundle, and days that a window can't express.
+    """
+    masked = quotes_masked(text)
+    if contradiction := _CONTRADICTION.search(masked):
+        raise LeftoverError(contradiction[0], "--title")
+    bundle = _MULTI_BUY.search(masked)
+    if bundle and money_in(masked[: bundle.start()]):
+        raise LeftoverError(bundle[1], "--price")
+    for clause in re.split(r"[,;]\s", masked)[1:]:
+        if _WEEKENDS.search(clause):
+            raise LeftoverError(clause, "--window")
 
 
 def check_leftovers(title: str, remarks: tuple[str, ...], now: Now, currency: str) -> None:
@@ -100,7 +122,7 @@ def _in_title(title: str, now: Now, currency: str) -> Iterator[tuple[str, str]]:
 def _in_clause(clause: str, now: Now, currency: str, *, is_name: bool) -> Iterator[tuple[str, str]]:
     if is_name or not is_side_price(clause):
         if money := sum_in(clause):
-            yield money, "--price"
+            yield money if is_name else clause, "--price"
         elif not money_in(clause):
             yield from ((word, "--price") for word in _stray_currencies(clause, currency))
     if condition := _PRICE_CONDITION.search(clause):
@@ -122,6 +144,8 @@ def _stray_currencies(clause: str, currency: str) -> Iterator[str]:
         ):
             yield token
         elif is_currency_word(token, currency) and not token.casefold().startswith("pound"):
+            if index > 1 and index == len(tokens) - 1 and tokens[index - 2].casefold() in FOR:
+                yield " ".join(tokens[-2:])  # a price that could not be read
             for pair in (tokens[max(index - 1, 0) : index + 1], tokens[index : index + 2]):
                 if any(_LONE_NUMBER.fullmatch(word) for word in pair):
                     yield " ".join(pair)

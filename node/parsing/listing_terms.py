@@ -107,7 +107,7 @@ _LIMIT: Final = r"budget(?: is| of)?|pay(?: up to)?"
 
 def _with_currency(text: str, currency: str, *, is_request: bool) -> str:
     """Mark a bare number as the price after a word such as "asking", or before a cut "ono"."""
-    if any(not is_side_price(clause) and money_in(clause) for clause in text.split(", ")):
+    if any(not is_side_price(clause) and money_in(clause, currency) for clause in text.split(", ")):
         return text
     cue = rf"\b(?:{_LIMIT if is_request else _ASKING}):?\s(?P<cued>{_NUMBER}){_CLAUSE_END}"
     match = re.search(rf"{cue}|(?<=\s)(?P<haggled>{DIGITS})(?={GAP})", text, re.IGNORECASE)

@@ -62,7 +62,8 @@ _SMALL_COUNT_MAX: Final = 12
 """
 _LONE_NUMBER: Final = re.compile(
     r"[,;\n]\s*((?:about|around|ca\.?|circa|etwa|ungefähr|ongeveer) )?([1-9][0-9]{0,2})"
-    r"( (?:left|remaining|übrig|over))?(?=\s*(?:[,;\n]|$))",
+    r"( (?:left|remaining|available|in stock|übrig|da|vorhanden|verfügbar|over|beschikbaar))?"
+    r"(?=\s*(?:[,;\n]|$))",
     re.IGNORECASE,
 )
 """Matches a number that stands alone between commas, as in "bricks, about 200, free"."""

@@ -11,6 +11,7 @@ from passby.node.parsing.ambiguity import UNKNOWN, AmbiguousInput, LocaleConvent
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS, UNITS
 from passby.node.parsing.amounts import Counted, Measure
 from passby.node.parsing.compatibility import compatible_models
+from passby.node.parsing.local_sums import local_sums
 from passby.node.parsing.money_words import CENTS, CURRENCIES, EACH, FOR, ONLY, PER, UNSURE, WHOLE
 from passby.node.parsing.numbers import DIGITS, mark_of
 from passby.node.parsing.prices import DECIMALS, TypedPrice, parse_price
@@ -129,7 +130,7 @@ def take_price(
     )
     text = _NIGHT.sub(r"\1 per day", text)
     text = _FREE_SEATS.sub(lambda match: match[1] or match[2], text)
-    sums = list(_money_pattern().finditer(text))
+    sums = money_in(text, currency)
     match = [money for money in sums if _is_price(text, money, currency)] or [
         money for money in sums if _is_price(text, money, currency, clause_only=True)
     ]
@@ -323,9 +324,17 @@ def _without_gift_phrase(text: str) -> str | None:
     return None
 
 
-def money_in(text: str) -> list[re.Match[str]]:
-    """Return every sum of money in `text` that has a currency."""
-    return list(_money_pattern().finditer(text))
+def money_in(text: str, currency: str | None = None) -> list[re.Match[str]]:
+    """Return every sum of money in `text`, in order. `currency` is the home's currency."""
+    sums = list(_money_pattern().finditer(text))
+    for local in local_sums(text, currency):
+        overlapping = [
+            one for one in sums if one.start() < local.end() and one.end() > local.start()
+        ]
+        # In "size 158 CHF 180" the code belongs to the last number, but not in "3 euro 50".
+        if all(one.end() < local.end() or one.start() > local.start() for one in overlapping):
+            sums = [*(one for one in sums if one not in overlapping), local]
+    return sorted(sums, key=re.Match.start)
 
 
 def is_side_price(clause: str) -> bool:
