@@ -155,7 +155,14 @@ def _buy_once(
         seen = seen_in_lot(
             lot, lot["remaining"] if quantity is None else quantity, formatting.now_ms()
         )
-        click.echo(with_weekdays(line))
+        (terms,) = seen if quote is None else [quote]
+        fields = [
+            (_("listing"), with_weekdays(line)),
+            (_("amount"), formatting.amount(terms["amount"], terms["unit"])),
+            (_("total"), formatting.money(terms["total_minor"], terms["currency"])),
+            (_("message"), clean(text or "")),
+        ]
+        click.echo("\n".join(formatting.facts(fields)))
         agree(question(seen if quote is None else [quote], dates))
         if quote is None:  # a quote's terms cannot change
             body["seen"] = seen
@@ -298,7 +305,7 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
         raise UsageError(
             _("Which price do you take?"),
             "\n".join(
-                f"{command_to_take(session, quote)}  {price_line(quote)}" for quote in quotes
+                f"{command_to_take(session, quote)}  # {price_line(quote)}" for quote in quotes
             ),
         )
     acknowledged = tell_known(session, quotes[0]["lot"], anyway=anyway)

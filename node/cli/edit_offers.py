@@ -27,7 +27,7 @@ from passby.node.cli.framework import (
     run_instead,
     run_line,
 )
-from passby.node.cli.lot_input import changed_line, read_news, read_words, typed_fields
+from passby.node.cli.lot_input import changed_line, read_news, typed_fields
 from passby.node.cli.lots import close_if_sure
 from passby.node.cli.option_parsers import (
     amount_option,
@@ -42,7 +42,7 @@ from passby.node.cli.render_lots import is_single, named, price_of
 from passby.node.cli.reprice import is_increase, names_all, percent_of, reprice_all, scaled_price
 from passby.node.cli.resolve_names import can_be_done, chosen_line, is_named, thing_in, which
 from passby.node.cli.sentence_confirmation import of_all_offers, show_first
-from passby.node.cli.sentence_parsing import heard
+from passby.node.cli.sentence_parsing import heard, remember_listings
 from passby.node.nlu import reply_words as known
 from passby.node.nlu.keyword_intents import is_typo
 from passby.node.nlu.phrase_matcher import plain
@@ -50,7 +50,7 @@ from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.lot_fields import terms_json
 from passby.node.parsing.prices import parse_terms
-from passby.node.parsing.sentence_to_lot import each_priced
+from passby.node.parsing.sentence_money import money_in
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -523,11 +523,12 @@ def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
     """
     if not is_talk(words) and _is_mistyped(words):
         raise no_command(words[0])
-    from passby.node.nlu.parser import is_for_all
-
-    text, sentence = " ".join(words), read_words(session, words, is_offer=True)
-    if sentence.best_before_ms and sentence.price is None and not is_talk(words):
-        # Nothing is published before the user accepts the suggested price.
+    text, parsed = " ".join(words), heard(session, words)
+    lot = parsed.get("lot", {}) if parsed.get("is_ad") and not is_talk(words) else {}
+    is_unclear_ad = "hint" in parsed and not is_talk(words)
+    if is_unclear_ad or ("best_before_ms" in lot and "price" not in lot):
+        # The command asks about the unclear words, or for consent to a suggested price.
+        show_first()
         run_line(session, ["offer", *words])
         return
     labels = {
@@ -537,20 +538,18 @@ def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
         "buy": _("ask for it"),
     }
     verbs: Sequence[str]
-    if (
-        sentence.price is None
-        or is_talk(words)
-        or not is_for_all(text)
-        or not is_ad(session, words)
-    ):
+    if "price" not in lot:
         question, verbs = _("What about “{thing}”?", thing=text), ("find", "request", "offer")
-    elif sentence.price.minor and not each_priced(text) and is_named(session, "take", words):
-        question = _("Do you sell “{thing}”, or would you buy one?", thing=sentence.name)
+    elif lot["price"]["minor"] and "more" not in parsed and is_named(session, "take", words):
+        question = _("Do you sell “{thing}”, or would you buy one?", thing=lot["name"])
         verbs = ("offer", "buy")
+    elif not (is_ad(session, lot["name"].split()) or money_in(text)):
+        question, verbs = _("What about “{thing}”?", thing=text), ("offer", "find", "request")
     else:
-        from passby.node.cli.lots import lend_command, offer_command
+        from passby.node.cli.lots import offer_command
 
-        run_instead(session, lend_command if sentence.is_lent else offer_command, name=words)
+        remember_listings(parsed | {"line": ["offer", *words]})
+        run_instead(session, offer_command, name=words)
         return
     line = chosen_line(session, question, [(labels[verb], [verb, *words]) for verb in verbs])
     show_first()

@@ -213,8 +213,7 @@ def _sentence_of(
     if isinstance(words, str):
         return Sentence(words, is_lent=bool(lend))
     is_dated = bool(options.get("best_before") or options.get("item", KnownItem()).best_before_ms)
-    has_fields = any(value for key, value in options.items() if key not in _SENTENCE_OPTIONS)
-    is_title = len(words) == 1 and (has_fields or price is not None)
+    is_title = len(words) == 1 and (has_field_options(options) or price is not None)
     if not is_title and not options.get("carry"):
         command: ListingCommand = "give" if options.get("is_gift") else "offer"
         command = "request" if side == "request" else command
@@ -232,6 +231,11 @@ def _sentence_of(
 
 
 _SENTENCE_OPTIONS: Final = frozenset({"name", "text", "mine", "not_recalled", "is_gift"})
+
+
+def has_field_options(options: dict[str, Any]) -> bool:
+    """Return whether an option sets a listing's field, other than its description."""
+    return any(value for key, value in options.items() if key not in _SENTENCE_OPTIONS)
 
 
 def _read_listing(

@@ -20,7 +20,13 @@ from passby.node.cli.framework import (
     command_hooks,
     run_instead,
 )
-from passby.node.cli.lot_input import ANY, TypedLot, check_no_door_words, read_lot
+from passby.node.cli.lot_input import (
+    ANY,
+    TypedLot,
+    check_no_door_words,
+    has_field_options,
+    read_lot,
+)
 from passby.node.cli.option_parsers import measure_option
 from passby.node.cli.price_prompt import suggestion_options
 from passby.node.cli.render_lots import match_lines, price_of, said_of, together_lines
@@ -254,16 +260,20 @@ def lend_command(session: Session, *, price: str | None, **given: Any) -> None:
 )
 @_title_arguments
 @click.option("--if-none", is_flag=True, help="Ask only if nobody offers it; else see who does.")
+@click.option("--ask", is_flag=True, hidden=True, help="Only search, unless confirmed.")
 @click.option("--borrow", is_flag=True, help="You want to borrow it, not to buy it.")
 @_request_options
-def request_command(session: Session, *, price: str | None, if_none: bool, **given: Any) -> None:
+def request_command(
+    session: Session, *, price: str | None, if_none: bool, ask: bool = False, **given: Any
+) -> None:
     """Ask your neighbours for something you need. Those who have it see that it fits."""
     given = _with_title(given)
     if if_none:
         from passby.node.cli.search_listings import book_command, is_offered
 
         words = _search_words(given)
-        if is_offered(session, words):
+        is_confirmed = session.can_ask or "--yes" in click.get_current_context().meta.get(TYPED, ())
+        if (ask and not is_confirmed) or is_offered(session, words):
             run_instead(session, book_command, words=words)
             return
     post_lot(session, "request", price, given, otherwise=ANY)
@@ -359,7 +369,7 @@ def _post_each(session: Session, sentences: list[str], option_values: dict[str, 
     options = meta[TYPED][words_end(meta[TYPED]) :]
     # so that hints can substitute words in these sentences
     meta[TYPED] = (*" and ".join(sentences).split(), *options)
-    listings = _already_parsed(option_values) or [
+    listings = _already_parsed(None, option_values) or [
         read_lot(session, "offer", None, {**option_values, "name": tuple(listing.split())})
         for listing in sentences
     ]
@@ -391,13 +401,15 @@ def _post_each(session: Session, sentences: list[str], option_values: dict[str, 
             raise RefusedError(result["error"]["message"], result["error"].get("hint") or "")
 
 
-def _already_parsed(options: dict[str, Any]) -> list[TypedLot]:
+def _already_parsed(price: str | None, options: dict[str, Any]) -> list[TypedLot]:
     """Return the listings that were parsed when the sentence was routed, with any `--text`.
 
-    Routing parses a sentence only if it has no options that set a field.
+    Returns [] if another option sets a field, since other fields may depend on it.
     """
     from passby.node.parsing.sentence_to_lot import joined_text
 
+    if price is not None or has_field_options(options):
+        return []
     command = click.get_current_context().command.name or ""
     listings = []
     for parsed in parsed_listings(command, options["name"]):
@@ -437,7 +449,7 @@ def post_lot(
     """
     if isinstance(given["name"], tuple) and price is None:
         check_no_door_words(session, given["name"])
-    parsed, *__ = _already_parsed(given) or [
+    parsed, *__ = _already_parsed(price, given) or [
         read_lot(session, side, price, given, otherwise=otherwise, lend=lend)
     ]
     lot, every_s, notes = parsed.lot, parsed.every_s, parsed.notes

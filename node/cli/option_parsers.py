@@ -90,15 +90,17 @@ def amount_option(session: Session, text: str, told: str | None) -> TypedAmount:
 
 
 def ask_measure(session: Session, error: AmbiguousMeasure) -> str:
-    """Ask whether the user means US or imperial units, and save and return the choice.
+    """Ask whether the user means US or imperial units, and return the choice.
 
+    A home in a metric country doesn't save it, since the setting also changes the display.
     Raises `error` if the session is not interactive.
     """
     if not session.can_ask:
         raise error
     click.echo(error.message)
     measure: str = click.prompt("Which do you mean?", type=click.Choice(["us", "imperial"]))
-    change(session, "measure", measure)
+    if session.home.config().country is None:
+        change(session, "measure", measure)
     return measure
 
 

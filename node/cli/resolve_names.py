@@ -162,7 +162,7 @@ def chosen(session: Session, answer: dict[str, Any], words: Sequence[str]) -> di
         lines = [retyped(session, words, [candidate["id"][:8]]) for candidate in candidates]
         width = max(map(len, lines))
         hint_lines = [
-            f"{line:<{width}}  {_said(candidate)}"
+            f"{line:<{width}}  # {_said(candidate)}"
             for line, candidate in zip(lines, candidates, strict=True)
         ]
         raise UsageError(question, "\n".join(hint_lines))
@@ -215,10 +215,10 @@ def chosen_line(
 
 
 def choice_lines(session: Session, found: Iterable[tuple[str, list[str]]]) -> list[str]:
-    """Format `(description, arguments)` pairs as copyable command lines with short ids."""
+    """Format `(description, arguments)` pairs as command lines, each with a shell comment."""
     return [
         session.line(shell_line(word[:8] if is_id(word) else word for word in line))
-        + f"  {clean(description)}"
+        + f"  # {clean(description)}"
         for description, line in found
     ]
 

@@ -55,8 +55,7 @@ def heard_line(
     `commands` are the names that count as a command at the start of the sentence.
     """
     parsed = heard(session, words, commands)
-    if "lot" in parsed and "line" in parsed and (ctx := click.get_current_context(silent=True)):
-        ctx.meta[_PARSED] = parsed
+    remember_listings(parsed)
     return InterpretedLine(
         parsed.get("line", []),
         parsed.get("question", ""),
@@ -72,13 +71,19 @@ _PARSED: Final = "passby.parsed"
 """Key in click's `Context.meta` for the listing that the node has parsed during routing."""
 
 
+def remember_listings(parsed: dict[str, Any]) -> None:
+    """Save the listings of a parsed sentence for the command in its `line` to publish."""
+    if "lot" in parsed and "line" in parsed and (ctx := click.get_current_context(silent=True)):
+        ctx.meta[_PARSED] = parsed
+
+
 def parsed_listings(command: str, words: Sequence[str]) -> list[dict[str, Any]]:
     """Return the listings that routing has already parsed for this command line, if any.
 
     Each has the keys of `Listing.as_json`. They are returned only if all of them have a price.
     """
     parsed = click.get_current_context().meta.get(_PARSED)
-    if parsed is None or [word for word in parsed["line"] if word != "--if-none"] != [
+    if parsed is None or [word for word in parsed["line"] if not word.startswith("--")] != [
         command,
         *words,
     ]:

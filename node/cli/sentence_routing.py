@@ -181,13 +181,14 @@ def _parse_to_command(first: str, words: list[str], home: Path | None) -> list[s
         return [*ALIASES[first], *words[1:]]
     session = Session(home, as_json=False)
     parsed = heard_line(session, words, {*COMMANDS, *UNLISTED})
-    if not parsed.is_sure and not (parsed.question and first in ALIASES):
+    if not parsed.is_sure:
         from passby.node.nlu.time_slots import tells_time
         from passby.node.nlu.tokenizer import words_of
 
         is_time_question = not parsed.is_left and any(map(tells_time, words_of(parsed.about)))
-        question = parsed.question if is_time_question else ""
-        raise CommandSuggestionError(parsed.line, question, parsed.other)
+        if not (parsed.question and first in ALIASES) or is_time_question:
+            question = parsed.question if is_time_question else ""
+            raise CommandSuggestionError(parsed.line, question, parsed.other)
     is_command = first in COMMANDS or first in UNLISTED
     if parsed.line[:1] in (["book"], ["buy"]) and is_rule(words):
         return ["rule", "add", *words]  # "coffee under 200 g, buy more"

@@ -45,7 +45,7 @@ A phrase pattern for one of them applies only if its slots contain plain names.
 """
 _INTENTS_BY_COMMAND: Final[dict[str, frozenset[str]]] = {
     "buy": listed("buy bid rule"),
-    "offer": listed("swap bid"),
+    "offer": listed("swap bid repeat resume"),
     "request": listed("ride status"),
     "edit": listed("edit"),
     "cancel": listed("nobody_came"),
@@ -134,16 +134,23 @@ def _reconciled(
 ) -> ResolvedAction:
     """Return the action for a sentence in which a pattern and the parser find different commands.
 
-    The pattern applies only to a job that the parser has no intent for. If both are about trading
-    and the pattern accounts for every word, the user chooses.
+    The pattern applies to a job that the parser has no intent for, and to a question that passby
+    can answer itself. If both are about trading and the pattern accounts for every word, the user
+    chooses.
     """
     other = tuple(phrase_match.line)
     is_search = other[0] == "book" and not other[-1].startswith("--")
-    if parsed.do == "rule":
+    if parsed.do == "rule" or (parsed.do, other[0]) == ("bid", "buy") or "--moved" in other:
         return ResolvedAction(line, reading=parsed)
+    if parsed.do == "borrow" and "--lent" in other:
+        return ResolvedAction(other, reading=parsed)  # the pattern adds that it is from an offer
     if is_search and line[0] == "request":
-        return ResolvedAction(("request", "--if-none", *line[1:]), reading=parsed)
-    if other[0] not in OF_THE_READER or (other[0] == "book" and not is_search):
+        options = () if "price" in parsed.values else SEARCH_FIRST
+        return ResolvedAction(("request", *options, *line[1:]), reading=parsed)
+    if line[0] in _READ_ONLY and other[0] in _TRADE_STEPS and parsed.do == "find":
+        return ResolvedAction(line, reading=parsed)  # "anything for skiing?" is not a receipt
+    is_own_job = other[0] not in OF_THE_READER or (other[0] == "book" and not is_search)
+    if is_own_job or (other[0] in _READ_ONLY and line[0] in _READ_ONLY | {"ask"}):
         return ResolvedAction(other, step=line)
     if all(map(is_plain, phrase_match.names)) and not phrase_match.why:
         return ResolvedAction(other, reading=parsed, is_sure=False, step=line)
@@ -161,6 +168,9 @@ def _is_likely(command: str, text: str) -> bool:
     return intent in intents.get(command, ()) and not (intent == "ride" and SEVERAL.search(text))
 
 
+SEARCH_FIRST: Final = ("--if-none", "--ask")
+"""The options of `request` for "looking for a drill", which may only be meant as a search."""
+_READ_ONLY: Final = listed("book owed news matches totals pay")
 _TRADE_STEPS: Final = listed("later cancel dispute accept receive handover return")
 _OFFER_COMMANDS: Final = listed("offer give lend")
 _SELF_CHECKING: Final = listed("offer give lend ride book")

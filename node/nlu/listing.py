@@ -40,6 +40,7 @@ from passby.node.parsing.times import show_span
 from passby.node.parsing.unit_prices import cut_to_length
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
 
 if TYPE_CHECKING:
     from passby.node.parsing.datetime_grammar import Now
@@ -161,7 +162,8 @@ def _open_ended(sentence: Sentence, now: Now) -> Sentence:
     return sentence._replace(window=extended, understood=understood)
 
 
-_OPEN_WINDOW_MS: Final = 14 * 86_400_000
+_DAY_S: Final = 86_400
+_OPEN_WINDOW_MS: Final = 14 * _DAY_S * 1000
 """How long a pickup window lasts if only its first day is named."""
 
 
@@ -194,7 +196,9 @@ def _loan_request_text(sentence: Sentence, now: Now) -> str:
         return _("to borrow")
     if sentence.window is not None and sentence.window.until_ms == sentence.until_ms:
         return _("to borrow {until}", until=until_said(sentence.window.until_ms, now.tz))
-    return _("to borrow for {span}", span=show_span(sentence.lent_s * 1000))
+    days, rest_s = divmod(sentence.lent_s, _DAY_S)
+    in_days = gettext_plural(days, "{number} day", "{number} days")
+    return _("to borrow for {span}", span=show_span(sentence.lent_s * 1000) if rest_s else in_days)
 
 
 def _intent(listing: Listing) -> str:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
-from passby.node.nlu.intent_choice import choose_command
+from passby.node.nlu.intent_choice import SEARCH_FIRST, choose_command
 from passby.node.nlu.listing import read_listing
 from passby.node.nlu.parse_result import Question
 from passby.node.nlu.parser import KnownHere, likely_deed, says_one_of
@@ -15,10 +16,13 @@ from passby.node.nlu.phrase_commands import (
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.nlu.resolved_action import ResolvedAction
 from passby.node.nlu.to_argv import LISTING_INTENTS
+from passby.node.nlu.tokenizer import words_of
+from passby.node.parsing.calendar_words import AT, DAYS_ON, WEEKDAYS
 from passby.node.parsing.listing_cues import (
     LISTING_COMMANDS,
     ListingCommand,
     as_listing_command,
+    opening_command,
     take_label,
     take_verb,
     without_verb,
@@ -37,9 +41,9 @@ _CONDITIONAL: Final = listed("when whenever if once wenn sobald falls zodra quan
 """Words that can make a sentence a rule, as in "sell the milk when it expires in two days"."""
 _OFFER_INTENTS: Final = listed("sell give lend")
 _WANTED_INTENTS: Final = listed("request borrow")
-_CONFUSED_WITH_ADS: Final = listed("book buy bid edit ask")
-"""Commands that a label such as "WTB" or "for sale" rules out."""
-_IF_NONE: Final = "--if-none"
+_CONFUSED_WITH_ADS: Final = listed("book buy bid edit ask dispute later receive cancel")
+"""Commands whose phrase patterns also match some ads. A label such as "WTB" rules them out."""
+_ANYONE: Final = listed("who who's anyone anybody someone somebody wer jemand wie iemand")
 
 
 def resolve_with_listings(
@@ -56,27 +60,34 @@ def resolve_with_listings(
     bare = _without_side_terms(text, now, known.currency)
     resolved = choose_command(bare.split(), commands, now, known)
     first = resolved.line[0] if resolved.line else ""
-    if first == "book" and resolved.question and says_one_of(bare, _WANTED_INTENTS):
-        resolved, first = ResolvedAction(("request", _IF_NONE)), "request"
-    is_other = (
-        first and first not in LISTING_COMMANDS and not (label and first in _CONFUSED_WITH_ADS)
-    )
-    if is_other or (resolved.reading is not None and resolved.reading.do == "rule"):
-        return resolved if bare == text else choose_command(text.split(), commands, now, known)
-    if explicit := verb or label:
+    is_wanted = opening_command(text) == "request" or says_one_of(bare, _WANTED_INTENTS)
+    if first == "book" and not verb and is_wanted and not resolved.line[-1].startswith("--"):
+        resolved, first = ResolvedAction(("request", *SEARCH_FIRST)), "request"
+    elif first in _CONFUSED_WITH_ADS and (label or (resolved.question and _is_offer(bare))):
+        resolved, first = ResolvedAction(question=resolved.question), ""
+    is_other = first not in ("", *LISTING_COMMANDS)
+    is_other = is_other or (resolved.reading is not None and resolved.reading.do == "rule")
+    if not is_other and (explicit := verb or label):
         resolved = resolved._replace(line=(explicit, *rest.split()), is_sure=True)
         return _with_listings(resolved, explicit, rest, now, known)
-    command = as_listing_command(first) or _implied_command(bare, resolved)
+    command = None if is_other else as_listing_command(first) or _implied_command(bare, resolved)
     if command is None:
-        return resolved
+        return resolved if bare == text else choose_command(text.split(), commands, now, known)
     if command == "give" and money_in(bare):
         command = "offer"  # "who wants my lamp? 5 euro"
     words = without_verb(text)
-    if first or words != text or command == "request" or _is_first_person(text):
-        options = (_IF_NONE,) if _IF_NONE in resolved.line else ()
+    if not first and words == text and not _is_first_person(text):
+        if command == "request":
+            return resolved._replace(reading=None)  # "kids bike anyone" may be an offer
+        command, resolved = "offer", resolved._replace(is_sure=True)  # or else a gift or a loan
+    else:
+        options = takewhile(SEARCH_FIRST.__contains__, resolved.line[1:])
         line = (command, *options, *words.split())
         resolved = resolved._replace(line=line, is_sure=resolved.is_sure or not first)
-    return _with_listings(resolved, command, words, now, known)
+    action = _with_listings(resolved, command, words, now, known)
+    if action.listings and _is_about_time(resolved.question):
+        return resolved._replace(is_sure=False)
+    return action
 
 
 def _with_listings(
@@ -106,12 +117,25 @@ def _without_side_terms(text: str, now: Now, currency: str) -> str:
     return text.removesuffix(rest) + terms.rest if terms.rest else text
 
 
+def _is_offer(text: str) -> bool:
+    return says_one_of(text, _OFFER_INTENTS) and not is_question(text.split())
+
+
+def _is_about_time(question: Question | None) -> bool:
+    """Return whether the parser found a time with two meanings, such as "tomorrow at 7"."""
+    if question is None or question.is_left:
+        return False
+    about = {word.low for word in words_of(" ".join(question.words))}
+    return not about.isdisjoint(AT | WEEKDAYS.keys() | DAYS_ON.keys())
+
+
 def _is_first_person(text: str) -> bool:
     return plain(text.split(maxsplit=1)[0]).partition("'")[0] in SPEAKERS
 
 
 def _is_chat(text: str) -> bool:
-    return _is_first_person(text) or is_question(text.split())
+    tokens = text.split()
+    return _is_first_person(text) or is_question(tokens) or plain(tokens[0]) in _ANYONE
 
 
 def _implied_command(text: str, resolved: ResolvedAction) -> ListingCommand | None:
@@ -120,6 +144,8 @@ def _implied_command(text: str, resolved: ResolvedAction) -> ListingCommand | No
     A spoken sentence with a word that the parser doesn't know has none, because that word may
     change its meaning.
     """
+    if resolved.reading is None and (command := opening_command(text)):
+        return command
     intent = resolved.reading.do if resolved.reading else likely_deed(text)
     if resolved.reading is not None:
         is_listing = resolved.reading.is_ad

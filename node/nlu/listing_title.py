@@ -28,6 +28,10 @@ _ASIDE_OPENERS: Final = words("""
     ist sind hat muss kann zu ab weg te moet à a se
 """)
 """Words that end a name within its clause, as in "my bike is for sale"."""
+_SPOKEN: Final = words("""
+    i i'm i've we we're we've my our is are has have so ich wir mein meine unser unsere ik wij mijn
+""")
+"""Words that show a clause to be a remark, and not the brand and model before a name."""
 
 
 def without_opening(text: str, spans: Sequence[Tagged]) -> str:
@@ -98,10 +102,14 @@ def _name_in(text: str, inside: list[Tagged], named: list[Tagged], remarks: list
     """Return the name in a clause, and add the words before and after it to `remarks` if needed."""
     first, last = inside[0].start, inside[-1].end
     start, end = named[0].start, max(span.end for span in inside if span.label in _NAME_LABELS)
+    while start > first and not text[start - 1].isspace():  # the tagger splits words like "7a"
+        start -= 1
+    while end < last and not text[end].isspace():
+        end += 1
     before, after = text[first:start].strip(), text[end:last].strip()
     labels_before = {span.label for span in inside if span.end <= start}
     if before and not (labels_before == {""} and is_framing(before)):
-        if labels_before <= {"", "why"} and len(before.split()) > 2:
+        if labels_before <= {"", "why"} and not _SPOKEN.isdisjoint(before.casefold().split()):
             remarks.append(before)
         else:
             start = first

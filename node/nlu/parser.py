@@ -193,6 +193,8 @@ def _read(text: str, now: Now, known: KnownHere, forced_intent: str) -> ReadSent
     ):
         # "I sold my stick" is not an offer, and "Kofi didnt pay" is not a payment
         raise left_over(text)
+    if intent == "accept" and "first" in filler:
+        raise left_over("first")  # says whose request is accepted
     if intent in _PAYING and "thing" not in values and _ON_LOAN & filler:
         raise left_over(text)  # "I lent Dora 20 euro" is not a payment
     if intent in _WANTED and _HAVING.search(text[: text.find(collector.said.get("thing", "\n"))]):

@@ -64,8 +64,9 @@ _ALTERNATIVES: Final = re.compile(r"(?i)^\d\S* (?:or|oder) \d\S*")
 
 
 _CONTRADICTION: Final = re.compile(
-    r"^(?:or|oder|not|nicht|niet|whether|unless)\b"
-    r"|(?i:\b(?:don'?t|do not|not|never|won'?t) (?:want to |to |for )?(?:sell|sale|lend|give|offer)\b"
+    r"^(?:or|oder|not|nicht|niet|whether|unless|why|how|when|if|to (?:bring|take|drive))\b"
+    r"|(?i:\b(?:don'?t|do not|not|never|won'?t) (?:want to |to |for )?"
+    r"(?:sell|sale|lend|give|offer)\b"
     r"(?! (?:me|separately|to|in|individually))|\bnicht (?:zu )?(?:verkaufen|verleihen)\b)"
 )
 _MULTI_BUY: Final = re.compile(

@@ -6,14 +6,14 @@ import re
 from functools import cache
 from typing import Final, Literal
 
-from passby.node.parsing.word_table_loader import meanings_of, phrases, tables, words
+from passby.node.parsing.word_table_loader import meanings_of, phrases, tables
 
 ListingCommand = Literal["offer", "give", "lend", "request"]
 LISTING_COMMANDS: Final[tuple[ListingCommand, ...]] = ("offer", "give", "lend", "request")
 
 _TABLES: Final = tables(__file__)
 _VERBS: Final = meanings_of(_TABLES["verbs"])
-_OPENERS: Final = words(_TABLES["openers"])
+_OPENERS: Final = meanings_of(_TABLES["openers"])
 
 
 def as_listing_command(name: str | None) -> ListingCommand | None:
@@ -28,10 +28,15 @@ def take_verb(text: str) -> tuple[str, ListingCommand | None]:
     return (rest, command) if command and rest else (text, None)
 
 
+def opening_command(text: str) -> ListingCommand | None:
+    """Return the command that an opening word such as "need" suggests, or None."""
+    first, _, rest = text.partition(" ")
+    return as_listing_command(_OPENERS.get(first.casefold())) if rest else None
+
+
 def without_verb(text: str) -> str:
     """Remove an opening verb such as "sell" or "need", once the kind of listing is known."""
-    first, _, rest = text.partition(" ")
-    return rest if rest and first.casefold() in _OPENERS else take_verb(text)[0]
+    return text.partition(" ")[2] if opening_command(text) else take_verb(text)[0]
 
 
 def take_label(text: str) -> tuple[str, ListingCommand | None]:

@@ -21,7 +21,7 @@ _CANDIDATE: Final = re.compile(
 _CLAUSE_END: Final = re.compile(
     r"\s*(?:$|[,;\n/]|\.(?:\s|$))|\s(?:each|per|for|only)\b", re.IGNORECASE
 )
-_PRICE_CUE: Final = re.compile(rf"(?:[,;:\n]|\b(?:{'|'.join(FOR)}))\s?$", re.IGNORECASE)
+_PRICE_CUE: Final = re.compile(rf"\b(?:{'|'.join(FOR)})\s$", re.IGNORECASE)
 
 
 def local_sums(text: str, currency: str | None) -> Iterator[re.Match[str]]:

@@ -344,7 +344,7 @@ def check_price_scope(sentence: Sentence, said: str, *, has_amount: bool) -> Non
     price, is_guess = sentence.price, not has_amount
     if price is None or not price.minor or price.per is not None or sentence.amount.value == 1:
         return
-    money = f"{said} {price.currency}" if re.fullmatch(r"[\d.,]+", said) else said
+    money = f"{said} {price.currency}" if said[-1:].isdecimal() else said
     is_shared = sentence.per_person is not None and is_guess
     if sentence.amount.unit is Unit.PIECE or (sentence.amount.unit is Unit.SEAT and is_shared):
         raise AmbiguousInput(said, (f"{money} each", f"{money} for all"))
@@ -355,6 +355,9 @@ def check_price_scope(sentence: Sentence, said: str, *, has_amount: bool) -> Non
 
 def _unit_of(amount: TypedAmount | None) -> Unit | None:
     return None if amount is None else amount.unit
+
+
+_DAY_MIN: Final = 1440
 
 
 def _extract_amount(
@@ -368,7 +371,8 @@ def _extract_amount(
     extracted = take_amount(text, measure, habits.mark, priced_in)
     if extracted.amount is None or extracted.amount.unit in (Unit.PIECE, Unit.SEAT):
         return extracted
-    if priced_in is Unit.MINUTE and extracted.amount.unit is not Unit.MINUTE:
+    is_rented = priced_in is Unit.MINUTE and isinstance(per, TypedAmount) and per.value >= _DAY_MIN
+    if is_rented and extracted.amount.unit is not Unit.MINUTE:
         return ExtractedAmount(None, text)  # "trailer 750 kg, 15 euro a day"
     if per != ONE:
         return extracted

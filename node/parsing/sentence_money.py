@@ -188,7 +188,7 @@ def take_price(
 
 _PER_UNIT: Final = re.compile(
     rf"(?<![\w.,])({DIGITS})\s?(?:(?:/\s?|(?:per|pro|an?|the|das|die|het|par|por|le|la|el)\s)"
-    r"([^\W\d_]+)|(?:each|apiece)(?!\w))(?=\s*(?:$|[,;\n]))",
+    r"([^\W\d_]+)|(?:each|apiece)(?!\w))(?=\s*(?:$|[,;\n])|\s(?:until|till|from|bis|tot)\b)",
     re.IGNORECASE,
 )
 """Matches a unit price without a currency: "2.50 a kilo", "2,50/kg", "3 each"."""
@@ -451,7 +451,7 @@ def _is_count(part: list[SaidWord]) -> bool:
         last.text.isdecimal()
         and 1 < int(last.text[:6]) <= _DOZEN
         and not WORN.intersection(word.low for word in name)
-        and name[-1].text.islower()  # unlike "Ocean's 11"
+        and (name[-1].text.islower() or name[-1].text[:-1].isupper())  # unlike "Ocean's 11"
         and is_plural(name[-1:])
     )
 

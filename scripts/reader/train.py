@@ -59,15 +59,11 @@ LABELS: Final = [
 ]
 MARKED: Final = re.compile(r"\[(\w+) ([^\]]*)\]")
 ROWS, VECTOR, UNITS = 1 << 15, 96, 160
-BATCH, EPOCHS, EPOCHS_ON = 96, 14, 3
+BATCH, EPOCHS, EPOCHS_ON = 96, 14, 2
 HELD: Final = 90
 """One in this many sentences is held out for validation, chosen by a hash of its words."""
 AMONG: Final = 9
 """Sentences replayed per new sentence with `--on`, to prevent catastrophic forgetting."""
-REPEATS: Final = 3
-"""Times that each new sentence is drawn per epoch with `--on`, each time with other variations."""
-NEW_SHARE: Final = 0.4
-"""Share of the fine-tuned weights in the result of `--on`. The rest is the previous weights."""
 UNHEARD: Final = 0.02
 """Word dropout rate. Forces the network to infer a label from the surrounding words."""
 NAMED: Final = ("thing", "who", "place", "for", "name")
@@ -308,7 +304,7 @@ def train(network: Network, known: list[Sentence], deeds: list[str], *, is_on: b
     rest = [value for name, value in network.named_parameters() if not name.startswith("emb")]
     optimiser = torch.optim.AdamW(rest, weight_decay=0.01)
     embedding_optimiser = torch.optim.SparseAdam(list(network.emb.parameters()), lr=1.2 * rate)
-    steps = epochs * ((REPEATS * len(new) + min(sample_size, len(known))) // BATCH)
+    steps = epochs * ((len(new) + min(sample_size, len(known))) // BATCH)
     schedule = torch.optim.lr_scheduler.OneCycleLR(optimiser, rate, steps + 1, pct_start=0.1)
     embedding_schedule = torch.optim.lr_scheduler.LambdaLR(
         embedding_optimiser, lambda step: max(0.02, min(1, 10 * step / steps) * (1 - step / steps))
@@ -316,7 +312,7 @@ def train(network: Network, known: list[Sentence], deeds: list[str], *, is_on: b
     cross_entropy = nn.functional.cross_entropy
     for epoch in range(epochs):
         network.train()
-        drawn = REPEATS * new + rng.sample(known, min(sample_size, len(known)))
+        drawn = new + rng.sample(known, min(sample_size, len(known)))
         augmented = [with_more(varied(one, names, rng), why, rng) for one in drawn]
         augmented.sort(key=lambda one: len(one.words) + 4 * rng.random())
         starts = list(range(0, len(augmented) - BATCH + 1, BATCH))
@@ -380,11 +376,11 @@ if __name__ == "__main__":
     else:
         begin(learner, [word for word, _ in common.most_common(45_000) if word.isalpha()])
     train(learner, everything, all_deeds, is_on=is_on)
-    if is_on:  # Blending old and new weights forgets less and beats either.
+    if is_on:  # Averaging old and new weights forgets less and beats either.
         before = Network(len(all_deeds))
         go_on(before)
         for value, old in zip(
             learner.state_dict().values(), before.state_dict().values(), strict=True
         ):
-            value.lerp_(old, 1 - NEW_SHARE)
+            value.add_(old).div_(2)
     save(learner, everything, all_deeds)

@@ -36,6 +36,7 @@ UNSEEN: Final = (
     "GET /v1/learned",  # much is learnt from much: `tests/node/features/learning`
     "GET /v1/witnesses/{id}.seen_by.",
     "LeftLot.",
+    "Price.sold_in",  # `tests/node/cli/test_init_countries.py`
     "POST /v1/ledger/prune.chains.",
     "POST /v1/lots.results.cell",
     "POST /v1/lots.results.place",

@@ -194,7 +194,7 @@ def test_every_command_that_a_text_names_exists_with_its_options(hinted: str) ->
     if f"{name} {words[0] if words else ''}" in known:
         name = f"{name} {words[0]}"
     flags = {flag for parameter in known[name].params for flag in parameter.opts}
-    assert {word for word in words if word.startswith("-")} <= flags
+    assert {word for word in words if word.startswith("-")} <= {*flags, "-"}
 
 
 @pytest.mark.parametrize("meant", sorted(set(MEANT.values()) - {"--help"}))

@@ -64,8 +64,10 @@ def test_a_household_lists_finds_and_buys_in_its_own_currency_and_units(
         with ThreadPoolExecutor() as pool:
             assert [code for code, _, _ in pool.map(Neighbour.up, (seller, buyer))] == [0, 0]
         join(seller, buyer)
-        terms = ["--amount", sale.amount, "--price", sale.price, "--best-before", sale.best_before]
-        offer = seller.says(capsys, "offer", sale.name, *terms, "--until", "2 weeks")
+        sentence = (
+            f"sell {sale.amount} of {sale.name}, {sale.price}, best before {sale.best_before}"
+        )
+        offer = seller.says(capsys, *sentence.split())
         assert abs(offer["lot"]["best_before_ms"] - _MARCH_4_2099_MS) < 2 * _DAY_MS
 
         until(lambda: buyer.says(capsys, "find", sale.name)["lots"])
@@ -73,7 +75,7 @@ def test_a_household_lists_finds_and_buys_in_its_own_currency_and_units(
         assert re.search(sale.listed, found), found
         assert re.search(sale.distance, found), found
 
-        trade = buyer.says(capsys, "propose", offer["id"][:8], "--amount", sale.wanted)["id"][:8]
+        trade = buyer.says(capsys, *f"buy {sale.wanted} of {sale.name} --yes".split())["id"][:8]
         until(lambda: seller.says(capsys, "trade", "list")["trades"])
         seller.says(capsys, "accept", trade)
         until(lambda: seller.says(capsys, "trade", "show", trade)["legs"][0]["committed"])

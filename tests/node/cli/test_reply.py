@@ -54,7 +54,7 @@ def test_a_yes_or_no_told_to_who_waits_for_it_is_shown_as_the_step(
     _, line, _ = refused(anna, capsys, "tell Bo no, 60 is too little, but 70 is fine")
     assert run(shlex.split(line.split("  70.00 EUR,")[0])[1:]) == 0
     assert "You ask 70.00 EUR from Bo" in capsys.readouterr().out
-    at_terminal(anna, "tell Bo no, the apples are for my mother", "1")
+    at_terminal(anna, "tell Bo no, the apples are for my mother", "1\ny")
     until(lambda: "apples" not in told(bo, capsys, "trades"))
     assert "the gate" in told(anna, capsys, "tell Bo yes, I am at the gate")  # nothing waits now
 

@@ -123,7 +123,7 @@ def test_a_ride_to_the_station_is_asked_for_and_found(pair: Pair, capsys: Captur
     anna, bo = pair
     told(anna, capsys, "offer ride to the station friday at seven for 2 euro")
     lot = found(bo, capsys, "a ride to the station friday at seven")
-    said = told(bo, capsys, "need a ride to the station friday at seven")
+    said = told(bo, capsys, "need a ride to the station friday at 7 pm")
     assert "2.00 EUR, from Anna" in said
     (asked,) = bo.says(capsys, "book", "--own", "--wanted")["lots"]
     assert asked["window"] == lot["window"]

@@ -44,7 +44,7 @@ def says(capsys: Capture, monkeypatch: pytest.MonkeyPatch):
         assert code == 0, out
         assert out.count("]: ") == len(shown), out
         for one in shown:
-            assert one in out
+            assert one in " ".join(out.split())
 
     return twice
 
@@ -57,28 +57,32 @@ def test_each_step_of_a_trade_is_shown_with_thing_person_and_sum(
     def leg(who):
         return who.says(capsys, "trade", "show", "honey")["legs"][0]
 
-    says(ida, "I have 6 jars of honey, 4 euro a jar", "Offer to all neighbours: honey, 6 pc, 4.00")
+    says(
+        ida,
+        "I have 6 jars of honey, 4 euro a jar",
+        "title honey amount 6 pc price 4.00 EUR each, 24.00",
+    )
     dearer = "the honey costs 5 euro now, the bees had a bad year"
-    says(ida, dearer, "Nothing is done about these words: “the bees had a bad year”")
+    says(ida, dearer, "Not used: the bees had a bad year title honey price 4.00 EUR each")
     finds(tom, capsys, "honey")
     until(lambda: "5.00 EUR" in told(tom, capsys, "book honey"))
-    says(tom, "is the honey runny?", "Only write to Ida about honey")
-    says(tom, "I would like two jars of honey", "Ask for 2 pc, 10.00 EUR?")
+    says(tom, "is the honey runny?", "to Ida about honey message is the honey runny?")
+    says(tom, "I would like two jars of honey", "amount 2 pc total 10.00 EUR")
     until(lambda: "honey" in told(ida, capsys, "trades"))
-    says(ida, "Tom can have the honey", "Say yes to Tom: 2 pc honey for 10.00 EUR?")
+    says(ida, "Tom can have the honey", "item 2 pc honey with Tom price 10.00 EUR Accept this")
     code = until(lambda: tom.says(capsys, "trade", "show", "honey")["code"])
     until(lambda: leg(ida)["committed"])
-    says(tom, "I paid Ida", "“I have paid 10.00 EUR.”\nTell Ida that you have paid 10.00 EUR for")
+    says(tom, "I paid Ida", "with Ida price 10.00 EUR message I have paid 10.00 EUR. Tell them")
     assert "honey" in told(tom, capsys, "what does Ida sell")
     assert "honey" not in told(tom, capsys, "what does Karl sell")
     at_door = f"Tom fetched the honey and paid, he said {code}"
-    assert "Confirm that Tom has paid 10.00 EUR for 2 pc honey?" in at_terminal(ida, at_door, "")
+    assert "Confirm that you were paid?" in at_terminal(ida, at_door, "")
     until(lambda: leg(tom)["handed_over"] and leg(tom)["paid"])
-    says(tom, "five stars for Ida", "Confirm that you got 2 pc honey from Ida?", "Give Ida ★★★★★")
+    says(tom, "five stars for Ida", "Confirm that you received it?", "with Ida rating ★★★★★")
     (rated,) = until(lambda: ida.says(capsys, "trade", "show", "honey")["ratings"])
     assert rated["stars"] == 5
-    says(ida, "I gave Tom 1 euro back", "Tell Tom that you gave 1.00 EUR back for 2 pc honey?")
-    says(ida, "I am away for two weeks", "Pause all that you offer until")
+    says(ida, "I gave Tom 1 euro back", "item 2 pc honey with Tom price 1.00 EUR")
+    says(ida, "I am away for two weeks", "Pause all your offers until")
 
 
 def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, says) -> None:
@@ -90,14 +94,16 @@ def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, 
     told(tom, capsys, f"{said} --yes")
     finds(ida, capsys, "toaster")
     finds(ida, capsys, "magazines")
-    says(ida, "would Tom take 6 for the toaster", "Offer Tom 6.00 EUR for toaster?")
+    says(
+        ida, "would Tom take 6 for the toaster", "item toaster to Tom price 6.00 EUR Send this bid?"
+    )
     until(lambda: "6.00 EUR" in told(tom, capsys, "prices"))
     told(ida, capsys, "request cake tin")
     until(lambda: "cake tin" in told(tom, capsys, "book --wanted"))
     assert ": I have a round one" in told(tom, capsys, "ask cake tin I have a round one")
     assert "Nothing like that is here" in at_terminal(tom, "walnut sideboard", "1")
     assert "Usage" in told(tom, capsys, "help bid")
-    assert "quote" in told(tom, capsys, "read 6 is too little, I could do 7")
+    assert "7.00 EUR" in told(tom, capsys, "read 6 is too little, I could do 7")
     says(tom, "6 is too little, I could do 7", "7.00 EUR")
     until(lambda: "7.00 EUR" in told(ida, capsys, "prices"))
     says(ida, "ok 7 is fine and I will take the magazines", "Say yes to 7.00 EUR?", "Ask for")
@@ -122,10 +128,34 @@ def test_a_yes_follows_the_askers_words_and_stars_wait_for_the_money(
     finds(tom, capsys, "kettle")
     tom.says(capsys, "buy", "kettle", "--yes", "--text", "with its lid")
     until(lambda: "kettle" in told(ida, capsys, "trades"))
-    says(ida, "Tom can have the kettle", "Tom writes: “with its lid”\nSay yes to Tom: kettle")
+    says(ida, "Tom can have the kettle", "Tom writes: “with its lid” item kettle with Tom")
     code = until(lambda: tom.says(capsys, "trade", "show", "kettle")["code"])
     until(lambda: "handover" in told(ida, capsys, "trade show kettle"))
-    says(tom, "can we move the kettle to thursday at 5 pm", "by Thursday 20")
+    says(tom, "can we move the kettle to thursday at 5 pm", "new date Thursday")
     told(ida, capsys, f"handover kettle {code}")
     assert "★★★★ are kept here" in told(ida, capsys, "rate kettle 4")
     assert "★★★★ are kept here" in told(ida, capsys, "trade show kettle")
+
+
+@pytest.mark.parametrize(
+    ("line", "shown"),
+    [
+        ("sell teapot 6 euro", "title teapot amount 1 pc price 6.00 EUR Publish this offer?"),
+        ("offer vase --price 3EUR", "title vase amount 1 pc price 3.00 EUR"),
+        ("give doormat, a bit worn", "price free description a bit worn"),
+        ("lend wok for 2 days, 10 euro deposit", "for 2 days description Deposit: 10.00 EUR"),
+        ("request sandpaper, max 2 euro", "maximum price 2.00 EUR Publish this request?"),
+        ("sell rolls every saturday, 1 euro", "repeats every 7 days"),
+        ("edit teapot to 5 euro", "price 6.00 EUR → 5.00 EUR Save these changes?"),
+        ("close teapot", "title teapot Remove this listing permanently?"),
+        ("I drive to Utrecht tomorrow at 10 am, 2 seats, 3 euro each", "route home → Utrecht"),
+    ],
+)
+def test_an_explicit_command_asks_too(pair: Pair, says, line: str, shown: str) -> None:
+    says(pair[0], line, shown)
+
+
+def test_yes_and_exact_options_skip_the_question(pair: Pair) -> None:
+    for line in ("sell colander 2 euro --yes", "offer --title sieve --price 2EUR"):
+        assert "[Y/n]" not in (shown := at_terminal(pair[0], line, "n"))
+        assert "On offer" in shown

@@ -48,7 +48,7 @@ def test_of_several_each_gets_a_command_to_copy(pair: Pair, capsys: Capture) -> 
         told(anna, capsys, f"sell sofa for {price} euro")
     until(lambda: len(bo.says(capsys, "find", "sofa")["lots"]) == 2)
     assert "At what price?" in refused(bo, capsys, "bid sofa")[0]
-    assert "You offer Anna 30.00 EUR for sofa" in at_terminal(bo, "bid sofa for 30 euro", "2")
+    assert "You offer Anna 30.00 EUR for sofa" in at_terminal(bo, "bid sofa for 30 euro", "2\ny")
     until(lambda: "Bo offers 30.00 EUR for sofa" in told(anna, capsys, "prices"))
     assert "You ask 35.00 EUR from Bo" in told(anna, capsys, "quote sofa 35 euro")
     assert "Nobody waits" in told(anna, capsys, "prices")

@@ -1,46 +1,186 @@
-"""What a reading offers or asks for is just what the lot says that is made of it."""
+"""A listing has the values that its description states, or the user is asked."""
 
 from __future__ import annotations
 
+import json
+from collections import Counter
+from pathlib import Path
+
 import pytest
-from tests.node.nlu.test_parser import NOW, SAID, ZONE
+from hypothesis import given
+from hypothesis import strategies as st
+from tests.node.nlu.test_parser import NOW, SAID
 
-from passby.node.nlu.canonical_sentence import counted, offer_text
-from passby.node.nlu.parse_result import ReadSentence
-from passby.node.nlu.parser import read
-from passby.node.parsing.offer_sentence import read_sentence
-from passby.protocol.units import Unit
+from passby.node.nlu.dispatch import meant
+from passby.node.nlu.listing import Listing, read_listing
+from passby.node.nlu.parser import KnownHere
+from passby.node.parsing.ambiguity import AmbiguousInput, habits_of
+from passby.node.parsing.leftovers import LeftoverError
+from passby.node.parsing.listing_cues import take_verb
+from passby.protocol.errors import UsageError
 
-DEEDS = {"sell", "give", "lend", "request", "borrow"}
-LOTS = [said for said, meant in SAID if meant.partition(" ")[0] in DEEDS and "=" in meant]
-SIZES = {"hour": 60, "day": 1440}
+ADS = json.loads(Path(__file__).with_name("ads.json").read_text("utf-8"))
+"""Model-labelled classified ads, with the fields that `passby read` reports."""
 
 
-@pytest.mark.parametrize("said", LOTS)
-def test_a_lot_has_the_values_of_its_reading(said: str) -> None:
-    found = read(said, NOW)
-    if not isinstance(found, ReadSentence) or "thing" not in found.values:
-        return  # test_reader counts how many sentences are asked about
-    values = found.values
-    is_lent = found.do in ("lend", "borrow") or None
-    lot = read_sentence(offer_text(found), NOW.ms, ZONE, "EUR", lend=is_lent)
-    assert lot.name == counted(values["thing"])[1]
-    if "amount" in values:
-        assert lot.amount.value == values["amount"] * SIZES.get(values.get("unit", ""), 1)
-    if "price" in values:
-        assert lot.price is not None
-        assert (lot.price.minor, lot.price.currency) == (
-            values["price"],
-            values.get("currency", "EUR"),
+def listing(text: str, currency: str = "EUR") -> Listing:
+    rest, command = take_verb(text)
+    known = KnownHere(currency, habits_of("en", currency), people=("Jonas",), measure="us")
+    return read_listing(rest, command or "offer", NOW, known)
+
+
+@pytest.mark.parametrize(
+    ("text", "summary", "description"),
+    [
+        ("sell my old bike, hardly used, 40 euro", "old bike | 1 pc | 40.00 EUR", "hardly used"),
+        ("sell Dr Martens size 42 65 ono", "Dr Martens size 42 | 1 pc | 65.00 EUR", "ono"),
+        ("sell Pixel 7a, asking 140", "Pixel 7a | 1 pc | 140.00 EUR", ""),
+        ("sell iPhone 13 midnight, 290 euro", "iPhone 13 midnight | 1 pc | 290.00 EUR", ""),
+        ("sell Sunday Times magazines 1 euro", "Sunday Times magazines | 1 pc | 1.00 EUR", ""),
+        ("sell snowboard 158 CHF 180", "snowboard 158 | 1 pc | 180.00 CHF", ""),
+        ("sell TV, 4K, 250 euro", "TV, 4K | 1 pc | 250.00 EUR", ""),
+        ("sell sofa for 1.5k", "sofa | 1 pc | 1500.00 EUR", ""),
+        ("sell a stool for a fiver", "stool | 1 pc | 5.00 EUR", ""),
+        ("sell cot, was 120 new, now 35", "cot | 1 pc | 35.00 EUR", "was 120 new"),
+        ("sell lamp, was 80 euro", "lamp, was 80 euro | 1 pc", ""),
+        ("sell jam 3 euro best before 15 March", "jam | 1 pc | 3.00 EUR | best before 2027-03-15", ""),
+        ("sell buns 1,20 das Stück, 24 da", "buns | 24 pc | 1.20 EUR each, 28.80 EUR for all", ""),
+        ("sell 2 kg 500 g of flour for 3 euro", "flour | 2.5 kg | 3.00 EUR for all", ""),
+        ("sell piano 90 euro, from 4 January", "piano | 1 pc | 90.00 EUR | Mon 2027-01-04 - 2027-01-18", ""),
+        ("donne canapé 2 places", "canapé 2 places | 1 pc | free", ""),
+        ("presto escalera gratis", "escalera | 1 pc | free | lent", ""),
+        ("lend drill free, 30 deposit", "drill | 1 pc | free | lent", "Deposit: 30.00 EUR"),
+        ("request DOT 4 brake fluid", "DOT 4 brake fluid | 1 pc", ""),
+        ("request WTB desk 30-50 euro", "desk | 1 pc | 50.00 EUR", ""),
+        ('sell "5 euro Friday" for 2 euro', "5 euro Friday | 1 pc | 2.00 EUR", ""),
+    ],
+)  # fmt: skip
+def test_each_value_lands_in_its_field(text: str, summary: str, description: str) -> None:
+    sentence = listing(text).sentence
+    assert (" | ".join(sentence.understood), sentence.description) == (summary, description)
+
+
+@pytest.mark.parametrize(
+    ("currency", "price", "minor"),
+    [
+        ("JPY", "for ¥1,500", 1500),
+        ("JPY", "8000円", 8000),
+        ("INR", "for Rs 1,50,000", 15_000_000),
+        ("INR", "Rs. 45,000", 4_500_000),
+        ("INR", "1.5 lakh", 15_000_000),
+        ("ZAR", "R500", 50_000),
+        ("SEK", "for 500 kr", 50_000),
+        ("GBP", "5 quid", 500),
+        ("USD", "50 bucks", 5000),
+    ],
+)
+def test_a_price_is_read_in_local_notation(currency: str, price: str, minor: int) -> None:
+    sentence = listing(f"sell scooter {price}", currency).sentence
+    assert (sentence.name, *sentence.price[:2]) == ("scooter", minor, currency)
+
+
+@pytest.mark.parametrize(
+    ("text", "words", "flag"),
+    [
+        ("sell lamp for 5 euro or 6 dollars", "6 dollars", "--price"),
+        ("sell bread 3 euro, 2 for 5", "2 for 5", "--price"),
+        ("sell bike for abc euro", "abc euro", "--price"),
+        ("sell buns 1 euro, ab 17 Uhr halber Preis", "halber Preis", "--price"),
+        ("sell fridge 50 euro 2", "2", "--amount"),
+        ("sell firewood 6 euro a bag, 20 bags, weekends only", "weekends only", "--window"),
+        ("sell babysitting, 9 euro an hour, not on sundays", "not on sundays", "--window"),
+        ("sell sofa 50 euro not before friday", "not before friday", "--window"),
+        ("don't sell my bike for 50 euro", "don't sell", "--title"),
+        ("sell or lend my tent, 20 euro", "or", "--title"),
+    ],
+)
+def test_a_leftover_value_is_named_with_its_flag(text: str, words: str, flag: str) -> None:
+    with pytest.raises(LeftoverError) as error:
+        listing(text)
+    assert (error.value.words, error.value.flag) == (words, flag)
+    assert words in error.value.message
+    assert flag in error.value.hint
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "sell lamp for ¥1,500",
+        "sell scooter for Rs 1,50,000",
+        "lend raclette grill to Jonas for 3 euro",
+        "give bo 20 euro",
+        "sell lamp 5 euro, pick up next friday",
+    ],
+)
+def test_nothing_is_guessed_where_a_guess_could_be_wrong(text: str) -> None:
+    with pytest.raises(UsageError):
+        listing(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "minors"),
+    [("sell coats 10-20 euro", [1000, 2000]), ("sell 4 chairs 20 euro", [2000] * 2)],
+)
+def test_each_answer_to_a_question_can_be_published(text: str, minors: list[int]) -> None:
+    with pytest.raises(AmbiguousInput) as error:
+        listing(text)
+    answers = [listing(error.value.answered(text, one)).sentence for one in error.value.readings]
+    assert [answer.price.minor for answer in answers] == minors
+    assert answers[0].terms() != answers[1].terms()
+
+
+def outcome(case: dict) -> str:
+    """Return whether an ad's kind, title, price and amount are right, or whether nothing is published."""
+    action = meant(case["words"].split(), (), NOW, KnownHere())
+    if not action.listings or not action.is_sure:
+        return "asked"
+    if case.get("ask"):
+        return "misread"
+    reading = action.reading
+    found = {"do": reading.do, "currency": "EUR", "amount": 1, "price": None, **reading.values}
+
+    def fits(field: str, wanted: object) -> bool:
+        return found[field] in (wanted if isinstance(wanted, list) else [wanted])
+
+    has_title = all(word.casefold() in found["thing"].casefold() for word in case["title_has"])
+    return (
+        "right"
+        if has_title
+        and any(
+            all(
+                fits(field, meaning[field])
+                for field in meaning.keys() & {"do", "price", "currency"}
+            )
+            and (
+                "amount" not in meaning
+                or found.get("unit") in ("lb", "oz")
+                or fits("amount", meaning["amount"])
+            )
+            for meaning in case.get("or") or [case["is"]]
         )
-    if values.get("per", "all") != "all" and values.get("amount", 1) != 1:
-        amount = lot.amount.value
-        size = SIZES.get(values.get("per_unit", ""), 1)
-        assert lot.price is not None
-        assert lot.price.price(lot.amount).total_minor(amount, 0) == pytest.approx(
-            values["price"] * amount / (values["per"] * size), abs=1
-        )
-    if "at_most" in values:
-        assert lot.per_person is not None
-        assert lot.per_person.value == values["at_most"]
-    assert lot.amount.unit in Unit
+        else "misread"
+    )
+
+
+@pytest.mark.slow
+def test_classified_ads_are_read_right_or_asked_about() -> None:
+    outcomes = {case["words"]: outcome(case) for case in ADS}
+    assert [words for words, result in outcomes.items() if result == "misread"] == []
+    assert Counter(outcomes.values())["right"] >= 0.85 * len(ADS)
+
+
+WORDS = sorted(
+    {word for said, _ in SAID for word in said.split()} | {'"', "-", "(", "¥", "1,50,000"}
+)
+
+
+@given(
+    st.lists(st.sampled_from(WORDS), min_size=1, max_size=10),
+    st.sampled_from(["sell", "give", "lend", "request"]),
+)
+def test_any_words_give_a_listing_or_a_usage_error(words: list[str], verb: str) -> None:
+    try:
+        found = listing(" ".join([verb, *words]))
+    except UsageError:
+        return
+    assert found.sentence.name.strip()

@@ -33,11 +33,14 @@ def test_a_value_changes_the_line_or_there_is_none(do: str, field: str) -> None:
     ("said", "line"),
     [
         ("accept anna for 5 euro", None),
-        ("borrow 2 drills for 5 euro", 'request 2 pieces of "drills" to borrow, 5.00 EUR'),
-        ("swap 3 lamps for 2 kg apples", "swap 3 lamps for 2000 g apples"),
+        ("borrow 2 drills for 5 euro", "request borrow 2 drills for 5 euro"),
+        (
+            "swap 3 lamps for 2 kg apples",
+            "swap lamps --for apples --amount 3 pieces --for-amount 2000 g",
+        ),
         ("borrow 2 drills tomorrow", "buy --lent drills --amount 2 pieces --text tomorrow"),
-        ("edit lamp 2 dollars cheaper", "edit lamp 2.00 USD cheaper"),
-        ("buy sofa for 20 euro tomorrow", "buy sofa for 20.00 EUR --text tomorrow"),
+        ("edit lamp 2 dollars cheaper", "edit lamp --price-by=-2.00 USD"),
+        ("buy sofa for 20 euro tomorrow", "buy sofa --price 20.00 EUR --text tomorrow"),
     ],
 )
 def test_a_line_has_units_times_and_sums(said: str, line: str | None) -> None:

@@ -47,6 +47,7 @@ def test_other_text_is_kept(text: str) -> None:
 @pytest.mark.parametrize("text", ["sell lamp", "sell glue, expires end of January"])
 def test_a_sale_with_an_unknown_price_is_not_a_gift(text: str) -> None:
     words = f"{text}, no idea what to charge".split()
-    line = meant(words, {"offer", "give"}, Now(NOW_MS, UTC, None), KnownHere("EUR", UNKNOWN)).line
-    assert line[0] == "offer"
-    assert "idea" not in " ".join(line)
+    action = meant(words, {"offer", "give"}, Now(NOW_MS, UTC, None), KnownHere("EUR", UNKNOWN))
+    ((command, sentence, _),) = action.listings
+    assert (command, sentence.price) == ("offer", None)
+    assert "idea" not in sentence.name + sentence.description

@@ -1,0 +1,62 @@
+"""`passby read` shows the request that a sentence leads to, and sends nothing."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+import pytest
+from tests.node.cli.neighbours import Pair
+from tests.node.cli.read_property import check_all, corpus, is_same, typed
+
+pytestmark = pytest.mark.e2e
+
+
+def test_what_read_reports_is_what_the_other_node_receives(tmp_path: Path) -> None:
+    outcomes = check_all(tmp_path, corpus()[::25])
+    assert outcomes["listing received"] >= 35
+    assert outcomes["other request"] >= 3
+    assert outcomes["asked"] >= 3
+
+
+@pytest.mark.parametrize(
+    "sentence",
+    [
+        "sell 12 eggs, 2 euro for 6, max 6 a person, every saturday 10-12",
+        "sell 100 lb of hay, 2 USD per lb, until 3 January 2099",
+        "sell Bo's old 5 in 1 printer, hardly used, 20 euro ono",
+        "sell mats for Ford Focus 8 euro, best before 15 March 2099",
+        "lend wok for 2 days, 3 euro, 10 euro deposit",
+        "give 3 loaves of bread",
+        "request 2 kg of flour, max 3 euro",
+        "request ladder",
+    ],
+)
+def test_the_printed_options_publish_the_same_listing(pair: Pair, sentence: str) -> None:
+    anna = pair[0]
+    line = shlex.split(typed(anna, "read", *sentence.split())[1].splitlines()[-1])
+    by_options, by_sentence = typed(anna, *line[1:]), typed(anna, *sentence.split())
+    assert by_options[0] == by_sentence[0] == 0, by_options[1]
+    bodies = [[body for _, body, _ in changes] for _, _, changes in (by_options, by_sentence)]
+    assert is_same(*bodies), bodies
+
+
+def test_the_hint_for_a_leftover_value_works_when_pasted(pair: Pair) -> None:
+    anna = pair[0]
+    code, output, changes = typed(anna, *["sell", "firewood", "6", "euro,", "weekends", "only"])
+    assert (code, changes) == (2, [])
+    assert "“weekends only”" in output
+    assert "--window" in output
+    code, _, [(_, body, _)] = typed(anna, *shlex.split(output.splitlines()[-1])[1:])
+    assert (code, body["lots"][0]["name"], body["lots"][0]["text"]) == (
+        0,
+        "firewood",
+        "weekends only",
+    )
+
+
+def test_a_command_that_is_not_about_trading_is_never_run(pair: Pair) -> None:
+    for sentence in ("call me Annie", "stop", "I want to leave"):
+        code, output, changes = typed(pair[0], "read", *sentence.split())
+        assert (code, changes) == (0, []), output
+    assert '"Anna"' in typed(pair[0], "status", "--json")[1]
