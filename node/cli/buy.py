@@ -11,7 +11,7 @@ import click
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.deposit import deposit_of
-from passby.node.cli.framework import Session, agree, command, run_instead
+from passby.node.cli.framework import Session, agree, clean, command, run_instead
 from passby.node.cli.option_parsers import (
     TypedDeal,
     amount_option,

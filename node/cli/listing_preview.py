@@ -8,6 +8,7 @@ from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.cli import formatting
 from passby.node.cli.framework import clean
 from passby.node.cli.render_lots import is_single, loan, price_of
+from passby.node.parsing.display_formatting import with_weekdays
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -39,7 +40,7 @@ def listing_fields(lot: Json, every_s: int | None = None) -> list[tuple[str, str
         (_("per day"), amount("per_day")),
         (_("at least"), amount("minimum")),
         (_("in steps of"), amount("step")),
-        (_("when"), formatting.window(lot["window"]) if lot.get("window") else ""),
+        (_("when"), with_weekdays(formatting.window(lot["window"])) if lot.get("window") else ""),
         (_("repeats every"), formatting.every(every_s) if every_s else ""),
         (_("best before"), time("best_before_ms")),
         (_("needed until"), time("needed_until_ms")),

@@ -58,7 +58,8 @@ def _planned(session: Session, words: list[str]) -> dict[str, Any]:
     if words[0] == "read":
         return {}
     try:
-        with dry_run(), redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
+        silent = io.StringIO()
+        with dry_run(), root.scope(cleanup=False), redirect_stdout(silent), redirect_stderr(silent):
             name, __, arguments = root.command.resolve_command(root, [*words, "--yes", *home])
             if name in _DRY_RUN_COMMANDS:
                 run_line(session, [name, *arguments])

@@ -17,6 +17,7 @@ from passby.node.cli.framework import TYPED, UNSEEN, agree, clean
 from passby.node.cli.listing_preview import listing_arguments, listing_fields
 from passby.node.cli.render_lots import named
 from passby.node.cli.trade_state_text import day, seen
+from passby.node.parsing.display_formatting import with_weekdays
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -202,7 +203,7 @@ def _trade_step(trade: Json, step: str, body: Json) -> Preview | None:
         (_("item"), " + ".join(much_of(leg | amount, is_named=True) for leg in legs)),
         (_("with"), other_name),
         (_("price"), formatting.money(minor, legs[0]["currency"]) if has_price else ""),
-        (_("new date"), day(body["until_ms"]) if step == "later" else ""),
+        (_("new date"), with_weekdays(day(body["until_ms"])) if step == "later" else ""),
         (_("rating"), "★" * body.get("stars", 0)),
         (_("message"), clean(body.get("text") or body.get("reason") or "")),
     ]

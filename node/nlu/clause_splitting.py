@@ -101,8 +101,9 @@ def steps_in(text: str, around: Situation) -> list[Part]:
     around = around._replace(same=cache(around.same))
     names = {name for subject in around.subjects for name in (subject.name, subject.who)}
     awaited = [subject for subject in around.subjects if subject.steps & CODE_STEPS]
+    is_set_off = _SET_OFF.search(text) is not None
     text, code, step, is_sure = split_code(
-        text, names, lambda rest: _step_of(rest, awaited, around)
+        text, names, lambda rest: _step_of(rest, awaited, around, is_set_off=is_set_off)
     )
     if code and step != "receive":
         # Without a trade that awaits a code, the command for the step explains what is wrong.
@@ -491,10 +492,15 @@ _COMMAND_VERBS: Final = words(
 )
 
 
-def _step_of(text: str, awaited: list[Subject], situation: Situation) -> str:
+_SET_OFF: Final = re.compile(r"[,:](?: [a-z]+){4}[.!]?$", re.IGNORECASE)
+"""Matches four words at the end of a sentence, after a comma or a colon."""
+
+
+def _step_of(text: str, awaited: list[Subject], situation: Situation, *, is_set_off: bool) -> str:
     """Return the step that a sentence reports, like `step_of`, but considering the open trades.
 
     `awaited` are the trades that wait for a code. Naming just the person or item of one is enough.
+    If the possible code `is_set_off` by punctuation, any sentence but a listing or a message is.
     """
     if (step := step_of(text)) or not awaited or not text or is_told_to(text):
         return step
@@ -503,7 +509,9 @@ def _step_of(text: str, awaited: list[Subject], situation: Situation) -> str:
         if typed and typed <= set(map(plain, f"{subject.who} {subject.name}".split())):
             return min(subject.steps & CODE_STEPS)
     steps = (part.found[0].step for part in _split(text, situation, None, JOINTS_MAX))
-    return next((step for step in steps if step in CODE_STEPS), "")
+    is_code = is_set_off and not is_for_all(text)
+    default = min(awaited[0].steps & CODE_STEPS) if is_code else ""
+    return next((step for step in steps if step in CODE_STEPS), default)
 
 
 def _with_code(text: str, code: Sequence[str], step: str, situation: Situation) -> list[Part]:

@@ -149,6 +149,10 @@ def _reconciled(
         return ResolvedAction(("request", *options, *line[1:]), reading=parsed)
     if line[0] in _READ_ONLY and other[0] in _TRADE_STEPS and parsed.do == "find":
         return ResolvedAction(line, reading=parsed)  # "anything for skiing?" is not a receipt
+    is_complaint = other[0] == "dispute" and parsed.do == "receive" and parsed.because
+    if is_complaint or parsed.do == "status":
+        # The parser has skipped the "broken" of "it arrived broken", or has only seen a question.
+        return ResolvedAction(other, step=line)
     is_own_job = other[0] not in OF_THE_READER or (other[0] == "book" and not is_search)
     if is_own_job or (other[0] in _READ_ONLY and line[0] in _READ_ONLY | {"ask"}):
         return ResolvedAction(other, step=line)

@@ -15,6 +15,7 @@ from passby.node.nlu.parse_result import ReadSentence
 from passby.node.nlu.parser import KnownHere, says_one_of
 from passby.node.nlu.phrase_commands import is_question
 from passby.node.parsing.am_pm import with_clear_hour
+from passby.node.parsing.calendar_words import FROM
 from passby.node.parsing.journey_phrases import on_the_way_note
 from passby.node.parsing.leftovers import check_leftovers, check_wording
 from passby.node.parsing.listing_cues import take_label
@@ -135,10 +136,12 @@ def read_listing(
             _("To sell it, use `passby offer`. To give it away, leave the price out."),
         )
     values = values_of(parts, now)
+    start = words.get("from") or words.get("at", "")
+    is_open_ended = "until" not in words and start.casefold().partition(" ")[0] in FROM
     words = {field: phrase for field, phrase in words.items() if field in values}
     reading = ReadSentence(intent, values, words, because=remarks)
     sentence = complete_sentence(parts, now)
-    if "from" in words and "until" not in words:
+    if is_open_ended:
         sentence = _open_ended(sentence, now)
     sentence = with_shelf_life(
         sentence, terms.shelf_life, now, known.currency, known.measure, known.habits

@@ -29,6 +29,7 @@ from passby.node.parsing.listing_cues import (
 )
 from passby.node.parsing.listing_terms import priced_items, take_side_terms
 from passby.node.parsing.sentence_money import money_in
+from passby.node.parsing.shelf_life import split_shelf_life
 from passby.node.parsing.word_table_loader import words as listed
 from passby.protocol.errors import UsageError
 
@@ -71,6 +72,8 @@ def resolve_with_listings(
         resolved = resolved._replace(line=(explicit, *rest.split()), is_sure=True)
         return _with_listings(resolved, explicit, rest, now, known)
     command = None if is_other else as_listing_command(first) or _implied_command(bare, resolved)
+    if command is None and not is_other and not _is_chat(text) and split_shelf_life(text, now)[1]:
+        command = "offer"  # only goods on offer have a best-before date
     if command is None:
         return resolved if bare == text else choose_command(text.split(), commands, now, known)
     if command == "give" and money_in(bare):

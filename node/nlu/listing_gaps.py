@@ -185,7 +185,7 @@ def _is_time(reading: ReadSentence, text: str) -> bool:
     previous = {word.low for word in words_in(re.split(r"[,;]", before)[-1])[-2:]}
     name = reading.words.get("thing", GAP)
     is_deadline = not reading.values.keys().isdisjoint(("every", "until"))
-    is_attribute = after.startswith(f" {name}") and not (is_deadline and before)
+    is_attribute = name in after.partition(",")[0] and not (is_deadline and before)
     is_colour = words.casefold() in COLOURS
     is_denied = not DENIED.isdisjoint({*previous, *words.casefold().split()})
     return not (is_attribute or is_colour or is_denied or DONE & previous)

@@ -193,6 +193,8 @@ def _read(text: str, now: Now, known: KnownHere, forced_intent: str) -> ReadSent
     ):
         # "I sold my stick" is not an offer, and "Kofi didnt pay" is not a payment
         raise left_over(text)
+    if intent in ("repeat", "resume") and filler >= {"nobody", "came"}:
+        raise left_over("nobody came")  # the trade has to be cancelled first
     if intent == "accept" and "first" in filler:
         raise left_over("first")  # says whose request is accepted
     if intent in _PAYING and "thing" not in values and _ON_LOAN & filler:

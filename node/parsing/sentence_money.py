@@ -331,8 +331,9 @@ def money_in(text: str, currency: str | None = None) -> list[re.Match[str]]:
         overlapping = [
             one for one in sums if one.start() < local.end() and one.end() > local.start()
         ]
-        # In "size 158 CHF 180" the code belongs to the last number, but not in "3 euro 50".
-        if all(one.end() < local.end() or one.start() > local.start() for one in overlapping):
+        # In "size 158 CHF 180" the code belongs to the last number, but not in "50 euro 2".
+        is_longer = all(one.start() >= local.start() for one in overlapping)
+        if is_longer or local[0].startswith(("CHF", "Rs")):
             sums = [*(one for one in sums if one not in overlapping), local]
     return sorted(sums, key=re.Match.start)
 

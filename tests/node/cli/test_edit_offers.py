@@ -49,13 +49,13 @@ def test_two_of_one_name_are_told_apart_by_what_differs(pair: Pair, capsys: Capt
         told(anna, capsys, f"sell chair for 10 euro until {until_when}")
     question, *lines = refused(anna, capsys, "edit the chair 12 euro")
     assert question.startswith("passby: Which chair? “chair” (10.00 EUR, until ")
-    first, second = (shlex.split(line.split("  chair")[0]) for line in lines)
+    first, second = (shlex.split(line, comments=True) for line in lines)
     assert first != second
     capsys.readouterr()
     assert run(second[1:]) == 0
     assert "12.00 EUR instead of 10.00 EUR" in capsys.readouterr().out
     (line,) = (line for line in refused(anna, capsys, "sold the chair")[1:] if "10.00" in line)
-    assert run(shlex.split(line.split("  chair")[0])[1:]) == 0
+    assert run(shlex.split(line, comments=True)[1:]) == 0
     told(anna, capsys, "delete chair")
 
 

@@ -52,7 +52,7 @@ def test_a_yes_or_no_told_to_who_waits_for_it_is_shown_as_the_step(
     assert ["cancel" in line for line in lines] == [True, True, False]
     assert "PROPOSED" in told(anna, capsys, "trade show apples")
     _, line, _ = refused(anna, capsys, "tell Bo no, 60 is too little, but 70 is fine")
-    assert run(shlex.split(line.split("  70.00 EUR,")[0])[1:]) == 0
+    assert run(shlex.split(line, comments=True)[1:]) == 0
     assert "You ask 70.00 EUR from Bo" in capsys.readouterr().out
     at_terminal(anna, "tell Bo no, the apples are for my mother", "1\ny")
     until(lambda: "apples" not in told(bo, capsys, "trades"))
@@ -93,7 +93,7 @@ def test_less_that_came_is_confirmed_and_money_goes_back_for_it(
         question, line, *_ = refused(bo, capsys, typed)
         assert question == "passby: What do you mean?"
         assert "--amount '3 pieces'" in line
-    assert run(shlex.split(line.split("  it has come")[0])[1:]) == 0
+    assert run(shlex.split(line, comments=True)[1:]) == 0
     assert bo.says(capsys, "trade", "show", "eggs")["legs"][0]["received_amount"] == 3
     until(lambda: anna.says(capsys, "trade", "show", "eggs")["legs"][0]["received"])
     told(anna, capsys, "receive eggs --money")
@@ -108,7 +108,7 @@ def test_a_price_that_is_asked_about_can_be_offered(pair: Pair, capsys: Capture)
     typed = "ask Anna if she would take 60 euros for the desk instead of 80"
     _, bid, only = refused(bo, capsys, typed)
     assert " ask " in only
-    assert run(shlex.split(bid.split("  offer a price")[0])[1:]) == 0
+    assert run(shlex.split(bid, comments=True)[1:]) == 0
     assert "You offer Anna 60.00 EUR for desk" in capsys.readouterr().out
     assert "is it dry" in told(bo, capsys, "ask desk is it dry")
 
@@ -132,7 +132,7 @@ def test_another_day_that_is_told_can_be_asked_for(pair: Pair, capsys: Capture) 
     asked = until(lambda: anna.says(capsys, "trade", "show", "firewood")["day_asked"])
     assert not asked["said"]
     assert anna.says(capsys, "trade", "show", "potatoes")["day_asked"] is None
-    assert run(shlex.split(only.split("  only a message")[0])[1:]) == 0
+    assert run(shlex.split(only, comments=True)[1:]) == 0
     assert f"{when} at 10:00 suits me" in capsys.readouterr().out
     assert "at the gate" in told(bo, capsys, "tell Anna I am at the gate at six today")
 
@@ -178,7 +178,7 @@ def test_whose_thing_it_is_and_what_it_goes_for_is_heeded(pair: Pair, capsys: Ca
     question, lend, only = refused(bo, capsys, typed)
     assert question == "passby: What do you mean?"
     assert " lend " in lend
-    assert run(shlex.split(only.split("  only a message")[0])[1:]) == 0
+    assert run(shlex.split(only, comments=True)[1:]) == 0
     until(lambda: "until Sunday evening" in told(anna, capsys, "messages"))
     told(anna, capsys, "yes please, I will take the pressure washer")
     until(lambda: "I will take" in told(bo, capsys, "messages"))
@@ -194,7 +194,7 @@ def test_a_price_that_is_told_is_shown_as_the_change_it_may_be(pair: Pair, capsy
     question, change, *_, only = refused(anna, capsys, said)
     assert question == "passby: What do you mean?"
     assert " say " in only
-    assert run(shlex.split(change.split("  change your")[0])[1:]) == 0
+    assert run(shlex.split(change, comments=True)[1:]) == 0
     assert "8.00 EUR" in told(anna, capsys, "book --own")
 
 

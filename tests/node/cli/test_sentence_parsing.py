@@ -98,7 +98,7 @@ def test_words_behind_a_command_that_can_use_them_are_no_other_deed() -> None:
         "offer travel cot, I am moving to Paris",
         "say I am back on friday",
         "request phone that was lost",
-        "find new phone",
+        "find phone charger",
     ):
         line = said.replace("find", "book")
         assert meant(said) == (line, False)

@@ -55,7 +55,7 @@ def test_of_several_each_gets_a_command_to_copy(pair: Pair, capsys: Capture) -> 
     question, *lines = refused(anna, capsys, "edit sofa --price 30EUR")
     assert question == "passby: Which sofa? “sofa” (40.00 EUR), or “sofa” (90.00 EUR)?"
     (dear,) = (line for line in lines if "90.00 EUR" in line)
-    typed = shlex.split(dear.split("  sofa")[0])
+    typed = shlex.split(dear, comments=True)
     assert typed[0] == "passby"
     assert run(typed[1:]) == 0
     assert "30.00 EUR" in capsys.readouterr().out

@@ -25,7 +25,12 @@ ADS = json.loads(Path(__file__).with_name("ads.json").read_text("utf-8"))
 
 def listing(text: str, currency: str = "EUR") -> Listing:
     rest, command = take_verb(text)
-    known = KnownHere(currency, habits_of("en", currency), people=("Jonas",), measure="us")
+    known = KnownHere(
+        currency,
+        habits_of("en-IN" if currency == "INR" else "en", currency),
+        people=("Jonas",),
+        measure="us",
+    )
     return read_listing(rest, command or "offer", NOW, known)
 
 
