@@ -24,6 +24,7 @@ from passby.node.nlu.slot_values import ARTICLES
 from passby.node.nlu.time_slots import when
 from passby.node.parsing.limits import SENTENCE_MAX
 from passby.node.parsing.word_table_loader import words
+from passby.protocol.handover_secret import is_code
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -101,7 +102,8 @@ def steps_in(text: str, around: Situation) -> list[Part]:
     around = around._replace(same=cache(around.same))
     names = {name for subject in around.subjects for name in (subject.name, subject.who)}
     awaited = [subject for subject in around.subjects if subject.steps & CODE_STEPS]
-    is_set_off = _SET_OFF.search(text) is not None
+    last_words = _SET_OFF.search(text)
+    is_set_off = last_words is not None and is_code(last_words[1].casefold().split())
     text, code, step, is_sure = split_code(
         text, names, lambda rest: _step_of(rest, awaited, around, is_set_off=is_set_off)
     )
@@ -492,7 +494,7 @@ _COMMAND_VERBS: Final = words(
 )
 
 
-_SET_OFF: Final = re.compile(r"[,:](?: [a-z]+){4}[.!]?$", re.IGNORECASE)
+_SET_OFF: Final = re.compile(r"[,:]((?: [a-z]+){4})[.!]?$", re.IGNORECASE)
 """Matches four words at the end of a sentence, after a comma or a colon."""
 
 

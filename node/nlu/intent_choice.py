@@ -142,8 +142,8 @@ def _reconciled(
     is_search = other[0] == "book" and not other[-1].startswith("--")
     if parsed.do == "rule" or (parsed.do, other[0]) == ("bid", "buy") or "--moved" in other:
         return ResolvedAction(line, reading=parsed)
-    if parsed.do == "borrow" and "--lent" in other:
-        return ResolvedAction(other, reading=parsed)  # the pattern adds that it is from an offer
+    if (parsed.do, other[0]) in _SAME_INTENT:
+        return ResolvedAction(other, reading=parsed)
     if is_search and line[0] == "request":
         options = () if "price" in parsed.values else SEARCH_FIRST
         return ResolvedAction(("request", *options, *line[1:]), reading=parsed)
@@ -174,6 +174,8 @@ def _is_likely(command: str, text: str) -> bool:
 
 SEARCH_FIRST: Final = ("--if-none", "--ask")
 """The options of `request` for "looking for a drill", which may only be meant as a search."""
+_SAME_INTENT: Final = frozenset({("borrow", "buy"), ("answer", "say"), ("say", "answer")})
+"""Pairs of the parser's intent and a pattern's command that carries out that intent too."""
 _READ_ONLY: Final = listed("book owed news matches totals pay")
 _TRADE_STEPS: Final = listed("later cancel dispute accept receive handover return")
 _OFFER_COMMANDS: Final = listed("offer give lend")

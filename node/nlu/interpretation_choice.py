@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, Final
 from passby.node.nlu.clause_splitting import ANSWERING, ASKING, EXCEPT, SAID_SURE, is_told_to
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS
 from passby.node.nlu.intent_choice import OF_THE_READER
+from passby.node.nlu.parser import PUBLISHED
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.nlu.pickup_code import CODE_STEPS
+from passby.node.parsing.listing_cues import LISTING_COMMANDS
 from passby.node.parsing.word_table_loader import words
 
 if TYPE_CHECKING:
@@ -73,6 +75,9 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
     if (first in commands and first not in _AMBIGUOUS_COMMANDS) or command not in OF_THE_READER | {
         ""
     }:
+        return []
+    is_guessed_listing = best.subject is None and command not in LISTING_COMMANDS
+    if found.is_sure and command and is_guessed_listing and best.step in PUBLISHED:
         return []
     if found.is_sure and command and best.told.is_words and command in _READ_ONLY:
         return []

@@ -102,7 +102,9 @@ def _with_listings(
     except UsageError as error:
         return ResolvedAction(resolved.line, Question.of_error(error), is_sure=resolved.is_sure)
     reading = listings[0].reading._replace(is_ad=not resolved.line)
-    is_unpriced = reading.do == "sell" and "price" not in reading.values
+    is_unpriced = reading.do == "sell" and reading.values.keys().isdisjoint(
+        ("price", "best_before")
+    )
     if is_unpriced and resolved.question and not (resolved.line and resolved.question.is_left):
         return resolved  # the 30 in "sell eggs 30" may be the price
     return ResolvedAction(resolved.line, None, reading, resolved.is_sure, listings=listings)

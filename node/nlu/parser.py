@@ -188,19 +188,7 @@ def _read(text: str, now: Now, known: KnownHere, forced_intent: str) -> ReadSent
     values = collector.values_together()
     intent, values = with_compatibility(collector.do, values, text)
     filler = frozenset(map(str.casefold, collector.idle))
-    if (intent in PUBLISHED and _PAST_TENSE_VERBS & filler) or (
-        intent in _EVENT_INTENTS and _NOT & filler
-    ):
-        # "I sold my stick" is not an offer, and "Kofi didnt pay" is not a payment
-        raise left_over(text)
-    if intent in ("repeat", "resume") and filler >= {"nobody", "came"}:
-        raise left_over("nobody came")  # the trade has to be cancelled first
-    if intent == "accept" and "first" in filler:
-        raise left_over("first")  # says whose request is accepted
-    if intent in _PAYING and "thing" not in values and _ON_LOAN & filler:
-        raise left_over(text)  # "I lent Dora 20 euro" is not a payment
-    if intent in _WANTED and _HAVING.search(text[: text.find(collector.said.get("thing", "\n"))]):
-        raise left_over(text)  # "I have a waffle iron" is not a request for one
+    _check_filler(intent, text, filler, values, collector.said)
     if (
         intent == "edit"
         and "amount" in values
@@ -228,6 +216,25 @@ def _read(text: str, now: Now, known: KnownHere, forced_intent: str) -> ReadSent
     function_words = frozenset().union(_AD_WORDS, *_FUNCTION_WORDS.values()) - _SPEAKING
     is_ad = intent in PUBLISHED and function_words.issuperset(word.casefold() for word in idle)
     return ReadSentence(intent, values, collector.said, unused, because, is_ad=is_ad)
+
+
+def _check_filler(
+    intent: str, text: str, filler: frozenset[str], values: dict[str, Any], said: dict[str, str]
+) -> None:
+    """Raise `UnclearError` if a word that was taken for filler contradicts the intent."""
+    if (intent in PUBLISHED and _PAST_TENSE_VERBS & filler) or (
+        intent in _EVENT_INTENTS and _NOT & filler
+    ):
+        # "I sold my stick" is not an offer, and "Kofi didnt pay" is not a payment
+        raise left_over(text)
+    if intent in ("repeat", "resume") and filler >= {"nobody", "came"}:
+        raise left_over("nobody came")  # the trade has to be cancelled first
+    if intent == "accept" and "first" in filler:
+        raise left_over("first")  # says whose request is accepted
+    if intent in _PAYING and "thing" not in values and _ON_LOAN & filler:
+        raise left_over(text)  # "I lent Dora 20 euro" is not a payment
+    if intent in _WANTED and _HAVING.search(text[: text.find(said.get("thing", "\n"))]):
+        raise left_over(text)  # "I have a waffle iron" is not a request for one
 
 
 def _is_service(text: str, tagged: list[Tagged]) -> bool:

@@ -113,7 +113,7 @@ def check(seller: Neighbour, buyer: Neighbour, sentence: str) -> str:
 
 def _check_received(buyer: Neighbour, lot: dict[str, Any], lot_id: str, sentence: str) -> None:
     def received() -> dict[str, Any] | None:
-        code, output, _ = typed(buyer, "book", lot_id, "--json")
+        code = typed(buyer, "book", lot_id, "--json")[0]
         return Session(buyer.path, as_json=True).get(f"/v1/lots/{lot_id}") if not code else None
 
     theirs = until(received)
@@ -123,7 +123,7 @@ def _check_received(buyer: Neighbour, lot: dict[str, Any], lot_id: str, sentence
             field,
             theirs,
         )
-    assert theirs["amount"] == lot["amount"], (sentence, theirs)
+    assert theirs["listed"] == lot["amount"], (sentence, theirs)
     assert all(is_same(value, theirs["price"][key]) for key, value in lot["price"].items()), (
         sentence
     )

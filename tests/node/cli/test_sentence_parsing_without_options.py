@@ -60,7 +60,7 @@ def test_of_several_each_gets_a_command_to_copy(pair: Pair, capsys: Capture) -> 
     assert run(typed[1:]) == 0
     assert "30.00 EUR" in capsys.readouterr().out
     assert "“drill”" in refused(anna, capsys, "close drill")[0]
-    assert "“sofa” is no longer on offer" in at_terminal(anna, "delete sofa", "1")
+    assert "“sofa” is no longer on offer" in at_terminal(anna, "delete sofa", "1\ny")
     told(anna, capsys, "delete sofa")
 
 

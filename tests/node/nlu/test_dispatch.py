@@ -51,9 +51,9 @@ def test_a_line_has_each_value_that_was_said(said: str, line: str) -> None:
 
 def test_the_user_chooses_if_the_parser_and_a_pattern_disagree() -> None:
     with pytest.raises(CommandSuggestionError) as asked:
-        line_of(["the", "vase", "arrived", "in", "pieces"], NOWHERE)
-    assert (asked.value.line[0], asked.value.other[0]) == ("dispute", "receive")
-    assert [line.split()[1] for line in asked.value.hint.splitlines()] == ["dispute", "receive"]
+        line_of(["kim", "bought", "the", "kayak"], NOWHERE)
+    assert (asked.value.line[0], asked.value.other[0]) == ("close", "receive")
+    assert [line.split()[1] for line in asked.value.hint.splitlines()] == ["close", "receive"]
 
 
 @pytest.mark.parametrize(

@@ -48,10 +48,10 @@ def listing(text: str, currency: str = "EUR") -> Listing:
         ("sell a stool for a fiver", "stool | 1 pc | 5.00 EUR", ""),
         ("sell cot, was 120 new, now 35", "cot | 1 pc | 35.00 EUR", "was 120 new"),
         ("sell lamp, was 80 euro", "lamp, was 80 euro | 1 pc", ""),
-        ("sell jam 3 euro best before 15 March", "jam | 1 pc | 3.00 EUR | best before 2027-03-15", ""),
+        ("give jam best before 15 March", "jam | 1 pc | free | best before 2027-03-15", ""),
         ("sell buns 1,20 das Stück, 24 da", "buns | 24 pc | 1.20 EUR each, 28.80 EUR for all", ""),
         ("sell 2 kg 500 g of flour for 3 euro", "flour | 2.5 kg | 3.00 EUR for all", ""),
-        ("sell piano 90 euro, from 4 January", "piano | 1 pc | 90.00 EUR | Mon 2027-01-04 - 2027-01-18", ""),
+        ("sell cot 9€, from 4 January", "cot | 1 pc | 9.00 EUR | Mon 2027-01-04 - 2027-01-18", ""),
         ("donne canapé 2 places", "canapé 2 places | 1 pc | free", ""),
         ("presto escalera gratis", "escalera | 1 pc | free | lent", ""),
         ("lend drill free, 30 deposit", "drill | 1 pc | free | lent", "Deposit: 30.00 EUR"),
@@ -135,7 +135,7 @@ def test_each_answer_to_a_question_can_be_published(text: str, minors: list[int]
 
 
 def outcome(case: dict) -> str:
-    """Return whether an ad's kind, title, price and amount are right, or whether nothing is published."""
+    """Return whether an ad's kind, title, price and amount are right, or nothing is published."""
     action = meant(case["words"].split(), (), NOW, KnownHere())
     if not action.listings or not action.is_sure:
         return "asked"
