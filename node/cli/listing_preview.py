@@ -90,20 +90,22 @@ def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None
     price, unit, zone = lot.get("price"), Unit(lot["unit"]), local_zone()
     if price is None or price.get("knots") or lot.keys() & {"cell", "carry_to", "swap", "pictures"}:
         return None
-    options: list[tuple[str, str | None]] = [("title", lot["name"])]
+    options: dict[str, str | None] = {"title": lot["name"]}
     with use_catalogue(None), use_formats(None):  # options are read in English
         if not is_single(lot):
-            options.append(("amount", show_amount(TypedAmount(lot["amount"], unit))))
+            options["amount"] = show_amount(TypedAmount(lot["amount"], unit))
         if price["minor"] != ANY_PRICE_MINOR:
-            options.append(("price", show_price(price_from(price), unit, 0)))
+            options["price"] = show_price(price_from(price), unit, 0)
         if lot.get("per_person"):
-            options.append(("per-person", show_amount(TypedAmount(lot["per_person"], unit))))
+            options["per-person"] = show_amount(TypedAmount(lot["per_person"], unit))
         if lot.get("window"):
-            options.append(("window", show_window(Window(**lot["window"]), zone)))
+            options["window"] = show_window(Window(**lot["window"]), zone)
         if lot.get("lent_s"):
-            options.append(("lend", show_span(lot["lent_s"] * 1000)))
-        moments = ((name, lot.get(f"{name.replace('-', '_')}_ms")) for name in _TIME_OPTIONS)
-        options += [(name, show_until(at_ms, zone)) for name, at_ms in moments if at_ms]
-        options.append(("every", every_said(every_s).removeprefix("every ") if every_s else None))
-    options += [*(("fits", model) for model in lot.get("fits", ())), ("text", lot.get("text"))]
-    return [lot["side"], *(f"--{name}={value}" for name, value in options if value)]
+            options["lend"] = show_span(lot["lent_s"] * 1000)
+        for name in _TIME_OPTIONS:
+            at_ms = lot.get(f"{name.replace('-', '_')}_ms")
+            options[name] = at_ms and show_until(at_ms, zone)
+        options["every"] = every_said(every_s).removeprefix("every ") if every_s else None
+    options["text"] = lot.get("text")
+    arguments = [f"--{name}={value}" for name, value in options.items() if value]
+    return [lot["side"], *arguments, *(f"--fits={model}" for model in lot.get("fits", ()))]

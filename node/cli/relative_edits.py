@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -16,6 +16,13 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from passby.node.cli.framework import F, Session
     from passby.node.parsing.json_value import Json
+
+_ALTERNATIVES: Final = [
+    ["price", "unit_price", "price_by"],
+    ["amount", "amount_by"],
+    ["until", "extend"],
+]
+"""Groups of options that set the same field."""
 
 
 def relative_options(function: F) -> F:
@@ -36,11 +43,7 @@ def relative_changes(session: Session, lot: Json, options: dict[str, Any]) -> Js
     Raises:
         UsageError: a value is invalid, or two options set the same field.
     """
-    for group in (
-        ("price", "unit_price", "price_by"),
-        ("amount", "amount_by"),
-        ("until", "extend"),
-    ):
+    for group in _ALTERNATIVES:
         if len(used := [name for name in group if options.get(name)]) > 1:
             first, second, *__ = (f"--{name.replace('_', '-')}" for name in used)
             raise UsageError(_("Give either {first} or {second}.", first=first, second=second))

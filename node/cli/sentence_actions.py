@@ -77,7 +77,7 @@ def last_line(
         line = choices[0][1] if part["sure"] else chosen_line(session, question, choices)
         if line[:2] == ["trade", "show"]:
             session.note(_("Nothing is recorded by this. So it stands:"))
-        is_seen = not part["sure"] and line[0] in ("say", "ask")
+        is_seen = not part["sure"] and line[0] in {"say", "ask"}
         _print_ignored_words(
             session, [remark for remark in parsed["besides"] if remark in part["words"]], line
         )

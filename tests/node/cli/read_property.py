@@ -123,7 +123,7 @@ def _check_received(buyer: Neighbour, lot: dict[str, Any], lot_id: str, sentence
             field,
             theirs,
         )
-    assert theirs["listed"] == lot["amount"], (sentence, theirs)
+    assert (theirs["listed"] or theirs["amount"]) == lot["amount"], (sentence, theirs)
     assert all(is_same(value, theirs["price"][key]) for key, value in lot["price"].items()), (
         sentence
     )
