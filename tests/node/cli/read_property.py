@@ -139,7 +139,14 @@ def check_all(folder: Path, sentences: Iterable[str]) -> Counter[str]:
         for name in ("guitar", "drill", "muffins", "toaster", "pram", "lamp", "tent"):
             assert bo.code("offer", "--title", name, "--price", "20EUR") == 0
         until(lambda: "tent" in typed(anna, "book")[1])
-        return Counter(check(anna, bo, sentence) for sentence in sentences)
+        outcomes, failures = Counter(), []
+        for sentence in sentences:
+            try:
+                outcomes[check(anna, bo, sentence)] += 1
+            except AssertionError as error:
+                failures.append(f"{sentence}: {error}"[:600])
+    assert not failures, "\n".join(failures)
+    return outcomes
 
 
 if __name__ == "__main__":
