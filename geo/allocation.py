@@ -126,6 +126,9 @@ class TakenAmount(NamedTuple):
 def takes(wanted: int, gains: Mapping[bytes, Mapping[int, int]]) -> tuple[int, list[TakenAmount]]:
     """Choose how much to take from each offer so that the buyer's total gain is highest.
 
+    Of plans with the same gain, the one with the largest quantity wins. A buyer whose limit equals
+    the asking price gains the same from every quantity, and still wants the full amount.
+
     Args:
         wanted: the maximum total quantity to take.
         gains: for each offer ID, the buyer's gain from each possible quantity. Quantities without a
@@ -147,7 +150,7 @@ def takes(wanted: int, gains: Mapping[bytes, Mapping[int, int]]) -> tuple[int, l
                 ):
                     next_best[total] = (gained + gain, (*chosen, TakenAmount(lot, amount)))
         best = next_best
-    taken = min(best, key=lambda taken: (-best[taken][0], taken))
+    taken = min(best, key=lambda taken: (-best[taken][0], -taken))
     gained, chosen = best[taken]
     return gained, list(chosen)
 

@@ -362,6 +362,10 @@ def _lot(
         except LocalError as error:
             query = {"side": "offer", "own": 0, "limit": 2}
             offers = found_otherwise(session, " ".join(words), query)
+            if error.exit_code == Exit.REFUSED and not offers and not is_id(words[0]):
+                line = session.line(f"request {'--borrow ' * is_lent}{shell_text(words)}")
+                request_hint = _("To post a request: {command}", command=line)
+                error.hint = f"{_(error.hint)}\n{request_hint}".strip()
             if error.exit_code != Exit.REFUSED or not offers or (is_sure and offers[1:]):
                 raise
     if offers[1:]:

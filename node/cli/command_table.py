@@ -118,7 +118,7 @@ UNLISTED: Final = {
 PREVIEWED: Final = frozenset(
     {"offer", "give", "lend", "request", "swap", "edit", "close", "pause", "resume", "repeat"}
     | {"buy", "bid", "quote", "counter", "accept", "cancel", "later", "handover", "receive"}
-    | {"return", "pay", "refund", "dispute", "rate"}
+    | {"return", "pay", "refund", "dispute", "rate", "propose", "vouch"}
 )
 """Commands that publish or commit. Given free text, they show a preview first, unless `--yes`."""
 

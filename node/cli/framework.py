@@ -26,6 +26,7 @@ from passby.node.home.data_directory import Home, default_path, told_by_environm
 from passby.node.home.shell_quoting import shell_path
 from passby.node.i18n.catalogue import ENGLISH
 from passby.node.manifest import CommandHook, manifests
+from passby.node.parsing.ids import is_id
 from passby.node.parsing.region import Region
 from passby.node.parsing.typed_text import check_decodable, check_length
 from passby.protocol.errors import Exit, LocalError, UsageError
@@ -175,6 +176,8 @@ class Command(LocalisedCommand):
     """A click command whose help ends with usage examples."""
 
     examples: tuple[str, ...] = ()
+    is_previewed = False
+    """Whether the command asks for confirmation if it is given free text. See `previewed`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse the arguments, saving them under `TYPED` so that hints can repeat the command.
@@ -192,12 +195,38 @@ class Command(LocalisedCommand):
                 check_length(text)
                 if not (takes_paths and isinstance(parameter, click.Argument)):
                     check_decodable(text)
+        if self.is_previewed and UNSEEN not in ctx.meta and self._has_free_text(ctx):
+            from passby.node.cli.sentence_confirmation import show_first
+
+            show_first(is_needed="--yes" not in ctx.meta[TYPED])
         return unparsed
+
+    def _has_free_text(self, ctx: click.Context) -> bool:
+        """Return whether any positional argument is a word, as opposed to an id."""
+        names = (one.name or "" for one in self.params if isinstance(one, click.Argument))
+        values = (ctx.params.get(name) or () for name in names)
+        words = (word for value in values for word in ([value] if type(value) is str else value))
+        return not all(is_id(str(word).rstrip("…")) for word in words)
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the epilogue and the usage examples below the options."""
         super().format_epilog(ctx, formatter)
         _write_examples(self.examples, formatter)
+
+
+def previewed(command: Command) -> Command:
+    """Make a command preview its requests when it is given free text, and give it `--yes`."""
+    command.is_previewed = True
+    if not any("--yes" in parameter.opts for parameter in command.params):
+        help_text = "Do not ask for confirmation."
+        option = click.Option(["--yes"], is_flag=True, expose_value=False, help=help_text)
+        command.params.insert(-2, option)  # before --json and --home
+    return command
+
+
+def has_yes() -> bool:
+    """Return whether the current command was given `--yes`."""
+    return "--yes" in click.get_current_context().meta.get(TYPED, ())
 
 
 def _without_home(args: list[str]) -> tuple[str, ...]:

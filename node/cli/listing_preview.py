@@ -14,7 +14,19 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from passby.node.parsing.json_value import Json
 
-_TIME_OPTIONS: Final = ("until", "best-before", "trusted-until")
+_TIME_OPTIONS: Final = {
+    "until_ms": "until",
+    "best_before_ms": "best-before",
+    "trusted_until_ms": "trusted-until",
+    "needed_until_ms": "needed-by",
+}
+_AMOUNT_FIELDS: Final = ("per_person", "per_day", "minimum", "step")
+_TEXT_FIELDS: Final = ("brand", "condition", "gtin", "category", "text")
+_LIST_FIELDS: Final = ("fits", "pay")
+_FIELDS_WITH_OPTIONS: Final = frozenset(
+    {"side", "name", "unit", "amount", "price", "window", "lent_s", "radius_m"}
+    | {*_TIME_OPTIONS, *_AMOUNT_FIELDS, *_TEXT_FIELDS, *_LIST_FIELDS}
+)
 
 
 def listing_fields(lot: Json, every_s: int | None = None) -> list[tuple[str, str]]:
@@ -48,6 +60,8 @@ def listing_fields(lot: Json, every_s: int | None = None) -> list[tuple[str, str
         (_("trusted only until"), time("trusted_until_ms")),
         (_("place"), formatting.place(lot["cell"]) if lot.get("cell") else ""),
         (_("destination"), formatting.place(lot["carry_to"]) if lot.get("carry_to") else ""),
+        (_("radius"), formatting.distance(lot["radius_m"]) if lot.get("radius_m") else ""),
+        (_("paid by"), text("pay")),
         (_("fits"), text("fits")),
         (_("brand"), text("brand")),
         (_("condition"), text("condition")),
@@ -75,8 +89,8 @@ def _price(lot: Json) -> str:
 def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None:
     """Return a command line that publishes `lot` without parsing a sentence.
 
-    Returns None if options can't express the listing exactly: it has no price yet, a falling price
-    or a place, whose name is no longer known.
+    Returns None if options can't express the listing exactly, for example because it has no price
+    yet, a falling price, or a place whose name is no longer known.
     """
     from passby.node.parsing.amounts import TypedAmount, show_amount
     from passby.node.parsing.prices import show_price
@@ -88,7 +102,7 @@ def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None
     from passby.protocol.units import Unit
 
     price, unit, zone = lot.get("price"), Unit(lot["unit"]), local_zone()
-    if price is None or price.get("knots") or lot.keys() & {"cell", "carry_to", "swap", "pictures"}:
+    if price is None or price.get("knots") or lot.keys() - _FIELDS_WITH_OPTIONS:
         return None
     options: dict[str, str | None] = {"title": lot["name"]}
     with use_catalogue(None), use_formats(None):  # options are read in English
@@ -96,16 +110,17 @@ def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None
             options["amount"] = show_amount(TypedAmount(lot["amount"], unit))
         if price["minor"] != ANY_PRICE_MINOR:
             options["price"] = show_price(price_from(price), unit, 0)
-        if lot.get("per_person"):
-            options["per-person"] = show_amount(TypedAmount(lot["per_person"], unit))
+        for field in filter(lot.get, _AMOUNT_FIELDS):
+            options[field.replace("_", "-")] = show_amount(TypedAmount(lot[field], unit))
         if lot.get("window"):
             options["window"] = show_window(Window(**lot["window"]), zone)
         if lot.get("lent_s"):
             options["lend"] = show_span(lot["lent_s"] * 1000)
-        for name in _TIME_OPTIONS:
-            at_ms = lot.get(f"{name.replace('-', '_')}_ms")
-            options[name] = at_ms and show_until(at_ms, zone)
+        for field in filter(lot.get, _TIME_OPTIONS):
+            options[_TIME_OPTIONS[field]] = show_until(lot[field], zone)
         options["every"] = every_said(every_s).removeprefix("every ") if every_s else None
-    options["text"] = lot.get("text")
+    options["radius"] = f"{lot['radius_m']}m" if "radius_m" in lot else None
+    options |= {field: lot.get(field) for field in _TEXT_FIELDS}
     arguments = [f"--{name}={value}" for name, value in options.items() if value]
-    return [lot["side"], *arguments, *(f"--fits={model}" for model in lot.get("fits", ()))]
+    repeated = [f"--{field}={value}" for field in _LIST_FIELDS for value in lot.get(field, ())]
+    return [lot["side"], *arguments, *repeated]

@@ -170,8 +170,9 @@ def read_lot(
     every_s = sentence.every_s if side == "offer" else None
     if given.get("every"):
         every_s = interval_option(given["every"])
+    lot = {key: value for key, value in lot.items() if value is not None}
     return TypedLot(
-        cut_to_length({key: value for key, value in lot.items() if value is not None}),
+        lot if given["amount"] else cut_to_length(lot),  # `--amount` sets the unit, for scripts
         every_s,
         (*sentence.notes, *loan_notes(side, sentence)),
         sentence.is_lent or bool(given.get("borrow")),

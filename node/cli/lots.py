@@ -18,6 +18,7 @@ from passby.node.cli.framework import (
     clean,
     command,
     command_hooks,
+    has_yes,
     run_instead,
 )
 from passby.node.cli.lot_input import (
@@ -315,7 +316,7 @@ def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
 
 
 def close_if_sure(session: Session, lot: str) -> None:
-    """Ask the user for confirmation, then permanently close the listing with the id `lot`.
+    """Permanently close the listing with the id `lot`, after confirmation or with `--yes`.
 
     Raises:
         UsageError: the session is not interactive.
@@ -323,9 +324,10 @@ def close_if_sure(session: Session, lot: str) -> None:
     """
     name = clean(session.get(f"/v1/lots/{lot}")["name"] or "?")
     question = _("Take “{name}” off the market for good?", name=name)
-    if not session.can_ask:
-        raise UsageError(question, session.line(f"close {formatting.short(lot)}"))
-    agree(question)
+    if not has_yes():
+        if not session.can_ask:
+            raise UsageError(question, session.line(f"close {formatting.short(lot)}"))
+        agree(question)
     _close(session, lot)
 
 
@@ -439,10 +441,11 @@ def post_lot(
         session: the current CLI invocation.
         side: "offer" or "request".
         price: the value of `--price`, or None to take the price from the sentence.
-        given: the other option values, with the sentence's words under `name`.
+        given: the other option values, with the sentence's words under `name` and any default
+            listing fields under `defaults`.
         otherwise: the price text to use if none is given. If None, the user is asked for a price.
         lend: whether the listing is a loan, or None to infer that from the sentence.
-        more: returns default values for further fields. It is called only after parsing succeeds.
+        more: returns default values for further fields. It is called only after confirmation.
 
     Raises:
         RefusedError: the node rejected the listing.
@@ -459,9 +462,10 @@ def post_lot(
         _ask_if_recalled(session, lot, given)
     if photos := given.get("photo"):
         lot["pictures"] = taken_photos(session, photos)
+    lot = {**given.get("defaults", {}), **lot}
+    confirm_listings(session, [(lot, every_s)])
     if more is not None:
         lot = {**more(), **lot}
-    confirm_listings(session, [(lot, every_s)])
     (result,) = session.post("/v1/lots", {"lots": [lot]})["results"]
     if "error" in result:
         error = result["error"]

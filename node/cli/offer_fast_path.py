@@ -67,10 +67,12 @@ def offered_at_once(args: list[str]) -> int | None:
     try:
         node = Client(Home.open(path), "", args)
         with use_formats(Region.in_home(path)):
-            parsed = node.call("POST", "/v1/read", body={"words": " ".join(words)})
+            parsed = node.call("POST", "/v1/read", body={"words": " ".join(words), "steps": True})
         lot = parsed.get("lot")
         if not lot or "price" not in lot or parsed["has_borrowed"] or "more" in parsed:
             return None
+        if parsed.get("steps"):
+            return None  # the sentence may be about an open bid or trade
         notices = node.call("GET", "/v1/maker-notices")["notices"]
         if any(notice["kind"] == "recall" for notice in notices):
             return None  # the full CLI asks whether this is the recalled item

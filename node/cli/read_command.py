@@ -25,7 +25,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from passby.node.parsing.datetime_grammar import Now
 
-_DRY_RUN_COMMANDS: Final = PREVIEWED | {"say", "ask", "answer", "propose", "ride"}
+_DRY_RUN_COMMANDS: Final = PREVIEWED | {"say", "ask", "answer", "ride"}
 """The commands that change nothing except through the API, and so can be stopped in time."""
 
 
@@ -42,6 +42,9 @@ def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -
     If a word may change the meaning but fits no field, or the sentence has two meanings, you see
     the question that passby would ask.
     """
+    if not "".join(words).strip():
+        context = click.get_current_context()
+        raise click.MissingParameter(ctx=context, param=context.command.params[0])
     parsed = heard(session, words, now=None if now is None else _reference_time(now), steps=True)
     if now is None and session.is_running:
         parsed |= _planned(session, list(words))
@@ -57,14 +60,17 @@ def _planned(session: Session, words: list[str]) -> dict[str, Any]:
     home = ["--home", str(session.told)] if session.told else []
     if words[0] == "read":
         return {}
+    line = words  # a sentence with several steps runs them while it is being resolved
     try:
         silent = io.StringIO()
         with dry_run(), root.scope(cleanup=False), redirect_stdout(silent), redirect_stderr(silent):
             name, __, arguments = root.command.resolve_command(root, [*words, "--yes", *home])
             if name in _DRY_RUN_COMMANDS:
-                run_line(session, [name, *arguments])
+                line = [name, *arguments]
+                run_line(session, line)
     except PlannedRequestError as planned:
         result: dict[str, Any] = {"request": {"path": planned.path, "body": planned.body}}
+        result["command"] = [word for word in line if word not in ("--yes", *home)]
         if shown := preview_of(session, planned.path, planned.body):
             fields = [[label, value] for label, value in shown.fields if value]
             result["preview"] = {"question": shown.question, "fields": fields}
@@ -107,6 +113,10 @@ def _lines(session: Session, parsed: dict[str, Any]) -> list[str]:
         ]
     if error := parsed.get("error"):
         return [clean(line) for line in (error["message"], *error["hint"].splitlines())]
+    if request:
+        return [
+            _("passby would run: {command}", command=session.line(shlex.join(parsed["command"])))
+        ]
     if parts := parsed.get("steps"):
         return [line for part in parts for line in choice_lines(session, choices_of(part))]
     if "question" in parsed and (parsed.get("hint") or "line" not in parsed):

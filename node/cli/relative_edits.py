@@ -78,12 +78,7 @@ def _price(session: Session, current: Json, options: dict[str, Any]) -> Json:
         )
     if sign and current.get("knots"):
         raise UsageError(_("This price changes over time. Set a new one with --price."))
-    return {
-        "minor": minor,
-        "per_amount": current["per_amount"],
-        "currency": typed.currency,
-        "knots": [],
-    }
+    return {**current, "minor": minor, "currency": typed.currency, "knots": []}
 
 
 def _signed(text: str) -> tuple[int, str]:

@@ -12,6 +12,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean
 from passby.node.cli.render_lots import price_of
+from passby.node.cli.sentence_confirmation import Preview, show_as
 from passby.node.nlu.phrase_matcher import plain
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -117,10 +118,12 @@ def reprice_all(session: Session, percent: Fraction, *, yes: bool) -> None:
     ]
     table = formatting.table(["what", f">{_('old price')}", f">{_('new price')}"], rows, squeeze=0)
     count = formatting.count(len(changes), "offer")
+    question = _("Change the price of {offers}?", offers=count)
+    show_as(Preview(question, [(name, f"{old} → {new}") for name, old, new in rows]))
     is_previewed = session.can_ask and not yes
     if is_previewed:
         click.echo("\n".join(table))
-        agree(_("Change the price of {offers}?", offers=count))
+        agree(question)
     results = []
     try:
         for lot, price in changes:

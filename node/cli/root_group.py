@@ -18,9 +18,8 @@ import click
 
 from passby.node.cli.command_suggestions import MEANT, OPTIONS, better_hint
 from passby.node.cli.command_table import COMMANDS, DAILY, FURTHER, PREVIEWED, SUMMARIES, UNLISTED
-from passby.node.cli.framework import LocalisedCommand, Session, clean, home_option
+from passby.node.cli.framework import LocalisedCommand, Session, clean, home_option, previewed
 from passby.node.cli.sentence_routing import (
-    has_free_text,
     is_sentence,
     line_of,
     line_to_run,
@@ -51,9 +50,6 @@ SHELL_WORDS: Final = frozenset({"passby", "chmod", "sudo", "kill", "pip"})
 """First words that mark a hint as a shell command, which must not be capitalised."""
 INTERRUPTED: Final = 130
 """Exit code after Ctrl-C or a declined prompt: 128 + SIGINT, as in shells."""
-_YES_OPTION: Final = click.Option(
-    ["--yes"], is_flag=True, expose_value=False, help="Do not ask for confirmation."
-)
 
 
 class Commands(LocalisedCommand, click.Group):
@@ -73,11 +69,9 @@ class Commands(LocalisedCommand, click.Group):
         is_feature = "." in module_name
         module = import_module(module_name if is_feature else f"passby.node.cli.{module_name}")
         command = getattr(module, f"{cmd_name}_command")
-        if not isinstance(command, click.Command):
-            return None
-        if cmd_name in PREVIEWED and not any("--yes" in param.opts for param in command.params):
-            command.params.insert(-2, _YES_OPTION)  # before --json and --home
-        return command
+        if cmd_name in PREVIEWED:
+            previewed(command)
+        return command if isinstance(command, click.Command) else None
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -96,10 +90,6 @@ class Commands(LocalisedCommand, click.Group):
             args = last_line(session, args, {*COMMANDS, *UNLISTED}, line_to_run)
         elif args[0] != "read":  # `read` takes its sentence unparsed
             args = line_to_run(args, home)
-            if args[0] in PREVIEWED and has_free_text(args) and "--yes" not in args:
-                from passby.node.cli.sentence_confirmation import show_first
-
-                show_first()
         if args[0] == "help":
             click.echo(ctx.get_help())
             ctx.exit()

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import click
 
+from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.framework import TYPED, UNSEEN, agree, clean
 from passby.node.cli.listing_preview import listing_arguments, listing_fields
@@ -26,7 +27,9 @@ if TYPE_CHECKING:
     from passby.node.cli.framework import Session
     from passby.node.parsing.json_value import Json
 
-_PATH_PATTERN: Final = re.compile(r"/v1/(\w+)(?:/(\w+)/(\w+))?")
+_PATH_PATTERN: Final = re.compile(r"/v1/([\w-]+)(?:/(\w+)/(\w+))?")
+_WHOLE_COMMAND: Final = "passby.preview"
+"""Key in click's `Context.meta` for the preview that `show_as` has set."""
 _RATEABLE_STATES: Final = frozenset({"IN_CUSTODY", "DELIVERED", "SETTLED", "RETURNED"})
 
 
@@ -50,8 +53,14 @@ def show_first(*, is_needed: bool = True) -> None:
     click.get_current_context().meta[UNSEEN] = _confirm_request if is_needed else None
 
 
+def show_as(preview: Preview) -> None:
+    """Set the preview of a command that sends several requests, for `passby read` to report."""
+    click.get_current_context().meta[_WHOLE_COMMAND] = preview
+
+
 def _confirm_request(session: Session, path: str, body: Json) -> None:
-    if preview := preview_of(session, path, body):
+    # A proposal is confirmed with the exact terms that the node returns: see `post_as_seen`.
+    if path != "/v1/trades" and (preview := preview_of(session, path, body)):
         confirm(preview)
 
 
@@ -108,6 +117,9 @@ def preview_of(session: Session, path: str, body: Json) -> Preview | None:
     Returns None if the request changes nothing that other people see, or if its command has a
     prompt of its own.
     """
+    whole: Preview | None = click.get_current_context().meta.get(_WHOLE_COMMAND)
+    if whole is not None:
+        return whole
     path_match = _PATH_PATTERN.fullmatch(path)
     resource, object_id, step = path_match.groups("") if path_match else ("", "", "")
     match resource, step:
@@ -119,7 +131,11 @@ def preview_of(session: Session, path: str, body: Json) -> Preview | None:
             ctx = click.get_current_context()
             line = shlex.join([*ctx.command_path.split(), *ctx.meta[TYPED]])
             return Preview(_("Run this command?"), [(_("command"), clean(line))])
-        case "trades", _ if step:
+        case "own-notices", "":
+            return _maker_notice(body)
+        case "trades", "":
+            return _proposal(session, body)
+        case "trades", _:
             return _trade_step(session.get(f"/v1/trades/{object_id}"), step, body)
         case "threads", "say":
             thread = session.get(f"/v1/threads/{object_id}")
@@ -131,6 +147,36 @@ def preview_of(session: Session, path: str, body: Json) -> Preview | None:
             return _refusal(session, object_id)
         case _:
             return None
+
+
+def _maker_notice(body: Json) -> Preview:
+    fields = [
+        (_("kind"), body["kind"].replace("_", "-")),
+        ("GTIN", body.get("gtin", "")),
+        (_("batch"), clean(body.get("batch", ""))),
+        (_("serial numbers"), clean("..".join(map(str, body.get("serials", ()))))),
+        (_("message"), clean(body["text"])),
+    ]
+    return Preview(_("Publish this notice?"), fields)
+
+
+def _proposal(session: Session, body: Json) -> Preview:
+    quotes = session.get("/v1/quotes")["quotes"] if "quote" in body else []
+    quote = next((one for one in quotes if one["id"].startswith(body["quote"])), None)
+    parts = [(_("item"), part) for part in (quote or body, *body.get("more", ()))]
+    fields = []
+    for label, part in (*parts, *((_("in exchange for"), one) for one in body.get("given", ()))):
+        if "lot" not in part:
+            continue  # an expired quote, which the node will report
+        lot = session.get(f"/v1/lots/{part['lot']}")
+        (terms,) = seen_in_lot(lot, part.get("amount", lot["remaining"]), formatting.now_ms())
+        total = formatting.money(part.get("total_minor", terms["total_minor"]), terms["currency"])
+        fields += [
+            (label, much_of(lot | {"amount": terms["amount"]}, is_named=True)),
+            (_("from"), "" if lot["own"] else formatting.who(lot["author_name"], lot["author"])),
+            (_("total"), "" if body.get("even") else total),
+        ]
+    return Preview(_("Send this request?"), [*fields, (_("message"), clean(body.get("text", "")))])
 
 
 def _refusal(session: Session, bid_id: str) -> Preview | None:
@@ -196,7 +242,8 @@ def _trade_step(trade: Json, step: str, body: Json) -> Preview | None:
     question = _step_question(trade, step, body)
     if not question:
         return None
-    minor = body.get("amount_minor", sum(leg["total_minor"] or 0 for leg in legs))
+    totals = (_price_if_accepted(leg) if step == "accept" else leg["total_minor"] for leg in legs)
+    minor = body.get("amount_minor", sum(total or 0 for total in totals))
     amount = {"amount": body["amount"]} if "amount" in body else {}
     has_price = minor and step in ("accept", "queue", "paid", "pay", "refund")
     fields = [
@@ -208,6 +255,12 @@ def _trade_step(trade: Json, step: str, body: Json) -> Preview | None:
         (_("message"), clean(body.get("text") or body.get("reason") or "")),
     ]
     return Preview(question, fields)
+
+
+def _price_if_accepted(leg: Json) -> int:
+    """Return the total for one item of a proposal, allowing for a later reduction of its price."""
+    proposed: int = leg["total_minor"] or 0
+    return proposed if leg["now_minor"] is None else min(proposed, int(leg["now_minor"]))
 
 
 def _step_question(trade: Json, step: str, body: Json) -> str:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 import re
-from itertools import dropwhile
 from typing import TYPE_CHECKING, Final
 
 from passby.node.cli.command_suggestions import (
@@ -26,7 +25,6 @@ from passby.node.cli.command_suggestions import (
 from passby.node.cli.command_table import COMMANDS, UNLISTED
 from passby.node.cli.file_arguments import file_typed
 from passby.node.cli.framework import Session
-from passby.node.parsing.ids import is_id
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -66,15 +64,6 @@ def is_sentence(args: list[str]) -> bool:
         return not (first in ALIASES and _has_id(args))
     is_exact = "--json" in args or _options(args[end:]) - SAID_BESIDES or _has_id(args)
     return first in _SENTENCE_COMMANDS and not is_exact
-
-
-def has_free_text(line: list[str]) -> bool:
-    """Return whether a command line has words that need parsing, and not just ids and options."""
-    arguments = list(dropwhile(_LEADING_FLAGS.__contains__, line[1:]))
-    return not all(is_id(word.rstrip("…")) for word in arguments[: words_end(arguments)])
-
-
-_LEADING_FLAGS: Final = frozenset({"--said", "--if-none", "--money", "--lent", "--asked", "--ask"})
 
 
 def line_to_run(args: list[str], home: Path | None) -> list[str]:

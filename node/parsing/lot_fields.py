@@ -6,6 +6,7 @@ field's `kind`. `protocol.payloads` defines the values that the fields can have 
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 if TYPE_CHECKING:
@@ -65,6 +66,12 @@ FIELDS: Final = (
 
 The name, amount, unit and price are handled separately, as are the photos and the linked item.
 """
+RIDE_NAME: Final = re.compile(
+    r"\b(?:ride|lift|seat|carpool|\w*fahrt|mitfahr\w*|sitzplatz|rit|meerijden|zitplaats|trajet"
+    r"|covoiturage|place|viaje|plaza)s?\b",
+    re.IGNORECASE,
+)
+"""Matches words in a listing's name that indicate a ride for people rather than goods."""
 COLUMNS: Final = tuple(dict.fromkeys(field.column for field in FIELDS if field.column))
 MOMENTS: Final = tuple(field.name for field in FIELDS if field.kind == "moment")
 

@@ -12,7 +12,7 @@ from passby.node.parsing.amount_words import PACKS
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.compatibility import compatible_models
 from passby.node.parsing.datetime_grammar import Span
-from passby.node.parsing.lot_fields import terms_json
+from passby.node.parsing.lot_fields import RIDE_NAME, terms_json
 from passby.node.parsing.numbers import DIGITS
 from passby.node.parsing.offer_edits import LotFacts, TypedChange
 from passby.node.parsing.sentence_money import take_falling
@@ -108,6 +108,8 @@ def lot_of_sentence(
         "best_before_ms": sentence.best_before_ms,
         **said_besides(side, sentence, cell_of, has_place=has_place, has_way=has_way),
     }
+    if lot.get("carry_to") and amount.unit is Unit.PIECE and RIDE_NAME.search(lot["name"]):
+        lot["unit"] = Unit.SEAT.value  # as the node would publish it
     if side == "offer" and sentence.is_lent:
         lot["lent_s"] = sentence.lent_s or LENT_FOR_S
     return {key: value for key, value in lot.items() if value is not None}

@@ -230,3 +230,8 @@ def test_every_suggestion_can_be_proposed_and_nothing_is_left_that_fits(
     assert min(left.values()) >= 0
     for match, _ in told:
         assert min(left[match.offer.id], left[match.request.id]) < match.offer.step
+
+
+def test_equal_gains_fill_the_whole_wish() -> None:
+    lot = hash_of("eggs")
+    assert takes(12, {lot: dict.fromkeys(range(1, 13), 1)})[1][0].amount == 12

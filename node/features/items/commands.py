@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from passby.node.cli.command_suggestions import or_list, words_end
-from passby.node.cli.framework import CommandGroup, Session, clean, command
+from passby.node.cli.framework import CommandGroup, Session, clean, command, previewed
 from passby.node.cli.lot_input import KnownItem, has_best_before, read_words
 from passby.node.cli.lots import lot_options, offer_options, post_lot
 from passby.node.cli.option_parsers import amount_option, in_unit
@@ -86,6 +86,7 @@ _anyway_option = click.option(
 )
 
 
+@previewed
 @command("offer", "passby thing offer drill 20 euro", "passby thing offer oil 200 ml for 3 euro")
 @click.argument("thing", nargs=-1, required=True, metavar="THING PRICE")
 @offer_options
@@ -103,6 +104,7 @@ def thing_offer(
     _publish_offer(session, thing, price, given, otherwise=None)
 
 
+@previewed
 @command("give", "passby thing give old chair")
 @click.argument("thing", nargs=-1, required=True)
 @offer_options
@@ -113,6 +115,7 @@ def thing_give(session: Session, *, thing: tuple[str, ...], **given: Any) -> Non
     _publish_offer(session, thing, None, given, otherwise="free")
 
 
+@previewed
 @command("lend", "passby thing lend ladder this weekend")
 @click.argument("thing", nargs=-1, required=True, metavar="THING [TIME]")
 @offer_options
@@ -184,14 +187,13 @@ def _publish_offer(
             check_not_listed(session, item)
         check_free(session, item, in_unit(typed_amount, unit_of(item)) if typed_amount else 1)
 
-    def item_fields() -> dict[str, Any]:
-        product = item["product"]
-        entry = session.post(f"/v1/things/{target.id}/publish")["entry"]
-        keys = _OFFER_FIELDS if options.get("fits") else (*_OFFER_FIELDS, "fits")
-        return {"thing": entry, **{key: product[key] for key in keys if product.get(key)}}
+    def publish_history() -> dict[str, Any]:
+        return {"thing": session.post(f"/v1/things/{target.id}/publish")["entry"]}
 
+    product, keys = item["product"], _OFFER_FIELDS + (() if options.get("fits") else ("fits",))
+    options["defaults"] = {key: product[key] for key in keys if product.get(key)}
     options["name"] = words
-    post_lot(session, "offer", price, options, otherwise=otherwise, lend=lend, more=item_fields)
+    post_lot(session, "offer", price, options, otherwise=otherwise, lend=lend, more=publish_history)
     if person:
         session.note(
             _(

@@ -11,7 +11,7 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE, FILE, unreadable, writing
-from passby.node.cli.framework import CommandGroup, F, Session, clean
+from passby.node.cli.framework import CommandGroup, F, Session, clean, previewed
 from passby.node.cli.option_parsers import amount_option, moment_option, typed_gtin
 from passby.node.features.makers.api import MakersFeature
 from passby.node.features.makers.refill_command import maker_refill
@@ -344,6 +344,7 @@ def _mint_lines(session: Session, mints: list[dict[str, Any]]) -> list[str]:
     return formatting.table(["id", "what", "batch", ">things", "numbered"], rows)
 
 
+@previewed
 @maker_command.add(
     "notice",
     "passby maker notice recall --gtin 4012345678901 --batch L7 'It boils too soon.'",

@@ -40,6 +40,9 @@ def wish_lines(session: Session, wish: dict[str, Any], *, has_others: bool = Fal
         for match in wish["matches"]
     ]
     lines += formatting.table(["id", "what", ">amount", ">for", "by", ">away"], rows, squeeze=1)
+    if wish["buys_every_days"] is not None:
+        command = session.line("trade list")
+        return [*lines, _("  Your node sends the request. To see it: {command}", command=command)]
     best = wish["matches"][0]
     amount = formatting.amount(best["amount"], best["offer"]["unit"])
     line = taking(session, best["offer"], f' --amount "{amount}"', best["amount"])

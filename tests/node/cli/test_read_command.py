@@ -9,6 +9,8 @@ import pytest
 from tests.node.cli.neighbours import Pair
 from tests.node.cli.read_property import check_all, corpus, is_same, typed
 
+from passby.node.cli.listing_preview import listing_arguments
+
 pytestmark = pytest.mark.e2e
 
 
@@ -60,3 +62,24 @@ def test_a_command_that_is_not_about_trading_is_never_run(pair: Pair) -> None:
         code, output, changes = typed(pair[0], "read", *sentence.split())
         assert (code, changes) == (0, []), output
     assert '"Anna"' in typed(pair[0], "status", "--json")[1]
+
+
+def test_the_declined_preview_prints_every_option(pair: Pair) -> None:
+    line = (
+        "offer 5 kg pears 2 euro per kg --minimum 1kg --step 500g --brand Acme --condition used"
+        " --radius 2km --per-day 2kg --pay cash"
+    )
+    lot = typed(pair[0], *line.split())[2][0][1]["lots"][0]
+    assert is_same(typed(pair[0], *listing_arguments(lot))[2][0][1]["lots"][0], lot)
+
+
+def test_read_shows_every_price_that_would_change(pair: Pair) -> None:
+    anna = pair[0]
+    for name in ("anvil", "bellows"):
+        assert anna.code("offer", "--title", name, "--price", "10EUR") == 0
+    output = typed(anna, "read", "make", "everything", "10%", "cheaper")[1]
+    assert all(word in output for word in ("anvil", "bellows", "9.00"))
+
+
+def test_an_empty_sentence_is_a_usage_error(pair: Pair) -> None:
+    assert typed(pair[0], "read", "")[0] == 2

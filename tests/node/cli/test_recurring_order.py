@@ -33,3 +33,27 @@ def test_an_interval_in_a_title_orders_nothing_regularly(pair: Pair, capsys: Cap
     anna.says(capsys, "offer", "weekly planner", "--category", "other", "--price", "3EUR")
     finds(bo, capsys, "planner")
     assert "propose" in refused(bo, capsys, "buy weekly planner")[1]
+
+
+@pytest.mark.parametrize(
+    ("offer", "order", "amount", "total_minor"),
+    [
+        ("5 dozen eggs, 6 euro a dozen", "1 dozen eggs", 12, 600),
+        ("10 kg of potatoes, 1.20 euro per kg", "2 kg potatoes", 2000, 240),
+    ],
+)
+def test_an_order_at_the_asking_price_is_for_the_whole_amount(
+    pair: Pair, capsys: Capture, offer: str, order: str, amount: int, total_minor: int
+) -> None:
+    anna, bo = pair
+    name = order.rpartition(" ")[2]
+    told(anna, capsys, f"offer {offer}")
+    finds(bo, capsys, name)
+    assert "propose" not in told(bo, capsys, f"buy {order} every week --yes")
+
+    def legs() -> list[tuple[int, int]]:
+        trades = anna.says(capsys, "trade", "list")["trades"]
+        named = (leg for trade in trades for leg in trade["legs"] if leg["name"] == name)
+        return [(leg["amount"], leg["total_minor"]) for leg in named]
+
+    assert until(legs) == [(amount, total_minor)]

@@ -1,0 +1,87 @@
+"""On a terminal, free text is previewed before anything is signed, wherever its options stand."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from unittest import mock
+
+import click
+import pytest
+from tests.node.cli.neighbours import Pair, until
+from tests.node.cli.read_property import typed
+
+from passby.node.cli.framework import Session
+from passby.node.cli.offer_fast_path import offered_at_once
+
+pytestmark = pytest.mark.e2e
+
+
+def declined(home, line):
+    """Run a command as on a terminal, answer no, and return its output."""
+    with (
+        mock.patch.object(Session, "can_ask", new=True),
+        mock.patch.object(click, "confirm", side_effect=click.Abort),
+    ):
+        code, output, changes = typed(home, *shlex.split(line))
+    assert code == 130, (line, output)
+    # A proposal without `seen` terms only asks the node for them.
+    assert [change for change in changes if change[1].get("seen", 0) is not None] == [], line
+    return output
+
+
+def test_nothing_is_signed_before_the_answer(pair: Pair) -> None:
+    anna, bo = pair
+    assert anna.code("thing", "add", "tent") == 0
+    assert anna.code("offer", "--title", "coffee", "--price", "4EUR") == 0
+    assert bo.code("offer", "--title", "road bike", "--price", "40EUR") == 0
+    until(lambda: "road bike" in typed(anna, "book")[1])
+    for line, shown in {
+        "offer --until friday desk lamp for 5 euro": "desk lamp",
+        "offer -- floor lamp for 5 euro": "floor lamp",
+        "request --borrow kayak for 3 days": "kayak",
+        "bid --text hi 31 euro for the road bike": "31.00",
+        "swap --text hi my coffee for the road bike": "",
+        "propose road bike": "",
+        "vouch Bo": "Bo",
+        "thing offer tent 50 euro": "50.00",
+        "thing lend tent for 3 days": "3 days",
+        "thing give tent": "free",
+        "maker notice recall --gtin 4012345678901 it boils too soon": "it boils too soon",
+    }.items():
+        assert shown in declined(anna, line), line
+    preview = typed(anna, "read", "buy", "the", "road", "bike")[1]
+    assert all(word in preview for word in ("road bike", "Bo", "40.00"))
+
+
+def test_yes_closes_a_sold_item_without_a_terminal(pair: Pair) -> None:
+    anna = pair[0]
+    assert anna.code("offer", "--title", "drill", "--price", "4EUR") == 0
+    code, output, changes = typed(anna, "I", "sold", "the", "drill", "--yes")
+    assert (code, changes[0][0].rpartition("/")[2]) == (0, "close"), output
+
+
+def test_a_price_edit_keeps_the_pound(pair: Pair) -> None:
+    anna = pair[0]
+    line = "offer --title oats --amount 100lb --price '2EUR per lb' --json"
+    lot = json.loads(typed(anna, *shlex.split(line))[1])
+    changes = typed(anna, "edit", lot["id"], "--unit-price", "3EUR")[2]
+    assert changes[0][1]["changes"]["price"]["sold_in"] == "LBR"
+
+
+def test_a_length_in_an_option_stays_in_metres(pair: Pair) -> None:
+    line = "offer Hose --amount 20m --price '1EUR per m' --json"
+    lot = json.loads(typed(pair[0], *shlex.split(line))[1])["lot"]
+    assert (lot["unit"], lot["amount"]) == ("MTR", 20)
+
+
+def test_a_sale_answers_an_open_bid_also_in_a_script(pair: Pair) -> None:
+    anna, bo = pair
+    assert anna.code("offer", "--title", "tandem", "--price", "80EUR") == 0
+    until(lambda: "tandem" in typed(bo, "book")[1])
+    assert bo.code("bid", "tandem", "--price", "50EUR") == 0
+    until(lambda: json.loads(typed(anna, "quotes", "--json")[1])["bids"])
+    words = ["sell", "tandem", "60", "euro"]
+    reported = json.loads(typed(anna, "read", "--json", *words)[1])["request"]
+    assert offered_at_once([*words, "--yes", "--home", str(anna.path)]) is None
+    assert typed(anna, *words, "--yes")[2][0][0] == reported["path"] == "/v1/quotes"
