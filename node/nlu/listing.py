@@ -114,8 +114,10 @@ def read_listing(
     unlabelled, label = take_label(text)
     if label and not is_question(text.split()) and (label == "request") is (command == "request"):
         text, command = unlabelled, label if command == "offer" else command
+    is_request, is_gift = command == "request", command == "give"
+    text = text.removeprefix("away ") if is_gift else text
     terms = take_side_terms(
-        text, now, known.currency, is_request=command == "request", is_dated=is_dated
+        text, now, known.currency, is_request=is_request, is_dated=is_dated, is_gift=is_gift
     )
     check_wording(terms.rest)
     rest = with_clear_hour(with_hour(terms.rest))
@@ -126,11 +128,11 @@ def read_listing(
         lend = True
     parts, remarks, words = read_core(rest, intent, now, known, lend=lend)
     check_trust(" ".join(remarks), text)
-    check_leftovers(parts.open_name, remarks, now, known.currency)
+    check_leftovers(parts.open_name, remarks, now, known.currency, command=command)
     price = parts.stated.price
-    if command == "give" and price is None:
+    if is_gift and price is None:
         parts = parts._replace(stated=parts.stated._replace(price=TypedPrice(0, known.currency)))
-    elif command == "give" and price is not None and price.minor and price.per is None:
+    elif is_gift and price is not None and price.minor and price.per is None:
         raise UsageError(
             _("A gift has no price, but {price} is named.", price=show_money(*price[:2])),
             _("To sell it, use `passby offer`. To give it away, leave the price out."),

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from passby.node.nlu.listing_title import is_framing
 from passby.node.nlu.listing_values import parts_of
 from passby.node.nlu.parse_result import ReadSentence
+from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.amount_words import CONTAINERS, UNITS
 from passby.node.parsing.money_words import FOR
 from passby.node.parsing.offer_sentence import (
@@ -80,7 +81,7 @@ def _with_price(
     if parts.stated.price is None and is_price:
         parts = _moved(parts, reading.words["price"], price=price._replace(per=None))
     known = parts.stated.price
-    if known is None or known.per is not None:
+    if known is None or known.per is not None or not reading.values.get("per"):
         return parts
     return _moved(parts, reading.words.get("per"), price=known._replace(per=price.per))
 
@@ -88,9 +89,12 @@ def _with_price(
 def _with_count(
     parts: ListingParts, tagged: ListingParts, reading: ReadSentence, text: str
 ) -> ListingParts:
-    del text
     if parts.has_amount or not _is_count(reading, tagged, parts.open_name.replace(GAP, ", ")):
         return parts
+    if spaced := re.search(rf"\b({re.escape(reading.words['amount'])}) (\d{{3}})\b", text):
+        count, group = spaced.groups()
+        if count.isdecimal():  # "car 2 500 euro"
+            raise AmbiguousInput(spaced[0], (count + group, f"{count}x, {group}"))
     moved = _moved(parts, reading.words["amount"], amount=tagged.stated.amount)
     return moved._replace(has_amount=moved != parts)
 

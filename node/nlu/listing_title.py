@@ -14,6 +14,7 @@ from passby.node.nlu.slot_values import name as without_articles
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.leftovers import NEGATIONS
 from passby.node.parsing.sentence_money import says_free
+from passby.node.parsing.sentence_words import OPENING_WORDS
 from passby.node.parsing.word_table_loader import words
 
 if TYPE_CHECKING:
@@ -45,11 +46,15 @@ def without_opening(text: str, spans: Sequence[Tagged]) -> str:
 
 
 def _starts_name(opening: str, rest: str) -> bool:
-    """Return whether one word belongs to the name after it: "Dr Martens", "free range eggs"."""
+    """Return whether words belong to the name after them: "Dr Martens", "train ticket"."""
     word = opening.strip()
-    if word.casefold() == "free":
+    if word.casefold().rpartition(" ")[2] == "free":
         return not says_free(opening + rest)
-    return word.isalpha() and word.istitle() and opening.endswith(" ") and rest[:1].isupper()
+    if not word.replace(" ", "").isalpha() or not opening.endswith(" "):
+        return False
+    return (word.istitle() and rest[:1].isupper()) or (
+        rest[:1].isalpha() and OPENING_WORDS.isdisjoint(word.casefold().split())
+    )
 
 
 def is_framing(text: str) -> bool:

@@ -100,7 +100,7 @@ def _price(values: Mapping[str, Any], amount: TypedAmount | None) -> TypedPrice 
         return None
     price, per = TypedPrice(values["price"], values.get("currency", "EUR")), values.get("per")
     is_several = amount is not None and amount.value > 1
-    if per is None or per == "all" or values.get("per_unit") == "weekend":
+    if not per or per == "all" or values.get("per_unit") == "weekend":
         return price._replace(per="all" if is_several or per else None)
     is_seat = amount is not None and amount.unit is Unit.SEAT
     return price._replace(per=quantity(per, values.get("per_unit", "seat" if is_seat else None)))

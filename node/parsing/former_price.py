@@ -17,7 +17,8 @@ from passby.node.parsing.shelf_life import ORIGINAL_PRICE_PHRASE, SUM, quotes_ma
 _NOW: Final = r"(?:(?:but|aber)\s)?(?:now|jetzt|nu)\s(?!(?:or|oder|of)\s)"
 _CANDIDATE: Final = re.compile(
     rf"{ORIGINAL_PRICE_PHRASE}(?!\w)"
-    rf"|\b(?:{'|'.join(sorted(BEFORE - PLEDGES))}):?\s(?:about\s|ca\.?\s)?{SUM}(?!\w)"
+    rf"|\b(?:im wert von|valued at|{'|'.join(sorted(BEFORE - PLEDGES))})"
+    rf":?\s(?:about\s|ca\.?\s)?{SUM}(?!\w)"
     rf"|(?<![\w.,]){SUM}(?=[,;]?\s{_NOW})",
     re.IGNORECASE,
 )
@@ -33,9 +34,9 @@ _PRICE_OPENING: Final = re.compile(
 )
 
 
-def split_former_prices(text: str) -> tuple[str, list[str]]:
+def split_former_prices(text: str, *, is_gift: bool = False) -> tuple[str, list[str]]:
     """Return a description without its former prices, and those phrases as typed."""
-    pieces = _pieces(text)
+    pieces = _pieces(text, is_gift=is_gift)
     return _without_phrases(pieces), pieces[1::2]
 
 
@@ -48,7 +49,7 @@ def with_former_prices_quoted(text: str) -> str:
     return "".join(f'"{piece}"' if index % 2 else piece for index, piece in enumerate(pieces))
 
 
-def _pieces(text: str) -> list[str]:
+def _pieces(text: str, *, is_gift: bool = False) -> list[str]:
     """Split `text` so that the pieces at odd indices are its former prices."""
     masked, pieces, position = quotes_masked(text), [], 0
     for match in _CANDIDATE.finditer(masked):
@@ -77,7 +78,7 @@ def _pieces(text: str) -> list[str]:
         # In "bike, cost 50 euro, lock 5 euro", the other sum is the price of something else.
         item, *clauses = re.split(r"[,;]\s", rest)
         rest = ", ".join([item, *filter(_is_about_price, clauses)])
-    return pieces if verb == "give" or states_price(rest) else [text]
+    return pieces if is_gift or verb == "give" or states_price(rest) else [text]
 
 
 def _is_about_price(clause: str) -> bool:

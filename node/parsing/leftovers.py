@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Iterator
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from passby.node.parsing.currency_words import is_currency_word
@@ -74,10 +75,30 @@ _MULTI_BUY: Final = re.compile(
 )
 
 
+_CONDITIONAL_GIFT: Final = re.compile(
+    r"(?i)^(?:(?:or|then|but|oder|dann|sonst) )?(?:free|gratis|kostenlos|umsonst)"
+    r" (?:after|from|for|if|on|at|when|tomorrow|tonight|ab|nach|für|wenn|am|morgen)\b"
+    r"|^(?:after|from|ab|nach|für|then|dann|danach|otherwise|sonst)\b.* "
+    r"(?:free|gratis|kostenlos|umsonst)$|\b(?:or|oder) (?:free|gratis|kostenlos|umsonst)\b"
+)
+_FRAGMENT: Final = re.compile(
+    r"\b(?:than|als|at least|mindestens|not (?:over|under)|nicht (?:über|unter)"
+    r"|(?:for|für|voor) (?:\w+ )?(?:hundred|thousand|hundert|tausend))$"
+)
+"""Matches the start of a price phrase whose sum has been cut out."""
+_INTERVAL: Final = re.compile(
+    r"\b(?:(?:every|jede[ns]?) (?:other|first|second|third|fourth|last|\d(?:st|nd|rd|th|\.)"
+    r"|(?:ers|zwei|drit|vier|letz)te[ns]?)(?!\w)|(?:on )?alternate$"
+    r"|(?:twice|\w+ times|\w+mal) (?:a|per|pro|die|im|in der) (?:week|month|Woche|Monat)\b)"
+)
+"""Matches a repeat interval, or the start of one, that a listing can't express."""
+
+
 def check_wording(text: str) -> None:
     """Raise `LeftoverError` for a phrase that the parsers would take for something else.
 
-    These are a negated verb, a second price for a bundle, and days that a window can't express.
+    These are a negated verb, a second price for a bundle, a conditional "free" beside a price, and
+    days that a window can't express.
     """
     masked = quotes_masked(text)
     if contradiction := _CONTRADICTION.search(masked):
@@ -85,21 +106,29 @@ def check_wording(text: str) -> None:
     bundle = _MULTI_BUY.search(masked)
     if bundle and money_in(masked[: bundle.start()]):
         raise LeftoverError(bundle[1], "--price")
-    for clause in re.split(r"[,;]\s", masked)[1:]:
+    clauses = re.split(r"[,;]\s", masked)
+    for clause in clauses if money_in(masked) else ():
+        if (gift := _CONDITIONAL_GIFT.search(clause)) and not is_side_price(clause):
+            raise LeftoverError(clause[gift.start() :], "--price")
+    for clause in clauses[1:]:
         if _WEEKENDS.search(clause):
             raise LeftoverError(clause, "--window")
 
 
-def check_leftovers(title: str, remarks: tuple[str, ...], now: Now, currency: str) -> None:
+def check_leftovers(
+    title: str, remarks: tuple[str, ...], now: Now, currency: str, *, command: str = "offer"
+) -> None:
     """Raise `LeftoverError` for the first value in a listing's title or remarks.
 
     `title` is without the text that the user put in quotes. `currency` is the home's currency.
+    The error suggests `--text` if `command` lacks the option for the value.
     """
-    for words, flag in _in_title(title, now, currency):
-        raise LeftoverError(words, flag)
-    for remark in remarks:
-        for words, flag in _in_clause(remark, now, currency, is_name=False):
-            raise LeftoverError(words, flag)
+    in_remarks = (_in_clause(remark, now, currency, is_name=False) for remark in remarks)
+    for words, flag in chain(_in_title(title, now, currency), *in_remarks):
+        raise LeftoverError(words, "--text" if (command, flag) in _MISSING_OPTIONS else flag)
+
+
+_MISSING_OPTIONS: Final = frozenset({("give", "--price"), ("request", "--every")})
 
 
 def _in_title(title: str, now: Now, currency: str) -> Iterator[tuple[str, str]]:
@@ -128,6 +157,10 @@ def _in_clause(clause: str, now: Now, currency: str, *, is_name: bool) -> Iterat
             yield from ((word, "--price") for word in _stray_currencies(clause, currency))
     if condition := _PRICE_CONDITION.search(clause):
         yield clause if not is_name else condition[0], "--price"
+    if fragment := is_name and _FRAGMENT.search(clause):
+        yield fragment[0], "--price"
+    if interval := (is_name or not _PAST.search(clause)) and _INTERVAL.search(clause):
+        yield interval[0], "--every"
     if days := _RECURRING_DAYS.search(clause):
         yield days[0], "--window"
     if not is_name and _LONE_NUMBER.fullmatch(clause):

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from passby.node.parsing.ambiguity import AmbiguousInput
 from passby.node.parsing.former_price import split_former_prices
 from passby.node.parsing.journey_phrases import check_no_route, take_on_the_way
+from passby.node.parsing.number_words import with_numbers_in_digits
 from passby.node.parsing.numbers import DIGITS
 from passby.node.parsing.sentence_money import is_side_price, money_in
 from passby.node.parsing.sentence_parts import GAP, cut
@@ -49,17 +50,25 @@ class SideTerms(NamedTuple):
 
 
 def take_side_terms(
-    text: str, now: Now, currency: str, *, is_request: bool, is_dated: bool = False
+    text: str,
+    now: Now,
+    currency: str,
+    *,
+    is_request: bool,
+    is_dated: bool = False,
+    is_gift: bool = False,
 ) -> SideTerms:
     """Cut the side terms out of a description.
 
     `is_dated` means that the goods have a best-before date even if the text has none. In a request,
-    a price range is replaced by its upper end.
+    a price range is replaced by its upper end. With `is_gift`, a sum such as "worth 200 euro" is a
+    remark even if the text has no asking price.
 
     Raises:
         AmbiguousInput: a date has two meanings, or an offer has a price range.
         UsageError: the best-before date is unreadable, or the text would publish the user's route.
     """
+    text = with_numbers_in_digits(text)
     rest, on_the_way = take_on_the_way(text) if is_request else (text, "")
     check_no_route(rest)
     shelf_life = ShelfLife(rest)
@@ -67,10 +76,11 @@ def take_side_terms(
         shelf_life = take_shelf_life(without_unknown_price(rest), now, is_dated=is_dated)
         shelf_life.check_date()
     rest, deposit = _take_deposit(shelf_life.rest)
-    rest, former_prices = split_former_prices(rest)
+    rest, former_prices = split_former_prices(rest, is_gift=is_gift)
     rest, haggling, __ = take_haggling(rest)
     rest = _with_currency(rest, currency, is_request=is_request)
     rest = _without_price_range(_rejoined(rest), is_request=is_request)
+    rest = _without_bound(rest, _CEILING if is_request else _FLOOR)
     rest = _PER_WEEK.sub(r"\1 per 7 days", rest)
     pickup = _PICKUP_TERMS.search(quotes_masked(rest))
     if pickup and pickup["cash"]:  # the grammar removes the others, and infers a sale from them
@@ -115,6 +125,24 @@ def _with_currency(text: str, currency: str, *, is_request: bool) -> str:
         return text
     number = match["cued"] or match["haggled"]
     return f"{text[: match.start()].rstrip(' ,')}, {number} {currency}{text[match.end() :]}"
+
+
+_CEILING: Final = re.compile(
+    r"(?i)\b(?:(?:but|aber) )?(?:(?:not?|nothing) (?:more than|over|above)|(?:less|cheaper) than"
+    r"|below|around|nicht (?:mehr als|teurer als|über)|(?:weniger|billiger|günstiger) als"
+    r"|niet meer dan) $"
+)
+_FLOOR: Final = re.compile(
+    r"(?i)\b(?:(?:but|aber) )?(?:at least|not? (?:less than|under|below)|around|mindestens"
+    r"|nicht (?:weniger als|unter)|minstens) $"
+)
+
+
+def _without_bound(text: str, bound: re.Pattern[str]) -> str:
+    """Remove words such as "not more than" before the only sum, which is then the price."""
+    sums = money_in(quotes_masked(text))
+    match = bound.search(text, 0, sums[0].start()) if len(sums) == 1 else None
+    return text[: match.start()] + text[match.end() :] if match else text
 
 
 def _rejoined(text: str) -> str:

@@ -13,9 +13,9 @@ from datetime import tzinfo
 from typing import Final, NamedTuple
 
 from passby.node.parsing.ambiguity import UNKNOWN, AmbiguousInput, LocaleConventions
-from passby.node.parsing.amount_words import NUMBERS
-from passby.node.parsing.amounts import Measure, TypedAmount, show_amount
-from passby.node.parsing.calendar_words import LENGTHS, SHORT_WEEKDAYS, WEEKDAYS
+from passby.node.parsing.amount_words import NUMBERS, PACKS
+from passby.node.parsing.amounts import Counted, Measure, TypedAmount, show_amount
+from passby.node.parsing.calendar_words import EVERY, LENGTHS, OFTEN, SHORT_WEEKDAYS, WEEKDAYS
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.former_price import with_former_prices_quoted
 from passby.node.parsing.limits import SENTENCE_MAX
@@ -66,6 +66,7 @@ from passby.node.parsing.sentence_times import Times, take_times
 from passby.node.parsing.sentence_words import BEFORE, MONEY_THINGS, RIDES
 from passby.node.parsing.shelf_life import ShelfLife, take_shelf_life
 from passby.node.parsing.times import show_span, show_until
+from passby.node.parsing.unit_table import code_of
 from passby.node.parsing.unknown_price import without_unknown_price
 from passby.node.parsing.word_table_loader import words
 from passby.protocol.errors import UsageError
@@ -168,6 +169,8 @@ def read_parts(
     rest, is_lent = take_lending(rest)
     lend = True if lend is None and is_lent else lend
     times = _take_valid_times(_with_loan_preposition(rest) if lend else rest, now)
+    if is_collected and times.every_s == _DAY_MIN * 60 and not _says_repeat(rest):
+        times = times._replace(every_s=None)  # "pickup evenings" does not renew the offer
     rest, place = take_place(_GONE_BY.sub(GAP, times.text))
     if priced.price is None:
         priced = take_bare_price(rest, currency, measure, habits)
@@ -175,6 +178,9 @@ def read_parts(
     price = _price_of(priced.price, falling, now.ms, currency, is_gift=verb == "give")
     per = price.per if price is not None else None
     extracted = _extract_amount(rest, per, measure, habits)
+    if price and per == _PAIR and 0 < _pair_words(extracted.text) < _pair_words(text):
+        price, per = price._replace(per=ONE), ONE  # the pieces of "3 pairs of socks" are pairs
+    _check_pack_price(text, extracted, per)
     if per == ONE and price and _unit_of(extracted.amount or per_person) is Unit.SEAT:
         price = price._replace(per=TypedAmount(1, Unit.SEAT))  # "2 seats, 5 euro each"
     check_trust(tidy_name(extracted.text), " ".join(text.split()))
@@ -212,6 +218,32 @@ def read_parts(
         open_name=tidy_name(extracted.text),
         is_trusted_only=audience.is_only,
     )
+
+
+def _says_repeat(text: str) -> bool:
+    return any(word.low in EVERY or word.low in OFTEN for word in words_in(text))
+
+
+_PAIR: Final = TypedAmount(2, Unit.PIECE)
+_PER_PACK: Final = re.compile(rf"(?i)\b(?:per|pro|je|a) ({'|'.join(sorted(PACKS))})\b(?! of\b)")
+
+
+def _pair_words(text: str) -> int:
+    return sum(code_of(word) == "PR" for word in re.findall(r"\w+", text.casefold()))
+
+
+def _check_pack_price(text: str, extracted: ExtractedAmount, per: TypedAmount | str | None) -> None:
+    """Raise `UsageError` for "12 eggs, 2 euro a box", which does not say how many a box holds."""
+    pack, amount = _PER_PACK.search(text), extracted.amount
+    if not pack or per != ONE or amount is None or isinstance(amount, Counted):
+        return
+    name = tidy_name(extracted.text)
+    counts_items = f"{amount.value} {name.partition(' ')[0]}" in text
+    if amount.unit is Unit.PIECE and counts_items and pack[1].casefold() not in name.casefold():
+        raise UsageError(
+            _('What does "{words}" mean here? Say it in other words.', words=pack[0]),
+            _("Say how many there are, and what each costs."),
+        )
 
 
 def complete_sentence(parts: ListingParts, now: Now) -> Sentence:
@@ -483,7 +515,7 @@ def _ride_place(name: str, joining: str) -> str | None:
     match = re.search(
         rf"\s(?:{joining})\s(.+?)(?=\s(?:from|to|von|vom|nach|zum|zur|van|naar|à)\s|,|$)", name
     )
-    return match[1] if match else None
+    return match[1] if match and match[1].casefold() not in RIDES else None  # "Ticket to Ride"
 
 
 def inferred_amount(

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from fractions import Fraction
+from itertools import takewhile
 from typing import Final, NamedTuple
 
 from passby.node.parsing.ambiguity import Mark
@@ -34,6 +35,7 @@ from passby.node.parsing.calendar_words import LENGTHS
 from passby.node.parsing.sentence_parts import GAP, SaidWord, cut, words_in
 from passby.node.parsing.sentence_words import (
     ATTRIBUTES,
+    BULK_GOODS,
     COLOURS,
     GONE,
     HOLDERS,
@@ -355,20 +357,6 @@ def _is_weight_or_volume(unit: str) -> bool:
     return base_unit_of(unit) in (Unit.GRAM, Unit.MILLILITRE)
 
 
-def has_container_share(text: str) -> bool:
-    """Return whether a sentence has a phrase such as "half a 10 kg bag" anywhere in it."""
-    matches = (_SHARE.match(text, word.start) for word in words_in(text))
-    if any(match and _is_container(match["container"].casefold()) for match in matches):
-        return True
-    without_verb = text.partition(" ")[2]
-    return any(map(_find_share, (text, without_verb))) or has_remainder(text)
-
-
-def has_remainder(text: str) -> bool:
-    """Return whether a sentence has a phrase such as "2 kg left of 4 kg"."""
-    return _find_remainder(text) is not None
-
-
 def _is_container(word: str) -> bool:
     """Return whether `word` is a container, also in the German genitive ("eines Sacks")."""
     return word in CONTAINERS or word.removesuffix("s") in CONTAINERS or word == "kanister"
@@ -571,6 +559,8 @@ def _quantifies(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
         is_foreign = first.low in _ARTICLES - {"a", "an"} or last.low not in ENGLISH_CONTAINERS
         is_foreign |= last.text == "Sack"
         return is_foreign or first.low in PARTS or (is_several and not is_one)
+    if last.low in ("liter", "litre", "gram", "meter") and _is_bulk(rest):
+        return True  # German and Dutch do not inflect the unit: "3 Liter Milch"
     if _base_unit(last) is Unit.MILLIMETRE or _unit_name(last) in _RARELY_QUANTITIES:
         return False
     if not rest or code in ("PR", "IE", "DAY"):
@@ -588,6 +578,13 @@ def _quantifies(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
         return False  # "12 oz mug", "10 oz boxing gloves"
     is_adjective = last.low in ("litre", "liter", "gram", "pound", "gallon", "pint") and not is_one
     return not HOLDERS.intersection(rest_words) and not (is_adjective and first.text.isdecimal())
+
+
+def _is_bulk(name: list[SaidWord]) -> bool:
+    """Return whether a name's head noun is sold by measure: "Apfelsaft", but not "Saftkrug"."""
+    phrase = takewhile(lambda word: word.low not in LOOSE, name)
+    nouns = [word.low for word in phrase if word.low not in COLOURS]
+    return bool(nouns) and nouns[-1].endswith(tuple(BULK_GOODS))
 
 
 _SEATS: Final = frozenset(["seats", "sitzplätze", "plätze", "zitplaatsen", "plazas", "asientos"])
@@ -619,10 +616,14 @@ def _take_count(text: str, clause: list[SaidWord]) -> ExtractedAmount | None:
         count = int(number)
     else:
         return None
+    if number is not None and rest[0].low in NUMBERS and rest[0].text.istitle():
+        return None  # "Twenty One Pilots"
     if rest[0].low in ("x", "×") and len(rest) > 1 and rest[1].text[0].isalpha():
         return _as_pieces(count, text, first, text[rest[1].start :])
     if rest[0].low in OF and len(rest) > 2 and count > 1 and is_plural(rest[2:]):
         return _as_pieces(count, text, first, text[rest[2].start :])  # "two of my chairs"
+    if _is_weight_or_volume(rest[0].low) and rest[0].low not in {*_RARELY_QUANTITIES, *CONTAINERS}:
+        return None  # "20 gallon fish tank"
     if count in _YEARS or rest[0].low in ATTRIBUTES or not is_plural(rest):
         return None
     return _as_pieces(count, text, first, remaining_text)

@@ -105,6 +105,22 @@ def _spaced_thousands_pattern() -> re.Pattern[str]:
     return re.compile(rf"(?<![\w.,])[1-9][0-9]{{0,2}}(?: [0-9]{{3}})+{end}", re.IGNORECASE)
 
 
+def _with_joined_thousands(text: str, habits: LocaleConventions) -> str:
+    """Join the groups of "12 000 euro". Raises `AmbiguousInput` for one like "car 1 200 euro"."""
+    text = _spaced_thousands_pattern().sub(
+        # A space may instead separate two numbers, as in "Golf 5 500 euro".
+        lambda sums: (
+            sums[0].replace(" ", "\u202f") if habits.has_gaps or " 0" in sums[0] else sums[0]
+        ),
+        text,
+    )
+    for spaced in _spaced_thousands_pattern().finditer(text):
+        first, __, rest = spaced[0].partition(" ")
+        if first == "1" or text[: spaced.start()].endswith((", ", "; ")):
+            raise AmbiguousInput(spaced[0], (spaced[0].replace(" ", ""), f"{first}, {rest}"))
+    return text
+
+
 _PER: Final = re.compile(
     r"(?i)\s*((?:per|pro) (?!(?:month|monat|maand|year|jahr|jaar)\b)[^\W\d_][\w²]*)"
 )
@@ -121,13 +137,7 @@ def take_price(
         UsageError: the price is invalid or ambiguous (see `parse_price`), or is per an unknown
             unit.
     """
-    text = _spaced_thousands_pattern().sub(
-        # A space may instead separate two numbers, as in "Golf 5 500 euro".
-        lambda sums: (
-            sums[0].replace(" ", "\u202f") if habits.has_gaps or " 0" in sums[0] else sums[0]
-        ),
-        text,
-    )
+    text = _with_joined_thousands(text, habits)
     text = _NIGHT.sub(r"\1 per day", text)
     text = _FREE_SEATS.sub(lambda match: match[1] or match[2], text)
     sums = money_in(text, currency)
@@ -158,6 +168,8 @@ def take_price(
             and not preceding[-1].is_last
             and preceding[-1].low in ONLY | FOR | {"je", "à", "@"}
         ):
+            if preceding[-1].text == "Max" and preceding[-2:-1] and preceding[-2].text.istitle():
+                break  # "Air Max", "Pro Max"
             word = preceding.pop()
             start = word.start
             is_for_all |= word.low in FOR

@@ -105,13 +105,34 @@ def take_times(text: str, now: Now) -> Times:
         UsageError: a date is impossible or ambiguous.
     """
     text = _BEFORE.sub("before ", re.sub("fin de semana", "finde", text, flags=re.IGNORECASE))
-    times = Times(normalise_day_phrases(text))
+    times = Times(normalise_day_phrases(_with_plain_intervals(text)))
     for _ in range(_TIMES_MAX):
         updated = _next(times, now)
         if updated is None:
             break
         times = updated
     return times
+
+
+_EVERY_OTHER: Final = re.compile(
+    r"\b(?:every (?:other|second|2nd)|(?:on )?alternate|jede[ns]? (?:zweite[ns]?|2\.))"
+    rf" (?:(?P<day>{_DAYS_OF_WEEK})|(?P<unit>day|week|month|tag|woche|monat))\b"
+    r"(?! (?:of|in|im|des)\b)",
+    re.IGNORECASE,
+)
+_GERMAN_EVERY: Final = re.compile(r"\balle (?=\w+ (?:tage|wochen|monate)\b)", re.IGNORECASE)
+
+
+def _with_plain_intervals(text: str) -> str:
+    """Rewrite "every other Friday" and "alle 2 Wochen" in the form "every 2 weeks"."""
+
+    def in_plain_form(match: re.Match[str]) -> str:
+        if match["day"]:
+            return f"every 2 weeks on {match['day']}"
+        unit = match["unit"].casefold()
+        return f"every 2 {LENGTHS.get(unit, 'months')}"
+
+    return _EVERY_OTHER.sub(in_plain_form, _GERMAN_EVERY.sub("every ", text))
 
 
 @cache

@@ -21,7 +21,9 @@ SAYS_OFFER: Final = phrases(_TABLES["says_offer"])
 ATTRIBUTES: Final = words(_TABLES["attributes"])
 HOLDERS: Final = words(_TABLES["holders"])
 
+BULK_GOODS: Final = words(_TABLES["bulk_goods"])
 IN_PIECES: Final = words(_TABLES["in_pieces"])
+OPENING_WORDS: Final = words(_TABLES["opening_words"])
 
 COLOURS: Final = words(_TABLES["colours"])
 WORN: Final = words(_TABLES["worn"])

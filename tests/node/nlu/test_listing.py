@@ -57,6 +57,23 @@ def listing(text: str, currency: str = "EUR") -> Listing:
         ("lend drill free, 30 deposit", "drill | 1 pc | free | lent", "Deposit: 30.00 EUR"),
         ("request DOT 4 brake fluid", "DOT 4 brake fluid | 1 pc", ""),
         ("request WTB desk 30-50 euro", "desk | 1 pc | 50.00 EUR", ""),
+        ("sell bike for one hundred and twenty euro", "bike | 1 pc | 120.00 EUR", ""),
+        ("sell car for 1 200 euro", "car | 1 pc | 1200.00 EUR", ""),
+        ("sell 3 pairs of socks 2 euro a pair",
+         "pairs of socks | 3 pc | 2.00 EUR each, 6.00 EUR for all", ""),
+        ("sell 6 socks 2 euro a pair", "socks | 6 pc | 2.00 EUR per 2 pc, 6.00 EUR for all", ""),
+        ("sell hands free kit 10 euro", "hands free kit | 1 pc | 10.00 EUR", ""),
+        ("sell Air Max 50 euro", "Air Max | 1 pc | 50.00 EUR", ""),
+        ("sell Ticket to Ride 20 euro", "Ticket to Ride | 1 pc | 20.00 EUR", ""),
+        ("sell train ticket 15 March 40 euro",
+         "train ticket | 1 pc | 40.00 EUR | Mon 2027-03-15", ""),
+        ("request a bike not more than 100 euro", "bike | 1 pc | 100.00 EUR", ""),
+        ("give away sofa worth 200 euro", "sofa | 1 pc | free", "worth 200 euro"),
+        ("sell 20 gallon fish tank for 40 euro", "20 gallon fish tank | 1 pc | 40.00 EUR", ""),
+        ("give 3 Liter Milch", "Milch | 3 l | free", ""),
+        ("give 5 liter melk", "melk | 5 l | free", ""),
+        ("give 20 Liter Eimer", "20 Liter Eimer | 1 pc | free", ""),
+        ("give 2 litre milk jug", "2 litre milk jug | 1 pc | free", ""),
         ('sell "5 euro Friday" for 2 euro', "5 euro Friday | 1 pc | 2.00 EUR", ""),
     ],
 )  # fmt: skip
@@ -95,6 +112,13 @@ def test_a_price_is_read_in_local_notation(currency: str, price: str, minor: int
         ("sell firewood 6 euro a bag, 20 bags, weekends only", "weekends only", "--window"),
         ("sell babysitting, 9 euro an hour, not on sundays", "not on sundays", "--window"),
         ("sell sofa 50 euro not before friday", "not before friday", "--window"),
+        ("sell sofa 1,200 euro 0", "0", "--amount"),
+        ("sell bread 3 euro, free after 8pm", "free after 8pm", "--price"),
+        ("verkaufe Brot 3 Euro, ab 20 Uhr gratis", "ab 20 Uhr gratis", "--price"),
+        ("sell eggs every last friday 3 euro", "every last", "--every"),
+        ("sell eggs twice a week 3 euro", "twice a week", "--every"),
+        ("request a bike at least 100 euro", "at least", "--price"),
+        ("give bike for abc euro", "abc euro", "--text"),
         ("don't sell my bike for 50 euro", "don't sell", "--title"),
         ("sell or lend my tent, 20 euro", "or", "--title"),
     ],
@@ -114,6 +138,9 @@ def test_a_leftover_value_is_named_with_its_flag(text: str, words: str, flag: st
         "sell scooter for Rs 1,50,000",
         "lend raclette grill to Jonas for 3 euro",
         "give bo 20 euro",
+        "sell car 1 200 euro",
+        "sell car 2 500 euro",
+        "sell 12 eggs 2 euro a box",
         "sell lamp 5 euro, pick up next friday",
     ],
 )
@@ -132,6 +159,22 @@ def test_each_answer_to_a_question_can_be_published(text: str, minors: list[int]
     answers = [listing(error.value.answered(text, one)).sentence for one in error.value.readings]
     assert [answer.price.minor for answer in answers] == minors
     assert answers[0].terms() != answers[1].terms()
+
+
+@pytest.mark.parametrize(
+    ("text", "days"),
+    [
+        ("sell eggs every second friday 3 euro", 14),
+        ("sell bread every other saturday 3 euro", 14),
+        ("sell eggs every other day 3 euro", 2),
+        ("verkaufe Eier alle zwei Wochen 3 Euro", 14),
+        ("sell bread 2 euro, pickup every evening", 1),
+        ("sell bike 50 euro, pickup evenings", 0),
+    ],
+)
+def test_an_offer_repeats_only_at_the_stated_interval(text: str, days: int) -> None:
+    sentence = listing(text).sentence
+    assert (sentence.name, sentence.every_s or 0) == (text.split()[1], days * 86_400)
 
 
 def outcome(case: dict) -> str:
