@@ -167,9 +167,11 @@ def take_price(
             preceding
             and not preceding[-1].is_last
             and preceding[-1].low in ONLY | FOR | {"je", "à", "@"}
+            # "Max" is part of the name in "Air Max 50 euro".
+            and not (
+                preceding[-1].text == "Max" and preceding[:-1] and preceding[-2].text.istitle()
+            )
         ):
-            if preceding[-1].text == "Max" and preceding[-2:-1] and preceding[-2].text.istitle():
-                break  # "Air Max", "Pro Max"
             word = preceding.pop()
             start = word.start
             is_for_all |= word.low in FOR
