@@ -1,6 +1,6 @@
 """Corrects the parse of an offer that names the model it fits: "mats for my Ford Focus".
 
-The tagger reads such a phrase as the other half of a swap, or drops its "for".
+The tagger reads such a phrase as the other half of a swap.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ from typing import Any, Final
 
 from passby.node.parsing.compatibility import compatible_models
 
-_OFFERING: Final = frozenset({"sell", "give", "lend"})
 _SWAP_WORD: Final = re.compile(
     r"\b(?:swap|trade|trading|exchang|[ée]chang|cambi|ruil|\w*tausch|gegen\b|in return\b"
     r"|(?:give|offer) you\b)",
@@ -26,20 +25,13 @@ def is_compatibility(text: str) -> bool:
 def with_compatibility(
     intent: str, values: dict[str, Any], text: str
 ) -> tuple[str, dict[str, Any]]:
-    """Return the intent and fields of `text`, with "for MODEL" as a part of the item's name.
+    """Return the intent and fields of `text`, turning a swap "for MODEL" into a sale.
 
     A swap remains one if the sentence says so, or names a partner or a quantity to receive.
     """
-    if intent not in {*_OFFERING, "swap"} or "thing" not in values:
+    is_barter = "who" in values or values.get("for_amount", 1) > 1
+    if intent != "swap" or "thing" not in values or is_barter or not is_compatibility(text):
         return intent, values
-    name, models = values["thing"], compatible_models(text)
-    if not models:
-        return intent, values
-    if intent == "swap":
-        if not is_compatibility(text) or "who" in values or values.get("for_amount", 1) > 1:
-            return intent, values
-        rest = {key: value for key, value in values.items() if not key.startswith("for")}
-        return "sell", rest | {"thing": f"{name} for {values.get('for', models[0])}"}
-    if compatible_models(name):
-        return intent, values
-    return intent, values | {"thing": name.replace(f" {models[0]}", f" for {models[0]}", 1)}
+    rest = {key: value for key, value in values.items() if not key.startswith("for")}
+    model = values.get("for", compatible_models(text)[0])
+    return "sell", rest | {"thing": f"{values['thing']} for {model}"}

@@ -11,6 +11,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.nlu.phrase_matcher import BESIDE_TIMES, TIMES, plain
+from passby.node.nlu.tokenizer import is_typo
 from passby.node.parsing.word_table_loader import lines_of, tables, words
 
 if TYPE_CHECKING:
@@ -143,27 +144,4 @@ def _matching_concepts(
 
     return frozenset(
         concept for concept, keywords in TELLING.items() if any(map(matches, keywords.split()))
-    )
-
-
-def is_typo(word: str, known: str) -> bool:
-    """Return whether `word` equals `known` or differs from it by a single typo.
-
-    A typo is one missing, wrong or extra letter, or two adjacent letters swapped.
-    """
-    if abs(len(word) - len(known)) > 1:
-        return False
-    index = next(
-        (index for index, (a, b) in enumerate(zip(word, known, strict=False)) if a != b), None
-    )
-    if index is None:
-        return True
-    return (
-        word[index + 1 :] == known[index + 1 :]
-        or word[index + 1 :] == known[index:]
-        or word[index:] == known[index + 1 :]
-        or (
-            word[index : index + 2] == known[index : index + 2][::-1]
-            and word[index + 2 :] == known[index + 2 :]
-        )
     )

@@ -16,6 +16,7 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from passby.node.nlu import tokenizer
 from passby.node.parsing import calendar_words
 from passby.node.parsing.word_table_loader import phrases, tables, words
 
@@ -44,15 +45,12 @@ HOURS: Final = words(_TABLES["hours"])
 GREETINGS: Final = tuple(phrases(_TABLES["greetings"]))
 ABSENT: Final = tuple(phrases(_TABLES["absent"]))
 
-_STRIP_ACCENTS: Final = str.maketrans(
-    "àáâäãåçèéêëìíîïñòóôöõùúûüýÿ’", "aaaaaaceeeeiiiinooooouuuuyy'"
-)
 _PUNCTUATION: Final = ' ,.;:!?¿¡()"“”„«»'
 
 
 def plain(word: str) -> str:
     """Normalise a word by removing its case, accents and surrounding punctuation."""
-    return word.casefold().translate(_STRIP_ACCENTS).strip(_PUNCTUATION)
+    return tokenizer.bare(word).strip(_PUNCTUATION)
 
 
 def words_along(line: Sequence[str]) -> str:
@@ -162,11 +160,6 @@ def _priced(bare: Sequence[str], at: int) -> Iterable[int]:
     return [len(bare)] if has_price else []
 
 
-def _task(bare: Sequence[str], at: int) -> Iterable[int]:
-    """Match the rest of the sentence if it could be a task, such as "fix my bike"."""
-    return [len(bare)] if len(bare) > at + 1 and bare[at] not in ARTICLES | TAKING else []
-
-
 def _greeting(bare: Sequence[str], at: int) -> Iterable[int]:
     """Match the rest of the sentence if it starts with a greeting such as "on my way"."""
     return [len(bare)] if " ".join(bare[at:]).startswith(GREETINGS) else []
@@ -218,18 +211,10 @@ def _is_fault(bare: Sequence[str]) -> bool:
         return True
     if first in {"does", "do", "ne", "no", "funktioniert", "geht", "lauft", "werkt", "doet"}:
         return any(word in NOT_WORKING for word in rest)
-    return first in {
-        "is",
-        "are",
-        "has",
-        "ist",
-        "sind",
-        "hat",
-        "zijn",
-        "heeft",
-        "est",
-        "esta",
-    } and any(word in FAULTS for word in rest)
+    return first in _IS_OR_HAS and any(word in FAULTS for word in rest)
+
+
+_IS_OR_HAS: Final = words("is are has ist sind hat zijn heeft est esta")
 
 
 def _quantity(bare: Sequence[str], at: int) -> Iterator[tuple[int, int]]:
@@ -361,7 +346,6 @@ _TYPED_SLOTS: Final[Mapping[str, Callable[[Sequence[str], int], Iterable[int]]]]
     "greeting": _greeting,
     "absent": _absent,
     "priced": _priced,
-    "deed": _task,
     "room": _room,
     "weekly": _weekly,
     "weekly_seats": partial(_weekly, has_seats=True),

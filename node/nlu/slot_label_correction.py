@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 def relabelled(
     tagged: list[Tagged], text: str, *, is_edit: bool, is_published: bool
 ) -> list[Tagged]:
-    """Correct the slot tagger's labels with hand-written rules, and return the new spans.
+    """Correct the slot tagger's labels with fixed rules, and return the new spans.
 
     Args:
         tagged: the tagger's spans, in sentence order.
@@ -35,7 +35,7 @@ def relabelled(
     if not is_published:
         spans = _with_item_from_reason(_with_reason(spans, text), text)
     else:
-        spans = _with_former_value(_with_helpers(_with_speaker(spans, text), text))
+        spans = _with_helpers(_with_speaker(spans, text), text)
         spans = _with_each(_with_whole_name(_with_sizes(_with_list(spans, text), text), text), text)
     leading = {"time": _TIME_PREFIX, "amount": _THE} | (
         {} if is_published else {"thing": _REMAINING}
@@ -93,17 +93,6 @@ def _with_helpers(tagged: list[Tagged], text: str) -> list[Tagged]:
 _HELPERS: Final = re.compile(
     r"(?i)\w+ (people|persons|leute|personen|mensen) (?:to|for|who can|zum|für|die|om|voor)\b.*"
 )
-
-
-def _with_former_value(tagged: list[Tagged]) -> list[Tagged]:
-    """Merge the span of a previous value with the remark that follows it.
-
-    For example, "was 120 new" becomes a single remark (label `why`).
-    """
-    for old, following in pairwise(tagged):
-        if (old.label, following.label) == ("old", "why"):
-            return _with_span(tagged, "why", old.start, following.end)
-    return tagged
 
 
 def _with_reason(tagged: list[Tagged], text: str) -> list[Tagged]:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 
 from passby.node.nlu.measured_amounts import with_familiar_amounts
+from passby.node.nlu.tokenizer import bare
 from passby.node.parsing.ids import SHOWN_DIGITS, SURE_ID
 
 if TYPE_CHECKING:
@@ -44,7 +45,6 @@ TEXTS_REMEMBERED: Final = 64
 """Size of the prediction cache. A clause is parsed again for each candidate action."""
 PIECES: Final = 20
 """Maximum number of hashed pieces per token. Further pieces of a long word are ignored."""
-_ACCENTS: Final = str.maketrans("àáâäãåçèéêëìíîïñòóôöõùúûüýÿ’", "aaaaaaceeeeiiiinooooouuuuyy'")
 
 
 class Tagged(NamedTuple):
@@ -141,7 +141,7 @@ class SentenceNetwork:
 
 def pieces(word: str, rows: int) -> list[int]:
     """Hash the features of a token to row indices in an embedding table with `rows` rows."""
-    normalised = word.casefold().translate(_ACCENTS)
+    normalised = bare(word)
     if _ID.fullmatch(normalised):
         parts = ["#id"]  # all ids share one embedding
     elif normalised[:1].isdigit():

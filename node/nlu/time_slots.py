@@ -81,8 +81,6 @@ _REWRITES: Final = {
     "tot en met": "tot",
     "(?:at|in) the moment": "",
     "half an hour|(?:eine|einer) halben? stunde|een half uur|half uur": "30 minutes",
-    "(?:a )?quarter of an hour": "15 minutes",
-    "an hour and a half|anderthalb stunden|eineinhalb stunden|anderhalf uur": "90 minutes",
     "een uur": "60 minutes",
     "new year": "new-years-day",
     "lunch time": "lunchtime",
@@ -233,21 +231,21 @@ def _at_midnight(parsed: SaidMeaning) -> SaidMeaning:
 
 def _parts(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
     """Parse one time expression, or several adjacent ones: "on saturday for two hours"."""
-    if parsed := _with_length(low, now) or _one(low, now):
+    if parsed := _with_length(low, now) or _single(low, now):
         return parsed
     if low[:2] in (("every", "other"), ("every", "second")):
         parsed = _parts(("every", *low[2:]), now)
         return parsed and SaidMeaning({**parsed.fields, "every": 14}, parsed.doubt)
     for cut in range(1, len(low)):
-        day = _one(low[:cut], now)
+        day = _single(low[:cut], now)
         if day is None or "every" in day.fields:
             continue
         if low[cut - 1] in HOURS and low[cut] == "before" and low[-1] in {*WEEKDAYS, *HOLIDAYS}:
             return None  # "the night before christmas" is not on that day
-        if parsed := _one((*low[cut:], *low[:cut]), now):
+        if parsed := _single((*low[cut:], *low[:cut]), now):
             return parsed  # "tomorrow before ten" is parsed as "before ten tomorrow"
     for cut in range(len(low) - 1, 0, -1):
-        first = _one(low[:cut], now)
+        first = _single(low[:cut], now)
         second = first and _parts(low[cut:], now)
         if first and second and not (first.fields.keys() & second.fields.keys()) - {"day"}:
             return SaidMeaning({**first.fields, **second.fields}, first.doubt or second.doubt)
@@ -271,7 +269,7 @@ def _with_length(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
 # --- single expressions --------------------------------------------------------------------
 
 
-def _one(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
+def _single(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
     """Parse a single duration, recurrence, deadline, day or time of day, or return None."""
     if duration := _length(tokens, now):
         return duration
@@ -281,7 +279,7 @@ def _one(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
     if not _is_time(tokens):
         return None
     try:
-        return _again(tokens, now) or _deadline(tokens, now) or _begun(tokens, now)
+        return _recurrence(tokens, now) or _deadline(tokens, now) or _start(tokens, now)
     except UsageError as error:
         return _unclear(error.message)
     except (OverflowError, ValueError):
@@ -348,7 +346,7 @@ def _hours(tokens: tuple[str, ...], now: Now) -> float | None:
     return int(hours) if hours == int(hours) else hours
 
 
-def _again(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
+def _recurrence(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
     """Parse a recurrence such as "every sunday at nine", "weekly" or "on tuesdays"."""
     if tokens[0] in ("on", "op", "am") and tokens[1:2] and tokens[1] in EACH_WEEK:
         tokens = tokens[1:]
@@ -391,7 +389,7 @@ def _deadline(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
     return SaidMeaning({"until": end}, parsed.doubt)
 
 
-def _begun(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
+def _start(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
     """Parse a relative time ("in two hours"), a start ("after six"), a day, a time or a range."""
     if tokens[0] in words("in over dans within en") and _hours(tokens[1:], now) is not None:
         end_ms = read_length(" ".join(tokens[1:]), now)
@@ -399,7 +397,7 @@ def _begun(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
         return (
             None
             if end_ms is None
-            else SaidMeaning({"at": _shown(end_ms, now)[: 16 if is_short else 10]})
+            else SaidMeaning({"at": _iso_time(end_ms, now)[: 16 if is_short else 10]})
         )
     if tokens[0] in AFTER - {"nach", "na"} and len(tokens) > 1:
         start = _point_or_range(tokens[1:], now)
@@ -420,7 +418,7 @@ def _point_or_range(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
     parsed = read_when(text, now)
     if parsed is not None and parsed.clock is not None:
         at_ms, doubt = _resolve_hour(parsed, parsed.clock, text, now)
-        return SaidMeaning({"at": _shown(at_ms, now)}, doubt)
+        return SaidMeaning({"at": _iso_time(at_ms, now)}, doubt)
     span = read_span(text, now) if parsed is None else span_of(parsed, now)
     return None if span is None else SaidMeaning(_span_fields(span, now))
 
@@ -428,14 +426,14 @@ def _point_or_range(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
 def _span_fields(span: Span, now: Now) -> dict[str, Any]:
     first, last = (from_ms(ms, now.tz) for ms in span)
     if span.is_moment:
-        return {"at": _shown(span.from_ms, now)}
+        return {"at": _iso_time(span.from_ms, now)}
     if first.time() != time() or last.time() != time.max.replace(microsecond=999000):
-        return {"from": _shown(span.from_ms, now), "until": _shown(span.until_ms, now)}
+        return {"from": _iso_time(span.from_ms, now), "until": _iso_time(span.until_ms, now)}
     day, end = first.date().isoformat(), last.date().isoformat()
     return {"at": day, "day": True} if day == end else {"from": day, "until": end, "day": True}
 
 
-def _shown(at_ms: int, now: Now) -> str:
+def _iso_time(at_ms: int, now: Now) -> str:
     return from_ms(at_ms, now.tz).isoformat(timespec="minutes")[:16]
 
 

@@ -70,44 +70,26 @@ def line_of(found: ReadSentence, text: str = "") -> list[str] | None:
 
 def _line(parsed: ReadSentence, unconsumed: set[str], text: str) -> list[str] | None:
     """Build the command line. Fields that it does not use remain in `unconsumed`."""
-    first = text.casefold().split()[:1]
+    first = next(iter(text.casefold().split()), "")
     if parsed.do == "dispute" and parsed.values.keys() & {"thing", "who"}:
         unconsumed.clear()  # the forwarded text contains all fields
         return ["dispute", " ".join(_target_args(parsed)).strip(), text]
     is_payment = parsed.do in ("paid", "got_paid") and parsed.values.keys() == {"who"}
     if is_payment and re.search(r"(?i)\b(?:all|everything|alles)\b", text):
-        if first == ["paid"]:  # the command works out who owes whom
+        if first == "paid":  # the command works out who owes whom
             return ["receive", "--money", *_target_args(parsed), "all"]
         command = ["pay"] if parsed.do == "paid" else ["receive", "--money"]
         return [*command, *_target_args(parsed), "--all"]
     item_words = parsed.words.get("thing", "").casefold().split()
     is_theirs = "who" in parsed.values or (item_words and item_words[0] in _DEFINITE_WORDS)
     # with a price limit, it is a request
-    is_order = _BORROWING.issuperset(first) and "price" not in parsed.values
+    is_order = (not first or first in _BORROWING) and "price" not in parsed.values
     if parsed.do == "borrow" and (is_order or is_theirs):
-        return [
-            "buy",
-            "--lent",
-            *_target_args(parsed),
-            *_amount_option(parsed),
-            *_time_text_option(parsed, _TIMES),
-        ]
-    if (
-        parsed.do == "close"
-        and _CLOSING_VERBS.issuperset(first)
-        and first
-        and "amount" not in parsed.values
-    ):
+        return _buy(parsed, "--lent")
+    if parsed.do == "close" and first in _CLOSING_VERBS and "amount" not in parsed.values:
         return ["close", *_thing(parsed.values)]
-    if parsed.do == "bid" and _BUYING_VERBS.issuperset(first) and first:
-        price = ["--price", _price(parsed.values)]
-        return [
-            "buy",
-            *_target_args(parsed),
-            *price,
-            *_amount_option(parsed),
-            *_time_text_option(parsed),
-        ]
+    if parsed.do == "bid" and first in _BUYING_VERBS:
+        return ["buy", *_bid(parsed)[1:], *_time_text_option(parsed)]
     is_own_journey = parsed.do == "ride" and states_own_journey(text)
     if parsed.do in LISTING_INTENTS and not is_own_journey:
         unconsumed.clear()  # `read_listing` reads the values from the user's own words
@@ -271,13 +253,9 @@ def _remind(parsed: ReadSentence) -> list[str]:
     return ["reminder", "add", str(parsed.values["text"]), f"--when={_clock(parsed.values['at'])}"]
 
 
-def _buy(parsed: ReadSentence) -> list[str]:
-    return [
-        "buy",
-        *_target_args(parsed),
-        *_amount_option(parsed),
-        *_time_text_option(parsed, _TIMES),
-    ]
+def _buy(parsed: ReadSentence, *flags: str) -> list[str]:
+    options = [*_amount_option(parsed), *_time_text_option(parsed, _TIMES)]
+    return ["buy", *flags, *_target_args(parsed), *options]
 
 
 def _bid(parsed: ReadSentence) -> list[str]:
@@ -363,15 +341,12 @@ def _repeat(parsed: ReadSentence) -> list[str]:
     return ["resume", *_thing(parsed.values)]
 
 
-def _got_paid(parsed: ReadSentence) -> list[str]:
-    price = ["--paid", _price(parsed.values)] if "price" in parsed.values else []
-    return ["receive", "--money", *_target_args(parsed), *price]
+def _payment(*command: str, option: str = "--amount") -> Callable[[ReadSentence], list[str]]:
+    """Return a builder for a payment command, which takes the sum of money as `option`."""
 
-
-def _with_price(command: str) -> Callable[[ReadSentence], list[str]]:
     def build(parsed: ReadSentence) -> list[str]:
-        price = ["--amount", _price(parsed.values)] if "price" in parsed.values else []
-        return [command, *_target_args(parsed), *price]
+        price = [option, _price(parsed.values)] if "price" in parsed.values else []
+        return [*command, *_target_args(parsed), *price]
 
     return build
 
@@ -404,7 +379,7 @@ _BELOW: Final = words("under below less cheaper unter weniger billiger onder min
 """Words such as "under" that make a price limit exclusive."""
 
 
-def _said(command: str) -> Callable[[ReadSentence], list[str]]:
+def _message(command: str) -> Callable[[ReadSentence], list[str]]:
     """Return a builder for a messaging command, which takes a target and the message text."""
 
     def build(parsed: ReadSentence) -> list[str]:
@@ -436,8 +411,8 @@ def _find(parsed: ReadSentence) -> list[str]:
     return ["book", *_target_args(parsed), *limit]
 
 
-def _step(*command: str, behind: tuple[str, ...] = ()) -> Callable[[ReadSentence], list[str]]:
-    return lambda parsed: [*command, *_target_args(parsed), *behind]
+def _step(*command: str, options: tuple[str, ...] = ()) -> Callable[[ReadSentence], list[str]]:
+    return lambda parsed: [*command, *_target_args(parsed), *options]
 
 
 _IN: Final = re.compile(r"(?i)^(?:in|for|im|over|during|en) ")
@@ -447,9 +422,9 @@ _BUILDERS: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
     "remind": _remind,
     "bid": _bid,
     "quote": _quote,
-    "ask": _said("ask"),
-    "answer": _said("answer"),
-    "say": _said("say"),
+    "ask": _message("ask"),
+    "answer": _message("answer"),
+    "say": _message("say"),
     "edit": _edit,
     "pause": _pause,
     "resume": lambda found: ["resume", *(_thing(found.values) or ["--all"])],
@@ -459,7 +434,7 @@ _BUILDERS: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
     "decline": _step("cancel", "--asked"),
     "later": _later,
     "cancel": _step("cancel"),
-    "nobody_came": _step("cancel", behind=("--no-show",)),
+    "nobody_came": _step("cancel", options=("--no-show",)),
     "handover": lambda found: [
         "handover",
         *_target_args(found),
@@ -467,9 +442,9 @@ _BUILDERS: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
     ],
     "receive": _step("receive"),
     "return": _step("return"),
-    "paid": _with_price("pay"),
-    "got_paid": _got_paid,
-    "refund": _with_price("refund"),
+    "paid": _payment("pay"),
+    "got_paid": _payment("receive", "--money", option="--paid"),
+    "refund": _payment("refund"),
     "rate": lambda found: [
         "rate",
         " ".join(_target_args(found)).strip(),
@@ -480,7 +455,7 @@ _BUILDERS: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
     "rule": _rule,
     "block": _step("block"),
     "totals": lambda found: ["totals", *_IN.sub("", found.words.get("from", "")).split()],
-    "owed": lambda found: ["owed"] if found else None,
+    "owed": lambda _: ["owed"],
     "status": lambda found: (
         ["matches", *_thing(found.values)] if "thing" in found.values else ["news"]
     ),

@@ -13,8 +13,6 @@ _STRIP_ACCENTS: Final = str.maketrans(
 _OPENING: Final = "\"'“„«([¿¡"
 _CLOSING: Final = '"“”»)],;:!?.'
 _ABBREVIATED: Final = re.compile(r"[a-z]{1,4}\.|[ap]\.m\.|[0-9]{1,2}\.", re.IGNORECASE)
-
-
 _HOUR: Final = re.compile(r"[0-9]$|^[ap]\.?m\.?$|^uhr$|^uur$", re.IGNORECASE)
 _HOLIDAY: Final = re.compile(
     r"(?<!\w)(new year'?s (?:day|eve)|boxing day|(?:christmas|xmas) (?:eve|day)|second hand)(?!\w)"
@@ -102,30 +100,23 @@ def text_of(words: list[TypedWord], start: int, end: int) -> str:
     return " ".join(word.low for word in words[start:end])
 
 
-def is_slip(word: str, known: str) -> bool:
+def is_typo(word: str, known: str) -> bool:
     """Return whether `word` equals `known` or differs from it by a single typo.
 
-    A typo is one missing, wrong or extra letter, or two adjacent letters swapped. Doubled letters
-    count as single letters.
+    A typo is one missing, wrong or extra letter, or two adjacent letters swapped.
     """
-    typed, expected = _undoubled(word), _undoubled(known)
-    if typed == expected:
-        return True
-    if abs(len(typed) - len(expected)) > 1:
+    if abs(len(word) - len(known)) > 1:
         return False
-    index = next(
-        (index for index, (a, b) in enumerate(zip(typed, expected, strict=False)) if a != b),
-        min(len(typed), len(expected)),
-    )
-    return (
-        typed[index + 1 :] == expected[index + 1 :]
-        or typed[index + 1 :] == expected[index:]
-        or typed[index:] == expected[index + 1 :]
-        or (
-            typed[index : index + 2] == expected[index : index + 2][::-1]
-            and typed[index + 2 :] == expected[index + 2 :]
-        )
-    )
+    typed, expected = word, known
+    while typed and expected and typed[0] == expected[0]:
+        typed, expected = typed[1:], expected[1:]
+    is_swap = typed[:2] == expected[:2][::-1] and typed[2:] == expected[2:]
+    return is_swap or typed[1:] in (expected, expected[1:]) or typed == expected[1:]
+
+
+def is_slip(word: str, known: str) -> bool:
+    """Like `is_typo`, but doubled letters count as single letters."""
+    return is_typo(_undoubled(word), _undoubled(known))
 
 
 def _undoubled(word: str) -> str:
