@@ -44,8 +44,8 @@ from passby.node.cli.resolve_names import can_be_done, chosen_line, is_named, th
 from passby.node.cli.sentence_confirmation import of_all_offers, show_first
 from passby.node.cli.sentence_parsing import heard, remember_listings
 from passby.node.nlu import reply_words as known
-from passby.node.nlu.keyword_intents import is_typo
 from passby.node.nlu.phrase_matcher import plain
+from passby.node.nlu.tokenizer import is_typo
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.lot_fields import terms_json

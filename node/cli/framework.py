@@ -176,8 +176,8 @@ class Command(LocalisedCommand):
     """A click command whose help ends with usage examples."""
 
     examples: tuple[str, ...] = ()
-    is_previewed = False
-    """Whether the command asks for confirmation if it is given free text. See `previewed`."""
+    confirmation: Callable[[Session, str, Any], None] | None = None
+    """Confirms each POST request if the command is given free text. Set by `previewed`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse the arguments, saving them under `TYPED` so that hints can repeat the command.
@@ -195,10 +195,8 @@ class Command(LocalisedCommand):
                 check_length(text)
                 if not (takes_paths and isinstance(parameter, click.Argument)):
                     check_decodable(text)
-        if self.is_previewed and UNSEEN not in ctx.meta and self._has_free_text(ctx):
-            from passby.node.cli.sentence_confirmation import show_first
-
-            show_first(is_needed="--yes" not in ctx.meta[TYPED])
+        if self.confirmation and UNSEEN not in ctx.meta and self._has_free_text(ctx):
+            ctx.meta[UNSEEN] = None if "--yes" in ctx.meta[TYPED] else self.confirmation
         return unparsed
 
     def _has_free_text(self, ctx: click.Context) -> bool:
@@ -212,16 +210,6 @@ class Command(LocalisedCommand):
         """Write the epilogue and the usage examples below the options."""
         super().format_epilog(ctx, formatter)
         _write_examples(self.examples, formatter)
-
-
-def previewed(command: Command) -> Command:
-    """Make a command preview its requests when it is given free text, and give it `--yes`."""
-    command.is_previewed = True
-    if not any("--yes" in parameter.opts for parameter in command.params):
-        help_text = "Do not ask for confirmation."
-        option = click.Option(["--yes"], is_flag=True, expose_value=False, help=help_text)
-        command.params.insert(-2, option)  # before --json and --home
-    return command
 
 
 def has_yes() -> bool:

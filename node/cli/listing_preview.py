@@ -15,10 +15,10 @@ if TYPE_CHECKING:
     from passby.node.parsing.json_value import Json
 
 _TIME_OPTIONS: Final = {
-    "until_ms": "until",
-    "best_before_ms": "best-before",
-    "trusted_until_ms": "trusted-until",
-    "needed_until_ms": "needed-by",
+    "until_ms": "--until",
+    "best_before_ms": "--best-before",
+    "trusted_until_ms": "--trusted-until",
+    "needed_until_ms": "--needed-by",
 }
 _AMOUNT_FIELDS: Final = ("per_person", "per_day", "minimum", "step")
 _TEXT_FIELDS: Final = ("brand", "condition", "gtin", "category", "text")
@@ -117,7 +117,7 @@ def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None
         if lot.get("lent_s"):
             options["lend"] = show_span(lot["lent_s"] * 1000)
         for field in filter(lot.get, _TIME_OPTIONS):
-            options[_TIME_OPTIONS[field]] = show_until(lot[field], zone)
+            options[_TIME_OPTIONS[field].removeprefix("--")] = show_until(lot[field], zone)
         options["every"] = every_said(every_s).removeprefix("every ") if every_s else None
     options["radius"] = f"{lot['radius_m']}m" if "radius_m" in lot else None
     options |= {field: lot.get(field) for field in _TEXT_FIELDS}

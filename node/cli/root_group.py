@@ -18,7 +18,7 @@ import click
 
 from passby.node.cli.command_suggestions import MEANT, OPTIONS, better_hint
 from passby.node.cli.command_table import COMMANDS, DAILY, FURTHER, PREVIEWED, SUMMARIES, UNLISTED
-from passby.node.cli.framework import LocalisedCommand, Session, clean, home_option, previewed
+from passby.node.cli.framework import LocalisedCommand, Session, clean, home_option
 from passby.node.cli.sentence_routing import (
     is_sentence,
     line_of,
@@ -70,6 +70,8 @@ class Commands(LocalisedCommand, click.Group):
         module = import_module(module_name if is_feature else f"passby.node.cli.{module_name}")
         command = getattr(module, f"{cmd_name}_command")
         if cmd_name in PREVIEWED:
+            from passby.node.cli.sentence_confirmation import previewed
+
             previewed(command)
         return command if isinstance(command, click.Command) else None
 

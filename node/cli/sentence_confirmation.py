@@ -24,7 +24,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from passby.node.cli.framework import Session
+    from passby.node.cli.framework import Command, Session
     from passby.node.parsing.json_value import Json
 
 _PATH_PATTERN: Final = re.compile(r"/v1/([\w-]+)(?:/(\w+)/(\w+))?")
@@ -51,6 +51,16 @@ def show_first(*, is_needed: bool = True) -> None:
     until the user has confirmed a prompt.
     """
     click.get_current_context().meta[UNSEEN] = _confirm_request if is_needed else None
+
+
+def previewed(command: Command) -> Command:
+    """Make a command preview its requests when it is given free text, and give it `--yes`."""
+    command.confirmation = _confirm_request
+    if not any("--yes" in parameter.opts for parameter in command.params):
+        help_text = "Do not ask for confirmation."
+        option = click.Option(["--yes"], is_flag=True, expose_value=False, help=help_text)
+        command.params.insert(-2, option)  # before --json and --home
+    return command
 
 
 def show_as(preview: Preview) -> None:
@@ -100,15 +110,6 @@ def listings_preview(listings: Sequence[tuple[Json, int | None]]) -> Preview:
         return Preview(_("Publish these {number} offers?", number=len(listings)), fields)
     is_request = listings[0][0]["side"] == "request"
     return Preview(_("Publish this request?") if is_request else _("Publish this offer?"), fields)
-
-
-def will_do(session: Session, path: str, body: Json) -> str:
-    """Return the preview of a POST request as one line, or "" if it has none."""
-    preview = preview_of(session, path, body)
-    if preview is None:
-        return ""
-    values = ", ".join(value for __, value in preview.fields if value)
-    return f"{preview.question.removesuffix('?')}: {values}"
 
 
 def preview_of(session: Session, path: str, body: Json) -> Preview | None:

@@ -216,10 +216,7 @@ def _is_open(command: str, words: list[str], parsed: InterpretedLine) -> bool:
     return command in BINDING and not is_plain(" ".join(rest))
 
 
-NO_NAME: Final = frozenset({"to", "why", "how", "when", "if", "or", "whether"})
-"""Words that cannot start an item's name."""
 EITHER: Final = frozenset({"or", "oder"})
-PUBLISHING: Final = frozenset({"offer", "give", "lend", "request"})
 BINDING: Final = frozenset(
     {"buy", "bid", "accept", "cancel", "later", "receive", "refund", "close"}
 )

@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from passby.geo.book_lots import BookLot, to_book_lot
 from passby.protocol.payloads import Offer, Request
 
+if TYPE_CHECKING:
+    from passby.node.cli.framework import Session
+
+NO_NAME: Final = frozenset({"to", "why", "how", "when", "if", "or", "whether"})
+"""Words that cannot start an item's name."""
+PUBLISHING: Final = frozenset({"offer", "give", "lend", "request"})
+"""Commands that publish a listing."""
 SUITED_NEAR: Final = 3
 """Maximum number of suggested offers shown above the other offers."""
 WANTED_BESIDE: Final = 5
@@ -51,3 +58,22 @@ def leaves_open(words: str) -> bool:
 
     conjunctions = {"or", "oder", "of", "ou", "o"}
     return has_two_meanings(words) or not conjunctions.isdisjoint(words.casefold().split())
+
+
+def will_do(session: Session, path: str, body: dict[str, Any]) -> str:
+    """Return the preview of a POST request as one line, or "" if it has none."""
+    from passby.node.cli.sentence_confirmation import preview_of
+
+    preview = preview_of(session, path, body)
+    if preview is None:
+        return ""
+    values = ", ".join(value for __, value in preview.fields if value)
+    return f"{preview.question.removesuffix('?')}: {values}"
+
+
+def without_code(text: str) -> tuple[str, list[str]]:
+    """Return a sentence without its handover code, and the code. Deprecated: use `split_code`."""
+    from passby.node.nlu.pickup_code import split_code
+
+    split = split_code(text)
+    return split.rest, list(split.code)

@@ -5,9 +5,10 @@ the sentence's intent and a slot label for each token. `slot_values` and `time_s
 labelled spans to values. If the parser cannot account for a word, it returns a clarifying question
 instead of a result.
 
-Two entry points produce command lines:
+There are three entry points:
 
-- `dispatch.meant` interprets a sentence by itself, using the parser and fixed phrase patterns.
+- `listing.read_listing` returns the typed `Listing` that the preview shows and the API receives.
+- `dispatch.meant` interprets a sentence without a command, as a listing or as another command.
 - `clause_splitting.steps_in` splits a sentence into clauses and ranks the candidate actions for
   each clause against the user's trades, conversations and listings.
 

@@ -16,7 +16,6 @@ from passby.node.nlu import slot_values
 from passby.node.nlu.keyword_intents import times_in
 from passby.node.nlu.parser import is_for_all, writing_of
 from passby.node.nlu.phrase_matcher import plain
-from passby.node.nlu.pickup_code import split_code
 from passby.node.nlu.slot_label_correction import relabelled
 from passby.node.nlu.tagger import TOKEN, network
 from passby.node.nlu.tokenizer import words_of
@@ -243,9 +242,3 @@ def _amounts(labelled: Iterable[str]) -> Iterator[tuple[int, str]]:
     for words in labelled:
         if parsed := slot_values.amount(words):
             yield parsed.fields["amount"], parsed.fields.get("unit", "piece")
-
-
-def without_code(text: str) -> tuple[str, list[str]]:
-    """Return a sentence without its handover code, and the code. See `pickup_code.split_code`."""
-    split = split_code(text)
-    return split.rest, list(split.code)

@@ -14,12 +14,13 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from passby.node.cli.command_suggestions import or_list, words_end
-from passby.node.cli.framework import CommandGroup, Session, clean, command, previewed
+from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.lot_input import KnownItem, has_best_before, read_words
 from passby.node.cli.lots import lot_options, offer_options, post_lot
 from passby.node.cli.option_parsers import amount_option, in_unit
 from passby.node.cli.price_prompt import suggestion_options
 from passby.node.cli.resolve_names import NamedThing, is_named, thing_in
+from passby.node.cli.sentence_confirmation import previewed
 from passby.node.features.items.document_commands import thing_export, thing_label
 from passby.node.features.items.edit_commands import (
     thing_add,

@@ -11,8 +11,9 @@ import click
 
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE, FILE, unreadable, writing
-from passby.node.cli.framework import CommandGroup, F, Session, clean, previewed
+from passby.node.cli.framework import CommandGroup, F, Session, clean
 from passby.node.cli.option_parsers import amount_option, moment_option, typed_gtin
+from passby.node.cli.sentence_confirmation import previewed
 from passby.node.features.makers.api import MakersFeature
 from passby.node.features.makers.refill_command import maker_refill
 from passby.node.home.shell_quoting import shell_word

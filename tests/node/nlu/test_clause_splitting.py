@@ -12,12 +12,12 @@ import pytest
 from passby.geo.lexicon.classify import shipped_names
 from passby.node.cli import COMMANDS, UNLISTED
 from passby.node.nlu.action_ranking import Situation
-from passby.node.nlu.clause_analysis import without_code
 from passby.node.nlu.clause_splitting import steps_in
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject
 from passby.node.nlu.dispatch import meant
 from passby.node.nlu.interpretation_choice import beside
 from passby.node.nlu.parser import KnownHere
+from passby.node.nlu.pickup_code import split_code
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import to_ms
 
@@ -150,4 +150,5 @@ def test_words_go_to_the_trade_of_whose_name_they_have_a_word() -> None:
 @pytest.mark.parametrize("told", ["his words were", "her code was", "his words are", "she said"])
 def test_the_words_of_a_hand_over_are_heard_in_any_tense(told: str) -> None:
     code = ["shiver", "debate", "winter", "burst"]
-    assert without_code(f"Bo has the eggs, {told} {' '.join(code)}") == ("Bo has the eggs", code)
+    split = split_code(f"Bo has the eggs, {told} {' '.join(code)}")
+    assert (split.rest, list(split.code)) == ("Bo has the eggs", code)
