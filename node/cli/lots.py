@@ -353,11 +353,11 @@ def _split_priced_items(options: dict[str, Any]) -> list[str]:
         options[key] for key in ("amount", "category", "gtin", "carry", "swap", "lowest", "photo")
     ):
         return []
+    from passby.node.nlu.listing_doubts import separate_items
     from passby.node.parsing.datetime_grammar import Now
-    from passby.node.parsing.listing_terms import priced_items
     from passby.node.parsing.times import local_zone
 
-    return priced_items(" ".join(options["name"]), Now(formatting.now_ms(), local_zone()))
+    return separate_items(" ".join(options["name"]), Now(formatting.now_ms(), local_zone()))
 
 
 def _post_each(session: Session, sentences: list[str], option_values: dict[str, Any]) -> None:

@@ -46,6 +46,7 @@ from passby.protocol.i18n import gettext_plural
 if TYPE_CHECKING:
     from passby.node.parsing.datetime_grammar import Now
     from passby.node.parsing.listing_cues import ListingCommand
+    from passby.node.parsing.offer_sentence import ListingParts
     from passby.node.parsing.sentence_parts import Sentence
 
 
@@ -122,14 +123,18 @@ def read_listing(
     check_wording(terms.rest)
     rest = with_clear_hour(with_hour(terms.rest))
     intent = _likely_intent(text, command)
-    if command == "lend" or (
-        lend is None and (intent in ("lend", "borrow") or take_lending(rest)[1])
-    ):
+    is_loan_stated = command == "lend" or lend is not None or take_lending(rest)[1]
+    if command == "lend" or (lend is None and (is_loan_stated or intent in ("lend", "borrow"))):
         lend = True
     parts, remarks, words = read_core(rest, intent, now, known, lend=lend)
     check_trust(" ".join(remarks), text)
     check_leftovers(parts.open_name, remarks, now, known.currency, command=command)
     price = parts.stated.price
+    is_outright = price is not None and price.minor and price.per is None
+    if intent == "lend" and not is_loan_stated and is_outright and not _states_loan(parts, terms):
+        raise UsageError(
+            _("Is this for sale or for loan?"), _("Start with `passby sell` or `passby lend`.")
+        )
     if is_gift and price is None:
         parts = parts._replace(stated=parts.stated._replace(price=TypedPrice(0, known.currency)))
     elif is_gift and price is not None and price.minor and price.per is None:
@@ -149,6 +154,10 @@ def read_listing(
         sentence, terms.shelf_life, now, known.currency, known.measure, known.habits
     )
     return _with_side_terms(Listing(command, sentence, reading), terms, now, known)
+
+
+def _states_loan(parts: ListingParts, terms: SideTerms) -> bool:
+    return bool(terms.deposit or parts.times.lent_s or parts.times.span or parts.times.until_ms)
 
 
 def _open_ended(sentence: Sentence, now: Now) -> Sentence:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
 from passby.node.nlu.intent_choice import SEARCH_FIRST, choose_command
 from passby.node.nlu.listing import read_listing
+from passby.node.nlu.listing_doubts import separate_items
 from passby.node.nlu.parse_result import Question
 from passby.node.nlu.parser import KnownHere, likely_deed, says_one_of
 from passby.node.nlu.phrase_commands import (
@@ -27,7 +29,7 @@ from passby.node.parsing.listing_cues import (
     take_verb,
     without_verb,
 )
-from passby.node.parsing.listing_terms import priced_items, take_side_terms
+from passby.node.parsing.listing_terms import take_side_terms
 from passby.node.parsing.sentence_money import money_in
 from passby.node.parsing.shelf_life import split_shelf_life
 from passby.node.parsing.word_table_loader import words as listed
@@ -44,6 +46,10 @@ _OFFER_INTENTS: Final = listed("sell give lend")
 _WANTED_INTENTS: Final = listed("request borrow")
 _CONFUSED_WITH_ADS: Final = listed("book buy bid edit ask dispute later receive cancel")
 """Commands whose phrase patterns also match some ads. A label such as "WTB" rules them out."""
+_WISH_TO_BORROW: Final = re.compile(
+    r"(?i)^(?:I\S* )?(?:\w+ )?(?:need|want|like|love|\w+ing) to borrow"
+)
+"""The tagger confuses the two sides of a loan, since "free to borrow" offers one."""
 _ANYONE: Final = listed("who who's anyone anybody someone somebody wer jemand wie iemand")
 
 
@@ -78,6 +84,8 @@ def resolve_with_listings(
         return resolved if bare == text else choose_command(text.split(), commands, now, known)
     if command == "give" and money_in(bare):
         command = "offer"  # "who wants my lamp? 5 euro"
+    if command == "lend" and _WISH_TO_BORROW.search(text):
+        command = "request"
     words = without_verb(text)
     if not first and words == text and not _is_first_person(text):
         if command == "request":
@@ -97,7 +105,7 @@ def _with_listings(
     resolved: ResolvedAction, command: ListingCommand, text: str, now: Now, known: KnownHere
 ) -> ResolvedAction:
     try:
-        items = priced_items(text, now) if command == "offer" else []
+        items = separate_items(text, now) if command == "offer" else []
         listings = tuple(read_listing(item, command, now, known) for item in items or [text])
     except UsageError as error:
         return ResolvedAction(resolved.line, Question.of_error(error), is_sure=resolved.is_sure)

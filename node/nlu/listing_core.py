@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
+from passby.node.nlu.listing_doubts import check_title
 from passby.node.nlu.listing_gaps import with_tagged_values
 from passby.node.nlu.listing_title import split_title, without_opening
 from passby.node.nlu.listing_values import parts_of
@@ -63,6 +64,7 @@ def read_core(text: str, intent: str, now: Now, known: KnownHere, *, lend: bool 
     name, remarks = split_title(parts.stated.name, parts.open_name, text, labelled.spans)
     open_name = name if parts.open_name == parts.stated.name else parts.open_name
     parts = parts._replace(stated=parts.stated._replace(name=name), open_name=open_name)
+    check_title(parts, remarks, text, labelled)
     return Core(parts, remarks, labelled.reading.words)
 
 

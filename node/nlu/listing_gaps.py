@@ -112,7 +112,8 @@ def _with_limit(
 def _with_times(
     parts: ListingParts, tagged: ListingParts, reading: ReadSentence, text: str
 ) -> ListingParts:
-    name = _take_time(reading, parts.open_name) if _is_time(reading, text) else ""
+    is_time = is_time_of_listing(_time_words(reading), reading, text)
+    name = _take_time(reading, parts.open_name) if is_time else ""
     return parts._replace(times=tagged.times, open_name=name) if name else parts
 
 
@@ -176,12 +177,11 @@ def _take_time(reading: ReadSentence, name: str) -> str:
     return ""
 
 
-def _is_time(reading: ReadSentence, text: str) -> bool:
-    """Return whether the tagger's time is that of the listing.
+def is_time_of_listing(words: str, reading: ReadSentence, text: str) -> bool:
+    """Return whether `words`, which the tagger labels as a time, are the time of the listing.
 
     It is not in "Sunday Times", "iPhone, midnight", "baked today" and "not on Sundays".
     """
-    words = _time_words(reading)
     match = _find(words, text)
     if match is None:
         return False

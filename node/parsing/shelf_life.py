@@ -32,6 +32,7 @@ _BEST_BEFORE: Final = re.compile(
     r"|good (?:until|till|for another)|keeps (?:until|till|for)|expir(?:es?|ing|y|ation)(?: date)?"
     r"|exp\.?|goes off|(?:mindestens )?haltbar bis(?: zum)?|mindesthaltbarkeit(?:sdatum)?|mhd"
     r"|zu verbrauchen bis|ablaufdatum|verfällt|(?:ten minste )?houdbaar tot|tht"
+    r"|date on (?:it|them|the \w+)|dlc|ddm|dluo|consumir (?:preferentemente )?antes del?"
     r"|à consommer avant(?: le)?|périmée?s? le|caducan?(?: el)?)(?![\w-]):?"
     r"|(?:läuft|laufen)(?=\s[^,;]{1,40}\sab\b)|noch(?=\s[^,;]{1,40}\shaltbar\b))\s",
     re.IGNORECASE,
