@@ -126,9 +126,9 @@ def read_listing(
     is_loan_stated = command == "lend" or lend is not None or take_lending(rest)[1]
     if command == "lend" or (lend is None and (is_loan_stated or intent in ("lend", "borrow"))):
         lend = True
-    parts, remarks, words = read_core(rest, intent, now, known, lend=lend)
+    parts, remarks, words, doubts = read_core(rest, intent, now, known, lend=lend)
     check_trust(" ".join(remarks), text)
-    check_leftovers(parts.open_name, remarks, now, known.currency, command=command)
+    check_leftovers(parts.open_name, remarks, now, known.currency, command=command, doubts=doubts)
     price = parts.stated.price
     is_outright = price is not None and price.minor and price.per is None
     if intent == "lend" and not is_loan_stated and is_outright and not _states_loan(parts, terms):

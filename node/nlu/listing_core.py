@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
-from passby.node.nlu.listing_doubts import check_title
+from passby.node.nlu.listing_doubts import doubtful_words
 from passby.node.nlu.listing_gaps import with_tagged_values
 from passby.node.nlu.listing_title import split_title, without_opening
 from passby.node.nlu.listing_values import parts_of
@@ -32,11 +32,15 @@ if TYPE_CHECKING:
 
 
 class Core(NamedTuple):
-    """The parts of a listing, the remarks for its description, and the words of each value."""
+    """The parts of a listing, the remarks for its description, and the words of each value.
+
+    `doubts` has the phrases that may be unread values, each with the option that would set it.
+    """
 
     parts: ListingParts
     remarks: tuple[str, ...]
     words: dict[str, str]
+    doubts: tuple[tuple[str, str], ...] = ()
 
 
 def read_core(text: str, intent: str, now: Now, known: KnownHere, *, lend: bool | None) -> Core:
@@ -64,8 +68,8 @@ def read_core(text: str, intent: str, now: Now, known: KnownHere, *, lend: bool 
     name, remarks = split_title(parts.stated.name, parts.open_name, text, labelled.spans)
     open_name = name if parts.open_name == parts.stated.name else parts.open_name
     parts = parts._replace(stated=parts.stated._replace(name=name), open_name=open_name)
-    check_title(parts, remarks, text, labelled)
-    return Core(parts, remarks, labelled.reading.words)
+    doubts = tuple(doubtful_words(parts, remarks, text, labelled))
+    return Core(parts, remarks, labelled.reading.words, doubts)
 
 
 def _check_is_public(text: str, intent: str, labelled: Labelled, known: KnownHere) -> None:

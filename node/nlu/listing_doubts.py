@@ -1,7 +1,7 @@
-"""Compares the grammar's result with the tagger's labels, and asks where the two disagree.
+"""Finds values that the grammar has left in a listing's title, so that the user is asked.
 
-A value that the tagger is sure of, and that is still part of the title, was either missed by the
-grammar or belongs to the name. Only the user can tell which.
+Such a value was either missed or belongs to the name, and only the user can tell which. A number
+passes only where its neighbours show it to be a size or a model number.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 
 from passby.node.nlu.listing_gaps import is_time_of_listing
 from passby.node.nlu.tagger import network
-from passby.node.parsing.amount_words import OF
-from passby.node.parsing.leftovers import LeftoverError
+from passby.node.parsing.amount_words import OF, WITH
+from passby.node.parsing.calendar_words import SHORT_WEEKDAYS, WEEKDAYS
 from passby.node.parsing.listing_terms import priced_items
 from passby.node.parsing.money_words import FOR
 from passby.node.parsing.quantity_phrase import is_plural
@@ -20,20 +20,34 @@ from passby.node.parsing.sentence_money import says_free
 from passby.node.parsing.sentence_parts import words_in
 from passby.node.parsing.sentence_words import ATTRIBUTES, OPENING_WORDS
 from passby.node.parsing.unit_table import is_unit
+from passby.node.parsing.word_table_loader import words as listed
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from passby.node.nlu.parser import Labelled
     from passby.node.nlu.tagger import Tagged
     from passby.node.parsing.datetime_grammar import Now
     from passby.node.parsing.offer_sentence import ListingParts
+    from passby.node.parsing.sentence_parts import SaidWord
 
 _SURE: Final = 0.6
-"""The confidence from which the tagger's label counts against the grammar."""
-_COUNT_DIGITS_MAX: Final = 3
-"""A longer number is more likely a year or a model number."""
-_BEFORE_COUNT: Final = (OPENING_WORDS | {"-", "–"}) - OF - FOR - {"and", "to", "than", "at"}
+"""The confidence from which the tagger's label for a time counts against the grammar."""
+_COUNT: Final = re.compile(
+    r"(?!1$)\d{1,3}|two|three|four|five|six|seven|eight|nine|ten|twelve|zwei|drei|vier|fünf|sechs"
+)
+"""Matches a word that may be a count. A longer number is more likely a year or a model number."""
+_BEFORE_COUNT: Final = (OPENING_WORDS | listed("- – x × approx ca roughly etwa")) - (
+    OF | FOR | WITH | listed("and to than at")
+)
+"""Words after which a number is not a model number, and doesn't count accessories."""
+_UNKNOWN_PRICE_UNIT: Final = re.compile(
+    r"(?i)(?:[€$£]\s?[\d.,]*\d|\d\s?(?:€|euros?)) ((?:an?|la|le|das|die) [^\W\d]+)(?=$|[,;.])"
+)
+"""Matches "£4 a bird", where the price may be for each or for all."""
+_DAY_PHRASE: Final = re.compile(
+    rf"(?i)\b(?:{'|'.join(FOR | {'on', 'am'})}) (?:{'|'.join(WEEKDAYS.keys() - SHORT_WEEKDAYS)})\b"
+)
 
 
 def separate_items(text: str, now: Now) -> list[str]:
@@ -49,43 +63,51 @@ def separate_items(text: str, now: Now) -> list[str]:
     return items if len(names) >= len(items) else []
 
 
-def check_title(parts: ListingParts, remarks: Sequence[str], text: str, labelled: Labelled) -> None:
-    """Raise `LeftoverError` if the title still has a time, a quantity or a second price.
-
-    A listing without an amount must not have a count in its `remarks` either.
-    """
+def doubtful_words(
+    parts: ListingParts, remarks: Sequence[str], text: str, labelled: Labelled
+) -> Iterator[tuple[str, str]]:
+    """Yield each phrase that may be an unread time, quantity or price, with its option."""
     title, price = parts.open_name, parts.stated.price
-    for clause in () if parts.has_amount else (*title.split(", "), *remarks):
-        if count := _count_in(clause):
-            raise LeftoverError(count, "--amount")
     if price and price.minor and title.casefold().endswith(" free") and says_free(title):
-        raise LeftoverError(title[-4:], "--price")
+        yield title[-4:], "--price"
+    if price and price.per is None and (unit := _UNKNOWN_PRICE_UNIT.search(text)):
+        yield unit[1], "--price"
     for span in labelled.spans:
         words = text[span.start : span.end]
-        if span.sure < _SURE and span.label == "time":
-            continue
-        if span.label == "time" and _has_edge_of(title, words):
+        if span.label == "time" and span.sure >= _SURE and _has_edge_of(title, words):
             if is_time_of_listing(words, labelled.reading, text):
-                raise LeftoverError(words, "--window")
+                yield words, "--window"
         elif span.label == "amount" and not parts.has_amount and _is_quantity(span, title, text):
-            raise LeftoverError(words, "--amount")
+            yield words, "--amount"
+    if day := _DAY_PHRASE.search(title):
+        yield day[0], "--window"
+    for clause in () if parts.has_amount else (*title.split(", "), *remarks):
+        yield from ((count, "--amount") for count in _counts(clause, labelled))
 
 
-def _count_in(clause: str) -> str:
-    """Return the first number in a clause that seems to count a plural noun, or "".
-
-    The number in "table with 4 chairs", "iPhone 13 cases" or "6 months old" counts something else.
-    """
-    words = words_in(clause)
-    for index, word in enumerate(words[:-1]):
-        before, after = words[index - 1] if index else None, words[index + 1 :]
-        if not word.text.isdecimal() or len(word.text) > _COUNT_DIGITS_MAX or word.is_last:
+def _counts(clause: str, labelled: Labelled) -> Iterator[str]:
+    """Yield each number in a clause that nothing shows to be a part of a name, with its noun."""
+    words, name = words_in(clause), labelled.reading.words.get("thing", "")
+    for index, word in enumerate(words):
+        if not _COUNT.fullmatch(word.text):
             continue
-        opens_phrase = before is None or before.is_last or before.low in _BEFORE_COUNT
-        is_attribute = after[0].low in ATTRIBUTES and not is_plural(after[1:][-1:])
-        if opens_phrase and is_plural(after) and not is_attribute and not is_unit(after[0].low):
-            return f"{word.text} {after[0].text}"
-    return ""
+        before, after = words[:index], [] if word.is_last else words[index + 1 :]
+        if before and not before[-1].is_last:
+            is_dimension = before[1:] and before[-2].text[-1].isdecimal()  # "90 x 200"
+            is_named = bool(is_dimension) or before[-1].low not in _BEFORE_COUNT  # "iPhone 13"
+        else:
+            is_named = name.startswith(f"{word.text} ")  # "7 Wonders"
+        if not is_named and not (after and _is_attribute(after)):
+            yield " ".join(one.text for one in (word, *after[:1]))
+
+
+def _is_attribute(words: list[SaidWord]) -> bool:
+    """Return whether the words after a number make it a size: "drawer cabinet", "kg bag"."""
+    first, *rest = words
+    if first.low in ("x", "×"):  # "90 x 200 cm", unlike "2 x 20kg plates"
+        return bool(rest) and rest[0].text.isdecimal()
+    is_counted = first.low == "of" or is_plural(rest[-1:])  # "7 ring binders"
+    return is_unit(first.low) or (first.low in ATTRIBUTES and not is_counted)
 
 
 def _has_edge_of(title: str, phrase: str) -> bool:
@@ -96,11 +118,11 @@ def _has_edge_of(title: str, phrase: str) -> bool:
 
 
 def _is_quantity(span: Tagged, title: str, text: str) -> bool:
-    """Return whether a number in the title stands where a size or a model number does not."""
+    """Return whether the tagger's amount stands where a size or a model number does not."""
     words, following = text[span.start : span.end], text[span.end :].split()[:1]
-    name, *others = title.split(", ")
-    if not words.isdecimal():  # "soup, 3 litres left"
-        # The grammar has judged a measure that starts a clause, as in "25 kg bag of salt".
-        is_judged = re.search(rf"(?:^|: ){re.escape(words)}", text) is not None
-        return not is_judged and any(part.startswith(f"{words} ") for part in (name, *others))
-    return name.endswith(f" {words}") and not FOR.isdisjoint(following)  # "buns 3 for 4 euro"
+    clauses = title.split(", ")
+    if words.isdecimal():  # "buns 3 for 4 euro"
+        return clauses[0].endswith(f" {words}") and not FOR.isdisjoint(following)
+    # The grammar has judged a measure that starts the description, as in "25 kg bag of salt".
+    is_judged = re.search(rf"(?:^|: ){re.escape(words)}", text) is not None
+    return not is_judged and any(clause.startswith(f"{words} ") for clause in clauses)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
@@ -116,15 +116,22 @@ def check_wording(text: str) -> None:
 
 
 def check_leftovers(
-    title: str, remarks: tuple[str, ...], now: Now, currency: str, *, command: str = "offer"
+    title: str,
+    remarks: tuple[str, ...],
+    now: Now,
+    currency: str,
+    *,
+    command: str = "offer",
+    doubts: Iterable[tuple[str, str]] = (),
 ) -> None:
     """Raise `LeftoverError` for the first value in a listing's title or remarks.
 
     `title` is without the text that the user put in quotes. `currency` is the home's currency.
-    The error suggests `--text` if `command` lacks the option for the value.
+    The error suggests `--text` if `command` lacks the option for the value. `doubts` are further
+    phrases with their options, which are reported if there is no other leftover.
     """
     in_remarks = (_in_clause(remark, now, currency, is_name=False) for remark in remarks)
-    for words, flag in chain(_in_title(title, now, currency), *in_remarks):
+    for words, flag in chain(_in_title(title, now, currency), *in_remarks, doubts):
         raise LeftoverError(words, "--text" if (command, flag) in _MISSING_OPTIONS else flag)
 
 

@@ -30,6 +30,7 @@ _BEST_BEFORE: Final = re.compile(
     r"(?<![\w-])(?:(?:(?:it|they|which|that|and|but|is|are|still|noch|ist|sind)\s)*"
     r"(?:best[ -]before(?: date)?|best by|use[ -]by(?: date)?|sell[ -]by(?: date)?|bbe|bbd"
     r"|good (?:until|till|for another)|keeps (?:until|till|for)|expir(?:es?|ing|y|ation)(?: date)?"
+    r"|bb(?=:? \d\d?[./ ])"
     r"|exp\.?|goes off|(?:mindestens )?haltbar bis(?: zum)?|mindesthaltbarkeit(?:sdatum)?|mhd"
     r"|zu verbrauchen bis|ablaufdatum|verfällt|(?:ten minste )?houdbaar tot|tht"
     r"|date on (?:it|them|the \w+)|dlc|ddm|dluo|consumir (?:preferentemente )?antes del?"
