@@ -19,8 +19,9 @@ from passby.node.parsing.quantity_phrase import is_plural
 from passby.node.parsing.sentence_money import says_free
 from passby.node.parsing.sentence_parts import words_in
 from passby.node.parsing.sentence_words import ATTRIBUTES, OPENING_WORDS
-from passby.node.parsing.unit_table import is_unit
+from passby.node.parsing.unit_table import base_unit_of, is_unit
 from passby.node.parsing.word_table_loader import words as listed
+from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -45,6 +46,7 @@ _UNKNOWN_PRICE_UNIT: Final = re.compile(
     r"(?i)(?:[€$£]\s?[\d.,]*\d|\d\s?(?:€|euros?)) ((?:an?|la|le|das|die) [^\W\d]+)(?=$|[,;.])"
 )
 """Matches "£4 a bird", where the price may be for each or for all."""
+_MEASURE: Final = re.compile(r"(?<![\w.,])[\d.,]*\d ?(?P<unit>[a-z]+)\b")
 _DAY_PHRASE: Final = re.compile(
     rf"(?i)\b(?:{'|'.join(FOR | {'on', 'am'})}) (?:{'|'.join(WEEKDAYS.keys() - SHORT_WEEKDAYS)})\b"
 )
@@ -79,6 +81,9 @@ def doubtful_words(
                 yield words, "--window"
         elif span.label == "amount" and not parts.has_amount and _is_quantity(span, title, text):
             yield words, "--amount"
+    for match in _MEASURE.finditer(title.partition(", ")[2]):  # "1.20 per 100 g, have 3 kg"
+        if base_unit_of(match["unit"]) is parts.stated.amount.unit is not Unit.PIECE:
+            yield match[0], "--amount"
     if day := _DAY_PHRASE.search(title):
         yield day[0], "--window"
     for clause in () if parts.has_amount else (*title.split(", "), *remarks):

@@ -268,6 +268,8 @@ def converted(amount: TypedAmount, unit: Unit, code: str | None = None) -> Typed
     if isinstance(amount, Measured) and amount.code == "ONZ" and unit is Unit.MILLILITRE:
         fluid = _fluid_ounce(code)
         return Measured.of(amount.exact / size_of("ONZ") * size_of(fluid), unit, fluid)
+    if (amount.unit, unit) == (Unit.PIECE, Unit.SEAT):  # the 2 in "buy 2 seats"
+        return TypedAmount(amount.value, unit)
     value = rescale(amount.value, amount.unit, unit)
     return None if value is None else TypedAmount(value, unit)
 

@@ -18,7 +18,7 @@ RESPOND_WITHIN_S: Final = 24 * 3600
 NODE_ANSWERS_WITHIN_S: Final = 120
 """Seconds that a seller has to answer an automatic proposal, where no person is involved.
 
-Saved searches use this deadline when they buy automatically.
+Saved searches use this deadline when they buy automatically, except for recurring orders.
 """
 HANDOVER_GRACE_S: Final = 15 * 60
 """Seconds added to the end of a pickup window, so that a buyer who is late can still collect."""

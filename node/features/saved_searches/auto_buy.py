@@ -38,7 +38,7 @@ from passby.node.participant import Participant
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import terms_in
 from passby.node.trade.automation_rules import TakeRule
-from passby.node.trade.limits import NODE_ANSWERS_WITHIN_S, TAKES_A_DAY_MAX
+from passby.node.trade.limits import NODE_ANSWERS_WITHIN_S, RESPOND_WITHIN_S, TAKES_A_DAY_MAX
 from passby.node.trade.shown_terms_check import DisplayedTerms, as_seen
 from passby.protocol.customary_units import exact_amount
 from passby.protocol.direct_messages import Message, MessageKind, QueueTotals, Quote, Seek
@@ -313,7 +313,10 @@ class AutoBuy:
             trade = await self._trade_service.propose(
                 lot,
                 amount,
-                respond_within_s=NODE_ANSWERS_WITHIN_S,
+                # A recurring order usually goes to a person, who needs time to answer.
+                respond_within_s=RESPOND_WITHIN_S
+                if wish.buys_every_days
+                else NODE_ANSWERS_WITHIN_S,
                 quoted_minor=quoted_minor,
                 check=as_seen([DisplayedTerms(amount=amount, total_minor=total)]),
             )

@@ -26,6 +26,7 @@ def test_a_weekly_order_buys_the_named_offer(pair: Pair, capsys: Capture) -> Non
     assert "again after 7 days" in told(bo, capsys, "buy fruit crate --every 7 --yes")
     (trade,) = until(lambda: anna.says(capsys, "trade", "list")["trades"])
     assert [(leg["name"], leg["total_minor"]) for leg in trade["legs"]] == [("fruit crates", 1200)]
+    assert trade["respond_by_ms"] - trade["at_ms"] > 23 * 3600 * 1000
 
 
 def test_an_interval_in_a_title_orders_nothing_regularly(pair: Pair, capsys: Capture) -> None:
