@@ -88,6 +88,10 @@ def parsed_listings(command: str, words: Sequence[str]) -> list[dict[str, Any]]:
         *words,
     ]:
         return []
+    from passby.node.parsing.journey_phrases import take_on_the_way
+
+    if take_on_the_way(" ".join(words))[1]:
+        return []  # the command explains how routes are saved
     listings = [parsed, *parsed.get("more", ())]
     return listings if all("price" in listing["lot"] for listing in listings) else []
 

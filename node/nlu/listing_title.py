@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
     from passby.node.nlu.tagger import Tagged
 
+_QUOTE_MARKS: Final = frozenset('"“„«')
 _NAME_LABELS: Final = words("thing for who name place")
 _ASIDE_OPENERS: Final = words("""
     is are has have can could may must needs need so if that which who i i'm we they you anyone
@@ -40,7 +41,8 @@ def without_opening(text: str, spans: Sequence[Tagged]) -> str:
     if len(spans) < 2 or spans[0].label or spans[1].label not in ("thing", "amount"):
         return text
     opening, rest = text[: spans[1].start], text[spans[1].start :]
-    if not is_framing(opening) or _starts_name(opening, rest):
+    opens_quote = not _QUOTE_MARKS.isdisjoint(opening)
+    if opens_quote or not is_framing(opening) or _starts_name(opening, rest):
         return text
     return f"free, {rest}" if says_free(text) and not says_free(rest) else rest
 

@@ -102,7 +102,7 @@ def _spaced_thousands_pattern() -> re.Pattern[str]:
     """Return the regex for a sum with spaces as thousands separators, such as "12 000 euro"."""
     after = "|".join(map(re.escape, sorted(CURRENCIES.keys() | set(DECIMALS), reverse=True)))
     end = rf"(?=(?:[.,][0-9]{{2}}|[.,][-–])?\s?(?:{after}))"
-    return re.compile(rf"(?<![\w.,])[1-9][0-9]{{0,2}}(?: [0-9]{{3}})+{end}", re.IGNORECASE)
+    return re.compile(rf"(?<![\w.,+/-])[1-9][0-9]{{0,2}}(?: [0-9]{{3}})+{end}", re.IGNORECASE)
 
 
 def _with_joined_thousands(text: str, habits: LocaleConventions) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from pathlib import Path
+from traceback import extract_stack
 
 import pytest
 import trio
@@ -79,7 +80,9 @@ async def test_news_are_stored_as_they_were_judged_and_their_signatures_checked_
     checked: list[bytes] = []
 
     def counted(signed: bytes, public: bytes) -> bytes:
-        checked.append(signed)
+        # The start-up scan for damage runs in the background, and checks the newest entry too.
+        if not any(frame.filename.endswith("damage_scan.py") for frame in extract_stack()):
+            checked.append(signed)
         return crypto_sign_open(signed, public)
 
     # Nobody else is there, who would check it as well.

@@ -24,10 +24,11 @@ SLOW = frozenset({"code"})
 _READS = re.compile(r"(decode|parse|read)(_\w+)?")
 _RAW = {"bytes", "str", "bytes | bytearray", "bytearray"}
 _WRAPPERS = {
+    "node.parsing.shelf_life.parse_future_best_before",
     "node.api.sentence_preview.parse_field",
     "node.features.discovery.port_mapping.parse_if_ours",
 }
-"""Local functions that only pass their input to a parser that has its own target."""
+"""Functions that only pass their input to a parser that has its own target."""
 _REQUESTS = {"ledger.sync.read", "ledger.sync_fetch.read"}
 """Methods that request a chain by its author's key, and parse nothing."""
 

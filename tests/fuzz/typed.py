@@ -42,6 +42,8 @@ from passby.node.market.listing import draft_of, read_listed
 from passby.node.net_libp2p.addresses import read_peer
 from passby.node.net_libp2p.peer_versions import version_in
 from passby.node.network.subnets import read_ip, read_subnet
+from passby.node.nlu.listing import read_listing
+from passby.node.nlu.parser import KnownHere
 from passby.node.parsing.amounts import TypedAmount, parse_amount
 from passby.node.parsing.bank_transfer import parse_iban
 from passby.node.parsing.datetime_grammar import Now
@@ -49,7 +51,8 @@ from passby.node.parsing.gtin import parse_gtin
 from passby.node.parsing.numbers import parse_number
 from passby.node.parsing.offer_edits import LotFacts, read_change
 from passby.node.parsing.offer_sentence import read_offer, read_sentence
-from passby.node.parsing.prices import parse_price, parse_terms
+from passby.node.parsing.prices import parse_money, parse_price, parse_terms
+from passby.node.parsing.region import Region
 from passby.node.parsing.reporting_periods import parse_period
 from passby.node.parsing.shelf_life import parse_best_before, read_original_price
 from passby.node.parsing.times import parse_moment, parse_until, parse_window
@@ -81,6 +84,9 @@ LOT: dict[str, Any] = {
 }
 TEXTS: dict[str, tuple[str, ...]] = {
     "offer": ("half a 10 kg bag of food for Volvo V70, cost 44 euro, best before end of May",),
+    "listing": ('3 jars of "plum jam", was 5 euro, now 2 each, pickup Friday 6-8pm, deposit 1',),
+    "money": ("4.50", "₹1,50,000", "1.500 €"),
+    "region": ('country = "GB"\nmeasure = "imperial"', "country=US;measure=us"),
     "best_before": ("mid March", "03/2027", "in five weeks"),
     "original_price": ("12 euro", "4.50 per litre", "no idea"),
     "interval": ("15000 km", "every 6 months", "below 20 %", "5,000 miles"),
@@ -335,6 +341,15 @@ TARGETS = [
         lambda text: read_original_price(text, TypedAmount(473, Unit.MILLILITRE), "EUR"),
         "node.parsing.shelf_life.read_original_price",
     ),
+    _typed(
+        "listing",
+        lambda text: read_listing(text, "offer", Now(NOW_MS, UTC), KnownHere()),
+        "node.nlu.listing.read_listing",
+        "node.nlu.listing_core.read_core",
+        "node.parsing.offer_sentence.read_parts",
+    ),
+    _typed("money", lambda text: parse_money(text, "EUR"), "node.parsing.prices.parse_money"),
+    _typed("region", Region.parse, "node.parsing.region.parse"),
     _typed("interval", parse_interval, "node.features.makers.refill_text.parse_interval"),
     _typed(
         "mileage",

@@ -128,6 +128,8 @@ class ChangingOffers(RuleBasedStateMachine):
         self.dice = random.Random(0)
         self.trades: list[bytes] = []
         self.broke: set[bytes] = set()
+        self.first_lie_seq: dict[bytes, int] = {}
+        self.revoked_before_lying: set[bytes] = set()
         self.patched = patch.object(handover, "stretch", quick)
         self.patched.start()
 
@@ -252,6 +254,7 @@ class ChangingOffers(RuleBasedStateMachine):
             lie = Draft(EntryType.CANCEL, (trade.id,), (0,))
         wait_for(lambda: one.node.say([lie]))
         self.broke.add(one.key)
+        self.first_lie_seq.setdefault(one.key, one.node.chains.heads[one.key].seq)
 
     # --- what happens to people ------------------------------------------------------------
 
@@ -282,6 +285,8 @@ class ChangingOffers(RuleBasedStateMachine):
         head = phone.node.chains.heads[laptop.key]
         if sure == 4:
             laptop.here = False
+            if self.first_lie_seq.get(laptop.key, 0) > head.seq:
+                self.revoked_before_lying.add(laptop.key)  # the revocation voids that entry
             seal = Revocation.issue(laptop.root, laptop.key, head.seq, head.id, self.now_ms)
             for device in self.devices[PHONE:]:
                 wait_for(lambda device=device: device.node.chains.state(seal))
@@ -364,7 +369,7 @@ class ChangingOffers(RuleBasedStateMachine):
         for device in left:
             report = audit(device.store, self.now_ms, signatures=True)
             proven = {one.author for one in report.findings if one.severity is Severity.PROVEN}
-            assert proven == self.broke, report.findings
+            assert self.broke - self.revoked_before_lying <= proven <= self.broke, report.findings
 
 
 def test_offers_that_change_are_never_promised_twice() -> None:

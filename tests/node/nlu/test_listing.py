@@ -73,6 +73,8 @@ def listing(text: str, currency: str = "EUR") -> Listing:
         ("sell camper van 5000 euro", "camper van | 1 pc | 5000.00 EUR", ""),
         ("sell table with 4 chairs 50 euro", "table with 4 chairs | 1 pc | 50.00 EUR", ""),
         ("give 4 pallets behind the shop", "pallets behind the shop | 4 pallets | free", ""),
+        ('give "blue lamp"', "blue lamp | 1 pc | free", ""),
+        ('give "7″ Up for 2 euro"', "7″ Up for 2 euro | 1 pc | free", ""),
         ("give 3 drawer cabinet", "3 drawer cabinet | 1 pc | free", ""),
         ("give 3 Liter Milch", "Milch | 3 l | free", ""),
         ("give 5 liter melk", "melk | 5 l | free", ""),

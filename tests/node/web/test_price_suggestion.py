@@ -78,7 +78,8 @@ def test_a_price_in_the_description_is_never_published_as_free(
     default = {"way": "give", "guess": "give"}
     published = anna.post("/offer", what="Wiper blades, new, 8 euro", **default)
     assert start_price(anna, published.goes_to) == 800
-    assert anna.post("/offer", what="Wiper blades new 8 euro", **default).status == 422
+    published = anna.post("/offer", what="Wiper blades new 8 euro", **default)
+    assert start_price(anna, published.goes_to) == 800
     refused = anna.post("/offer", what="Wiper blades, 8 euro", way="give", guess="sell")
     assert (refused.status, "Your text has a price." in words(refused)) == (422, True)
 

@@ -71,6 +71,7 @@ def is_rendering(call: ast.AST) -> bool:
         and isinstance(call.func, ast.Attribute)
         and call.func.attr in {"render", "generate"}
         and isinstance(call.func.value, ast.Call)
+        and bool(call.func.value.args)  # unlike `super().render()`
     )
 
 
