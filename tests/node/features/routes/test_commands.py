@@ -153,7 +153,7 @@ def test_seats_without_a_clear_departure_are_refused(
 
 def test_a_terminal_asks_before_seats_are_published(lotte: Neighbour, capsys: Capture) -> None:
     line = "ride to Utrecht tomorrow 14:00, 2 seats"
-    with pytest.raises(AssertionError, match=r"Seat in a car.*2 seats.*Publish this ride\?"):
+    with pytest.raises(AssertionError, match=r"(?s)Seat in a car.*2 seats.*Publish this ride\?"):
         at_terminal(lotte, line, "n")  # raises because the exit code is not 0
     assert public(lotte, capsys) == []
     at_terminal(lotte, line, "y")
