@@ -16,6 +16,17 @@ Latitude = Annotated[float, Meta(ge=-90, le=90)]
 Longitude = Annotated[float, Meta(ge=-180, le=180)]
 
 
+class SchemaOf:
+    """`Annotated` metadata that gives a value the OpenAPI schema of another type.
+
+    Use it for a parameter that the route validates itself, as in
+    `Annotated[dict[str, object], SchemaOf(Listing)]`. It has no effect on decoding.
+    """
+
+    def __init__(self, documented_type: object) -> None:
+        self.documented_type = documented_type
+
+
 def to_jsonable(value: Any) -> Any:
     """Return `value` with bytes converted to hex for JSON, recursing into lists and dicts."""
     match value:
