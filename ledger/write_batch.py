@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol, TypeAlias
+from typing import Final, Protocol, TypeAlias
 
 import msgspec
 
@@ -301,3 +301,12 @@ class Overlay:
     def into(self, batch: Batch) -> None:
         """Replace the heads, stock and reservations of `batch` with this overlay's changes."""
         batch.heads, batch.lots, batch.reserves = self._heads, self._lots, self._reserves
+
+
+CALL_SEPARATOR: Final = "\n"
+"""Separates an idempotency key from its fingerprint. An HTTP header cannot contain it."""
+
+
+def call_id(key: str, fingerprint: str) -> str:
+    """Return the stored form of an idempotency key and the hex digest of its request, if any."""
+    return f"{key}{CALL_SEPARATOR}{fingerprint}" if fingerprint else key

@@ -266,6 +266,8 @@ class Client:
             f"Accept-Language: {current_language()}\r\n"
             f"{HEADER}: {current_region().header if current_formats() else ''}\r\n"
             + (f"Idempotency-Key: {key}\r\n" if key else "")
+            # A repeated command line may yield other timestamps (see `_strip_timestamps`).
+            + ("Passby-Retry: 1\r\n" if key and self._command_line else "")
             + f"Content-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n"
         )
         with self._connect(within_s) as sock, sock.makefile("rb") as response:

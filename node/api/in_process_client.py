@@ -14,6 +14,7 @@ import msgspec
 from starlette.types import ASGIApp
 
 from passby.node.api.client import refusal
+from passby.node.api.request_fingerprint import RETRY_HEADER
 from passby.node.api.route_registration import KEY_HEADER
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import Exit, LocalError
@@ -39,7 +40,7 @@ async def answer_of(
         query: the URL-encoded query string.
         body: the JSON request body.
         language: the language of error messages, or "" for English.
-        key: an idempotency key, or "" for none.
+        key: an idempotency key, or "" for none. Any later request with this key counts as a retry.
     """
     status, response_body = 500, bytearray()
     is_body_sent = False
@@ -66,7 +67,11 @@ async def answer_of(
         "query_string": query.encode(),
         "headers": [
             (name.encode(), value.encode())
-            for name, value in (("accept-language", language), (KEY_HEADER, key))
+            for name, value in (
+                ("accept-language", language),
+                (KEY_HEADER, key),
+                (RETRY_HEADER, "1"),
+            )
             if value
         ],
     }

@@ -1,24 +1,26 @@
 """Builds the routes of the local API from methods decorated with `feature.route`.
 
 A method's parameters are read from the request's path, query string or JSON body, and are validated
-against their type annotations. Every query parameter is optional. The routes are documented in
-docs/reference/api/.
+against their type annotations. Every query parameter is optional. `openapi` generates the API's
+description from the same annotations.
 """
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import AsyncIterable, Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from importlib import import_module
 from inspect import Parameter, getmembers, isclass, isfunction, signature
-from typing import Any, Final, Generic, TypeVar, get_args
+from types import UnionType
+from typing import Annotated, Any, Final, Generic, TypeVar, Union, get_args, get_origin
 
 import msgspec
 import trio
 from starlette.requests import Request
 from starlette.responses import Response
 
+from passby.ledger.write_batch import call_id
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.feature import features, int_query_parameters, parameter_types_of, route_of
 from passby.node.parsing.json_value import Json
@@ -38,20 +40,34 @@ response of 80 kB.
 """
 CALL_KEY_MAX: Final = 64
 """Maximum length of an idempotency key in characters, which fits 256 bits in hex."""
+QUERY_DIGITS_MAX: Final = 16
+"""Maximum number of digits of an integer in a query string, which keeps it within 64 bits."""
 
 # A client sends a unique `Idempotency-Key` with each mutating request, so that it can retry if the
-# response is lost. A retry with the same key gets the same response and has no further effect.
-# Responses are cached only in memory, but the key of a request that wrote entries is stored with
-# those entries (`storage.chains.CALL`) and survives a restart.
+# response is lost. A retry with the same key gets the same response and has no further effect. A
+# different request with that key is refused. Responses are cached only in memory, but the key and
+# fingerprint of a request that wrote entries are stored with those entries (`storage.chains.CALL`)
+# and survive a restart.
 
 T = TypeVar("T")
 KEY_HEADER: Final = "idempotency-key"
 
 
+class KeyReusedError(UsageError):
+    """An idempotency key was already used for a different request."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            _("This Idempotency-Key was already used for a different request."),
+            _("Nothing was changed. Use a new key for each new request."),
+        )
+
+
 class _CachedResponse:
     """A cached response, or a placeholder while its request is still being handled."""
 
-    def __init__(self) -> None:
+    def __init__(self, fingerprint: str) -> None:
+        self.fingerprint = fingerprint
         self.made = trio.Event()
         self.answer: Any = None
 
@@ -60,20 +76,35 @@ class IdempotencyCache:
     """Handles each idempotency key once, and replays the cached response for retries.
 
     Args:
-        has_called: returns whether a request with the given key has written ledger entries.
+        has_called: returns whether a request with the given key has written ledger entries. The
+            argument may also be a key together with a fingerprint, as joined by `call_id`.
     """
 
     def __init__(self, has_called: Callable[[str], bool]) -> None:
         self._has_called = has_called
         self._responses: dict[str, _CachedResponse] = {}
 
-    async def once(self, key: str, respond: Callable[[], Awaitable[T]]) -> T:
+    async def once(
+        self,
+        key: str,
+        respond: Callable[[], Awaitable[T]],
+        fingerprint: str = "",
+        *,
+        is_retry: bool = False,
+    ) -> T:
         """Return the response for `key`, calling `respond` only if the key is new.
 
         If a request with the same key is in progress, waits for its response.
 
+        Args:
+            key: the idempotency key.
+            respond: performs the request.
+            fingerprint: a digest of the request, or "" if any request with this key is a retry.
+            is_retry: if the key is known, treat this request as a retry even if it differs.
+
         Raises:
             UsageError: the key is too long.
+            KeyReusedError: the key was used for a request with another fingerprint.
             LocalError: with `Exit.DONE`, the request wrote entries earlier but its response is no
                 longer cached.
         """
@@ -81,19 +112,24 @@ class IdempotencyCache:
             raise UsageError(
                 _("A key may have {call_key_max} characters.", call_key_max=CALL_KEY_MAX)
             )
+        compared = "" if is_retry else fingerprint
         while (cached := self._responses.get(key)) is not None:
             await cached.made.wait()
             if cached.answer is not None:
+                if compared and cached.fingerprint not in ("", compared):
+                    raise KeyReusedError
                 response: T = cached.answer
                 return response
         if self._has_called(key):
+            if compared and not self._has_called(call_id(key, compared)):
+                raise KeyReusedError
             raise LocalError(
                 "This was done already, and only the answer was lost.",
                 "Nothing was done twice. `passby status` and `passby book --own` show how it is.",
                 Exit.DONE,
             )
-        cached = self._responses[key] = _CachedResponse()
-        token = CALL.set(key)
+        cached = self._responses[key] = _CachedResponse(fingerprint)
+        token = CALL.set(call_id(key, fingerprint))
         try:
             cached.answer = result = await respond()
         finally:
@@ -232,53 +268,117 @@ def _check_texts(fields: Mapping[str, Any]) -> None:
 
 
 def _parse_int(name: str, text: str) -> int:
-    if not text.isascii() or not text.isdigit() or len(text) > 16:
+    if not text.isascii() or not text.isdigit() or len(text) > QUERY_DIGITS_MAX:
         raise UsageError(
             _("The {name} is a whole number, not “{text}”.", name=name, text=text[:20])
         )
     return int(text)
 
 
+def route_methods() -> list[tuple[type[Any], str, Callable[..., Any]]]:
+    """Return the class, name and function of every core and feature route.
+
+    They are sorted by path, so that /things/account precedes /things/{id}.
+    """
+    # These modules import this one, so they cannot be imported at the top.
+    core = import_module("passby.node.api.service").CORE_COMPONENTS
+    openapi = import_module("passby.node.api.openapi").OpenApiFeature
+    methods = [
+        (component, name, method)
+        for component in (*core, openapi, *features())
+        for name, method in getmembers(component, isfunction)
+        if hasattr(method, "route")
+    ]
+    return sorted(methods, key=lambda method: route_of(method[2])[1])
+
+
 def routes(find: Callable[[type[Any]], Any]) -> list[Route]:
-    """Return all core and feature routes, sorted so that /things/account precedes /things/{id}.
+    """Return a handler for each of `route_methods`, in the same order.
 
     Args:
         find: returns the instance of a component or feature class. It is called only when a request
             arrives.
     """
-    # The components import this module, so their list cannot be imported at the top.
-    core = import_module("passby.node.api.service").CORE_COMPONENTS
-    all_routes = [
+    return [
         (*route_of(method), _make_handler(find, component, name, method))
-        for component in (*core, *features())
-        for name, method in getmembers(component, isfunction)
-        if hasattr(method, "route")
+        for component, name, method in route_methods()
     ]
-    return sorted(all_routes, key=lambda route: route[1])
+
+
+@dataclass(frozen=True, slots=True)
+class RouteParameters:
+    """The parameters of a route method, grouped by their place in the request.
+
+    Attributes:
+        path, query, body: the type of each parameter, by name.
+        upload: the name of the parameter that receives the raw request body, or "".
+    """
+
+    path: dict[str, Any]
+    query: dict[str, Any]
+    body: dict[str, Any]
+    upload: str
+
+    @property
+    def body_struct(self) -> str:
+        """The name of the parameter that is a `Struct` for the whole JSON body, or ""."""
+        return _struct_parameter(self.body)
+
+
+def route_parameters(function: Callable[..., Any]) -> RouteParameters:
+    """Return where a request carries each parameter of a route method."""
+    method, path = route_of(function)
+    types = parameter_types_of(function)
+    in_path = {name: types.pop(name) for name in list(types) if f"{{{name}}}" in path}
+    upload = next((name for name in types if types[name] == AsyncIterable[bytes]), "")
+    types.pop(upload, None)
+    if method == "GET" or upload:
+        return RouteParameters(in_path, types, {}, upload)
+    query_names = int_query_parameters(function)
+    in_query = {name: types.pop(name) for name in list(types) if name in query_names}
+    return RouteParameters(in_path, in_query, types, "")
+
+
+def _member_types(annotation: Any) -> set[Any]:
+    """Return the members of a union, or the type itself, without `Annotated` metadata."""
+    origin, arguments = get_origin(annotation), get_args(annotation)
+    if origin is Annotated:
+        return _member_types(arguments[0])
+    if origin in (Union, UnionType):
+        return {member for argument in arguments for member in _member_types(argument)}
+    return {annotation}
+
+
+def _checked(name: str, value: object, param_type: Any) -> Any:
+    """Return the value of a path or query parameter, if it satisfies the parameter's type."""
+    try:
+        return msgspec.convert(value, param_type, strict=False)
+    except msgspec.ValidationError as error:
+        raise UsageError(
+            _("The parameter “{name}” is invalid: {error}.", name=name, error=error)
+        ) from None
 
 
 def _query_value(request: Request, name: str, param_type: Any, default: Any) -> Any:
     """Return the query parameter `name` converted to `param_type`, or `default` if absent.
 
     Unless `default` is None, it also replaces an empty value or the integer 0. `limit` is capped at
-    `API_LIST_MAX`. A parameter of type `AsyncIterable[bytes]` gets the streamed request body
-    instead.
+    `API_LIST_MAX`. A boolean is true if it is `1` or `true`.
     """
-    if param_type == AsyncIterable[bytes]:
-        return request.stream()
     name = name.rstrip("_")  # `for_` stands for the Python keyword `for`
     text = request.query_params.get(name)
     if not text and (text is None or default is not None):
         return default
-    types = {param_type, *get_args(param_type)}
-    if not {int, bool} & types:
-        return text
+    types = _member_types(param_type)
     if bool in types:
-        return text == "1"
+        return text in ("1", "true")
+    if int not in types:
+        return _checked(name, text, param_type) if text else text
     number = _parse_int(name, text) if text else None
     if not number and default is not None:
         return default
-    return min(number, API_LIST_MAX) if number and name == "limit" else number
+    number = min(number, API_LIST_MAX) if number and name == "limit" else number
+    return _checked(name, number, param_type)
 
 
 def _make_handler(
@@ -286,51 +386,36 @@ def _make_handler(
 ) -> Handler:
     """Build a handler that calls a route method with arguments from the path, query and body."""
     method, path = route_of(function)
-    param_types = parameter_types_of(function)
+    parameters = route_parameters(function)
     defaults = {
         param: parameter.default for param, parameter in signature(function).parameters.items()
     }
-    non_path_types = {
-        param: param_type for param, param_type in param_types.items() if f"{{{param}}}" not in path
-    }
+    assert Parameter.empty not in [defaults[param] for param in parameters.query], (
+        f"{path}: every query parameter needs a default"
+    )
 
-    def call(arguments: dict[str, Any], request: Request) -> HttpAnswer:
+    def call(body_args: dict[str, Any], request: Request) -> HttpAnswer:
         path_args = {
-            param: request.path_params[param]
-            for param in param_types.keys() - non_path_types.keys()
+            param: _checked(param, request.path_params[param], param_type)
+            for param, param_type in parameters.path.items()
         }
-        _check_texts(path_args | arguments)
-        answer: HttpAnswer = getattr(find(component), name)(**path_args, **arguments)
+        query_args = {
+            param: _query_value(request, param, param_type, defaults[param])
+            for param, param_type in parameters.query.items()
+        }
+        arguments = path_args | query_args | body_args
+        _check_texts(arguments)
+        answer: HttpAnswer = getattr(find(component), name)(**arguments)
         return answer
 
-    def query_args(names: Iterable[str], request: Request) -> dict[str, Any]:
-        return {
-            param: _query_value(request, param, non_path_types[param], defaults[param])
-            for param in names
-        }
-
-    if method == "GET" or AsyncIterable[bytes] in non_path_types.values():
-        query_params = [
-            param
-            for param, param_type in non_path_types.items()
-            if param_type != AsyncIterable[bytes]
-        ]
-        assert Parameter.empty not in [defaults[param] for param in query_params], (
-            f"{path}: all has a default"
-        )
-        return lambda request: call(query_args(non_path_types, request), request)
-    int_query_params = int_query_parameters(function)
-    fields = {
-        param: param_type
-        for param, param_type in non_path_types.items()
-        if param not in int_query_params
-    }
-    if body_param := _struct_parameter(fields):
+    if parameters.upload:
+        return lambda request: call({parameters.upload: request.stream()}, request)
+    if method == "GET":
+        return lambda request: call({}, request)
+    fields = parameters.body
+    if body_param := parameters.body_struct:
         return BodyHandler(
-            fields[body_param],
-            lambda decoded, request: call(
-                {body_param: decoded} | query_args(int_query_params, request), request
-            ),
+            fields[body_param], lambda decoded, request: call({body_param: decoded}, request)
         )
     body_type = msgspec.defstruct(
         function.__qualname__,
@@ -342,9 +427,9 @@ def _make_handler(
         ],
         forbid_unknown_fields=bool(fields),  # a route without body parameters ignores all fields
     )
-
-    def answer(decoded: Any, request: Request) -> HttpAnswer:
-        arguments = {param: getattr(decoded, param) for param in fields}
-        return call(arguments | query_args(int_query_params, request), request)
-
-    return BodyHandler(body_type, answer)
+    return BodyHandler(
+        body_type,
+        lambda decoded, request: call(
+            {param: getattr(decoded, param) for param in fields}, request
+        ),
+    )

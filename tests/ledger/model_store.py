@@ -563,7 +563,11 @@ class ModelStore(MemoryEntries):
         return last_import((number, run, step) for number, (run, step) in steps)
 
     def has_called(self, key: str) -> bool:
-        return key in self._notes.calls
+        bare_key = key.partition("\n")[0]
+        return any(
+            stored in (key, bare_key) or stored.partition("\n")[0] == key
+            for stored in self._notes.calls
+        )
 
     def counts(self) -> StoreCounts:
         records = [record for chain in self._chains.values() for record in chain.held()]

@@ -111,6 +111,13 @@ def test_only_the_last_commands_are_known_again(
     assert [key for key in "abc" if store.has_called(key)] == ["b", "c"]
 
 
+def test_a_command_is_known_by_its_key_and_fingerprint(store: SqliteStore) -> None:
+    store.note(NoteChanges(call="old"))  # as stored by releases that had no fingerprints
+    store.note(NoteChanges(call="new\nf0"))
+    assert all(map(store.has_called, ("old", "old\nf0", "new", "new\nf0")))
+    assert not any(map(store.has_called, ("ne", "new\nf1", "new\nf", "newer")))
+
+
 def test_only_the_last_steps_of_an_import_are_kept(
     store: SqliteStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,4 +1,4 @@
-"""The responses and events of two real nodes have the fields that the API reference lists."""
+"""The responses and events of two real nodes match the OpenAPI document."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from typing import Any, Final
 import pytest
 from tests.node.api.kept_things import keep_things
 from tests.node.api.made_and_measured import make_and_recall, measure, show_documents
-from tests.node.api.page import EVENTS, RECORDS, ROUTES, Seen, every_field
+from tests.node.api.page import EVENTS
+from tests.node.api.schema_check import ResponseChecker, operations
 from tests.node.api.served_and_learned import learn_from_all, serve_and_flag
 from tests.node.web.asking import entered
 
@@ -28,51 +29,12 @@ pytestmark = pytest.mark.e2e
 
 CELL: Final = cell_text(cell_at(52.375, 4.884))
 DAY_MS: Final = 24 * 3600 * 1000
-UNSEEN: Final = (
-    "GET /v1/ledger/partial.chains.",  # `tests/node/api/test_partial_chains.py`
-    "GET /v1/peers.peers.partial.",
-    "GET /v1/peers.missed.",
-    "GET /v1/book.resting",  # covered by `tests/node/cli/test_sentence_actions_complete_input.py`
-    "GET /v1/learned",  # much is learnt from much: `tests/node/features/learning`
-    "GET /v1/witnesses/{id}.seen_by.",
-    "LeftLot.",
-    "Price.sold_in",  # `tests/node/cli/test_init_countries.py`
-    "POST /v1/ledger/prune.chains.",
-    "POST /v1/lots.results.cell",
-    "POST /v1/lots.results.place",
-    "POST /v1/notify/test.told.",
-    "POST /v1/things/documents.refused.",
-    "Mint.short",  # these and the next: `tests/node/features/items/test_commands_provenance.py`
-    "Product.code",
-    "Product.content",
-    "Product.use_by",
-    "Thing.is_away",
-    "Thing.rivals.",
-    "Product.minted",
-    "Reading.",  # `tests/node/nlu` has each field
-    "Status.backup.kept.",
-    "Status.failed_runs.",
-    "Status.router.open.",  # `tests/routers` has one
-    "Message.delay",  # `tests/node/messages/test_forwarding.py`
-    "Thing.lasts",  # `tests/node/features/learning`
-    "Thing.recalls.",
-    "Trade.faults.",
-    "Trade.warnings.",
-    "Trade.witnesses.",
-    "Wanted.",
-    "Way.",
-)
-"""What the story below does not bring about: old ledgers, lonely houses, cheats, losses, rides."""
-
-
 NOT_TOLD = {"taken", "warning", "backup", "neighbour-search", "delivery"}
 """Events that no route of this story causes; a copy is taken on a page."""
 NOT_ASKED: Final = {
     "POST /v1/discovery/search",  # needs DHT servers: `tests/routers/test_provider_records.py`
     "GET /v1/backup",  # `tests/node/api/test_api.py` asks for one
     "GET /v1/events",
-    "GET /v1/everything",
-    "GET /v1/ledger/export",
     "GET /v1/pictures/{id}",  # `tests/node/web` shows photos
     "POST /v1/pictures",
     "GET /v1/photo-model",  # `tests/node/features/photo_recognition` has a model
@@ -118,7 +80,7 @@ OFFER: Final[dict[str, Any]] = {
 class Caller:
     """One person's program, which asks a node as the page says."""
 
-    def __init__(self, node: LocalNode, seen: Seen) -> None:
+    def __init__(self, node: LocalNode, seen: ResponseChecker) -> None:
         self.node = node
         self.seen = seen
         self.events: list[dict[str, Any]] = []
@@ -144,15 +106,14 @@ class Caller:
         parts = iter(ids)
         path = re.sub(r"{\w+}", lambda _: next(parts), path) + query
         answer = self.node.client.call(method, path, body=body if method == "POST" else None)
-        self.seen.routes.add(route)
-        self.seen.check(ROUTES[route].answer, answer, route)
+        self.seen.check(route, answer)
         return answer
 
 
 @pytest.fixture
 def pair(tmp_path: Path) -> Iterator[tuple[Caller, Caller]]:
     """Give Anna, who has something on offer, and her neighbour Bo, who reads the page."""
-    seen, now_ms = Seen(), time.time_ns() // 1_000_000
+    seen, now_ms = ResponseChecker(), time.time_ns() // 1_000_000
     nodes = [
         LocalNode(tmp_path / name, name, CELL, port, now_ms)
         for name, port in zip(("Anna", "Bo"), free_ports(2), strict=True)
@@ -203,22 +164,16 @@ def test_two_nodes_do_and_answer_what_the_page_says(pair: tuple[Caller, Caller])
     learn_from_all(anna, bo)
     of_the_ledger(anna, bo)
     bo("POST /v1/shutdown")
-    assert ROUTES.keys() - seen.routes == NOT_ASKED
+    assert operations().keys() - seen.routes == NOT_ASKED
     assert EVENTS.keys() - anna.told() - bo.told() - NOT_TOLD <= {"peer-disconnected"}
     wait_for("the farewell", lambda: "peer-disconnected" in anna.told())
     for event in (*anna.events, *bo.events):
-        seen.check(EVENTS[event.pop("kind")], event, "an event")
-    known = {field for name, row in ROUTES.items() for field in every_field(row.answer, name)}
-    known |= {field for name, shape in RECORDS.items() for field in every_field(shape, name)}
-    only_taken = ("Listing", "Part", "RidePlan", "Seen")
-    taken = {field for field in known if field.split(".")[0] in only_taken}
-    left = known - taken - seen.fields
-    never = {field for field in left if not field.startswith((*UNSEEN, *NOT_ASKED))}
-    assert not never, " ".join(sorted(never))
+        seen.check("GET /v1/events", event)
+    assert not seen.mismatches, "\n".join(sorted(seen.mismatches))
 
 
 def of_node(bo: Caller) -> None:
-    for path in ("/healthz", "/v1/id", "/v1/status", "/v1/doctor", "/v1/words"):
+    for path in ("/healthz", "/v1/id", "/v1/status", "/v1/doctor", "/v1/words", "/v1/openapi.json"):
         bo(f"GET {path}")
     bo("POST /v1/clock/accept")
 
@@ -492,8 +447,9 @@ def of_the_ledger(anna: Caller, bo: Caller) -> None:
     for path in ("/v1/ledger/heads", "/v1/ledger/partial", "/v1/ledger/log"):
         bo(f"GET {path}")
     bo("GET /v1/ledger/compare", query="?peer=Anna")
-    line = next(bo.node.client.lines("/v1/ledger/export"))
-    bo.seen.check(ROUTES["GET /v1/ledger/export"].answer, json.loads(line), "GET /v1/ledger/export")
+    for path in ("/v1/ledger/export", "/v1/everything"):
+        for line in bo.node.client.lines(path):
+            bo.seen.check(f"GET {path}", json.loads(line))
     kinds = {json.loads(line)["kind"] for line in bo.node.client.lines("/v1/everything")}
     assert kinds >= {"trades", "offers", "requests", "messages", "people", "settings"}
     bo("POST /v1/ledger/prune", keep_days=1, dry_run=True)
