@@ -6,11 +6,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterable, Awaitable, Callable, Hashable, Iterable, Sequence
+from collections.abc import (
+    AsyncIterable,
+    Awaitable,
+    Callable,
+    Hashable,
+    Iterable,
+    Mapping,
+    Sequence,
+)
 from contextlib import suppress
 from functools import partial
 from itertools import islice
-from typing import Annotated, Any, Final, NamedTuple
+from typing import Annotated, Any, Final, Literal, NamedTuple
 
 import msgspec
 from msgspec import Meta
@@ -34,6 +42,23 @@ from passby.ledger.write_batch import ImportStep, NoteChanges
 from passby.node.api.context import RunningApiComponent
 from passby.node.api.device_forwarding import signed_by_lister
 from passby.node.api.ledger import find_lot
+from passby.node.api.listing_types import (
+    CellCounts,
+    ClosedLot,
+    EndedListings,
+    LotJson,
+    Matches,
+    MatchJson,
+    OwnLotStatus,
+    PublishedTerms,
+    PublishResult,
+    PublishResults,
+    SavedSearch,
+    SearchResults,
+    Swaps,
+    UploadedPicture,
+    WayJson,
+)
 from passby.node.api.paused_offers import resting_offers
 from passby.node.api.route_registration import ApiComponent, whole_body
 from passby.node.feature import route
@@ -53,7 +78,8 @@ from passby.node.market.listing import (
 from passby.node.market.listing_edit_entries import thing_named
 from passby.node.market.market import best_matches, shared_out
 from passby.node.market.passing_requests import copy_key, other_copies
-from passby.node.parsing.json_value import Json
+from passby.node.parsing.json_value import SchemaOf
+from passby.node.parsing.listing_types import ListingChanges, ListingJson, SideName, WindowJson
 from passby.node.participant import Participant
 from passby.node.pictures.peer_transfer import Pictures
 from passby.node.pictures.refusals import too_many_bytes
@@ -75,15 +101,20 @@ ride at 6.
 
 
 class LotsBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Request body of `POST /v1/lots`: the listings to publish, each in the form of a `Listing`.
+    """The listings to publish.
 
-    The listings are validated individually, so an invalid one does not block the others. `source`
-    identifies an imported file. With it and one key per listing, the listings are kept in sync with
-    the rows of that file. `run` names the import to which they belong, so that it can be undone as
-    a whole.
+    Attributes:
+        lots: Up to 500 listings.
+        source: For an import, the name of the file. The listings are then kept in sync with its
+            rows, so importing the file again creates no duplicates.
+        keys: For an import, one string per listing that identifies its row, such as an article
+            number.
+        follows: The earlier imported files that `source` replaces, from `POST /v1/imports`.
+        run: A name for the import. Undoing it reverts all requests with this name.
+        dry_run: If true, the node reports the results without changing anything.
     """
 
-    lots: list[dict[str, Any]]
+    lots: list[Annotated[dict[str, object], SchemaOf(ListingJson)]]
     source: Annotated[str, Meta(max_length=4096)] | None = None
     keys: list[Annotated[str, Meta(max_length=128)]] = []
     follows: Annotated[
@@ -99,7 +130,7 @@ _Timestamp = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 class OwnAnswer(NamedTuple):
     """An own offer that can answer a request, with the quantity to quote and its current price."""
 
-    lot: Json
+    lot: LotJson
     amount: int
     total_minor: int
 
@@ -124,12 +155,12 @@ class LotsApi(ApiComponent):
     ) -> None:
         super().__init__(participant)
         self._on_search = on_look
-        self.keep: Callable[[str, LotsBody], Awaitable[Json]] | None = None
+        self.keep: Callable[[str, LotsBody], Awaitable[PublishResults]] | None = None
         """Hook that syncs listings with the rows of a source file. Set by the imports feature."""
         self._lots_json = shown
         self._radius_m = radius_m
         self._offers_max = offers_max
-        self.beside_matches: dict[str, Callable[[int], list[Json]]] = {}
+        self.beside_matches: dict[Literal["wishes"], Callable[[int], list[SavedSearch]]] = {}
         """Hooks that add lists to the response of `GET /v1/matches`, keyed by the JSON field name.
 
         Each hook receives the maximum length of its list. They run only for a request without
@@ -144,15 +175,19 @@ class LotsApi(ApiComponent):
         return self._node.market.meanings.category(name)
 
     @route("POST /v1/lots")
-    async def add(self, body: LotsBody) -> Json:
-        """Publish listings, keeping them in sync with the imported file `body.source` if given."""
+    async def add(self, body: LotsBody) -> PublishResults:
+        """Publish up to 500 listings.
+
+        An invalid listing is skipped and does not prevent the others from being published. Every
+        listing needs a price: the node never fills one in.
+        """
         if body.source is None or self.keep is None:
             return await self.open(body.lots, body.run, is_dry=body.dry_run)
         return await self.keep(body.source, body)
 
     async def open(
-        self, lots: list[dict[str, Any]], run: str = "", *, is_dry: bool = False
-    ) -> Json:
+        self, lots: Sequence[Mapping[str, object]], run: str = "", *, is_dry: bool = False
+    ) -> PublishResults:
         """Publish listings and return one result each.
 
         An invalid listing does not block the others.
@@ -166,9 +201,9 @@ class LotsApi(ApiComponent):
             raise UsageError(_("At most {api_lots_max} lots at once.", api_lots_max=API_LOTS_MAX))
         self.check_count(len(lots))
         now_ms = self._node.clock()
-        pending: list[tuple[Draft, Json, ListingPrice | None]] = []
+        pending: list[tuple[Draft, PublishResult, ListingPrice | None]] = []
 
-        def prepare(lot: dict[str, Any]) -> Json:
+        def prepare(lot: Mapping[str, object]) -> PublishResult:
             try:
                 listing = read_listed(lot, self._node.market.meanings.category)
                 draft, result = self._draft(listing, now_ms)
@@ -193,7 +228,7 @@ class LotsApi(ApiComponent):
         drafts = [draft for draft, _, _ in pending]
         records = await self._node.append_drafts(drafts, note) if drafts else []
         for record, (__, lot_result, lowest) in zip(records, pending, strict=True):
-            lot_result.update(id=record.entry.id.hex(), seq=record.entry.seq)
+            lot_result.update({"id": record.entry.id.hex(), "seq": record.entry.seq})
             if lowest is not None:
                 self._node.lowest_prices.keep(record.entry.id, lowest.minor, lowest.per_amount)
         return {"results": results}
@@ -215,7 +250,7 @@ class LotsApi(ApiComponent):
                 _("First take down what nobody needs any more."),
             )
 
-    def _draft(self, listing: Listing, now_ms: int) -> tuple[Draft, Json]:
+    def _draft(self, listing: Listing, now_ms: int) -> tuple[Draft, PublishResult]:
         """Return the unsigned ledger entry for a new listing, and JSON fields about its location.
 
         The fields are empty unless the location was coarsened for privacy.
@@ -229,7 +264,7 @@ class LotsApi(ApiComponent):
             return coarsened.cell
 
         draft = draft_of(listing, self._node.market.home, now_ms, published_cell)
-        fields: Json = (
+        fields: PublishResult = (
             {"cell": cell_text(coarsenings[0].cell), "place": coarsenings[0].reason}
             if coarsenings
             else {}
@@ -237,8 +272,17 @@ class LotsApi(ApiComponent):
         return draft, fields
 
     @route("GET /v1/cells")
-    async def on_map(self, res: int | None = None, side: str | None = None) -> Json:
-        """Count other people's listings in each H3 cell around the user's location."""
+    async def on_map(
+        self,
+        res: Annotated[int | None, SchemaOf(Literal[8, 7, 6])] = None,
+        side: Annotated[str | None, SchemaOf(SideName)] = None,
+    ) -> CellCounts:
+        """Count other people's open listings in each H3 cell around your home.
+
+        Args:
+            res: The H3 resolution: 8 (the default), 7 or 6.
+            side: Count only offers or only requests. By default, both are counted.
+        """
         resolution = _MAP_RESOLUTIONS[0] if res is None else res
         if resolution not in _MAP_RESOLUTIONS:
             raise UsageError("A map has cells of resolution 8, 7 or 6.")
@@ -257,8 +301,8 @@ class LotsApi(ApiComponent):
 
     @route("POST /v1/lots/{id}/close")
     @signed_by_lister
-    async def close(self, id: str) -> Json:
-        """Close one of the user's offers or requests, which takes it off the market.
+    async def close(self, id: str) -> ClosedLot:
+        """Take one of your listings off the market permanently.
 
         A request that was published along a route is closed in every cell.
         """
@@ -281,21 +325,30 @@ class LotsApi(ApiComponent):
 
     @route("POST /v1/lots/{id}/edit")
     @signed_by_lister
-    async def edit(self, id: str, changes: dict[str, Any]) -> Json:
-        """Change `Listing` fields of one of the user's listings. A null value removes the field.
+    async def edit(
+        self, id: str, changes: Annotated[Mapping[str, object], SchemaOf(ListingChanges)]
+    ) -> OwnLotStatus:
+        """Change one of your listings.
 
-        The listing keeps its permanent ID, so other people see it as the same listing.
+        The listing keeps its id, so other people see it as the same listing.
+
+        Args:
+            changes: The fields to change. A null value removes a field.
         """
         return self._own_lot_json(
-            await self._node.own_offers.change(self._find_lot_id(id), changes)
+            await self._node.own_offers.change(self._find_lot_id(id), dict(changes))
         )
 
     @route("POST /v1/lots/{id}/pause")
     @signed_by_lister
-    async def pause(self, id: str, until_ms: _Timestamp = 0, from_ms: _Timestamp = 0) -> Json:
-        """Pause one of the user's offers until `until_ms`, or until it is resumed if that is 0.
+    async def pause(
+        self, id: str, until_ms: _Timestamp = 0, from_ms: _Timestamp = 0
+    ) -> OwnLotStatus:
+        """Pause one of your offers, so that nobody can propose a trade for it.
 
-        A `from_ms` in the future schedules the start of the pause.
+        Args:
+            until_ms: When the pause ends. By default, it lasts until you resume the offer.
+            from_ms: When the pause starts. By default, it starts now.
         """
         return self._own_lot_json(
             await self._node.own_offers.pause(self._find_lot_id(id), until_ms, from_ms)
@@ -303,20 +356,26 @@ class LotsApi(ApiComponent):
 
     @route("POST /v1/lots/{id}/resume")
     @signed_by_lister
-    async def resume(self, id: str) -> Json:
+    async def resume(self, id: str) -> OwnLotStatus:
         """Make a paused offer available again."""
         return self._own_lot_json(await self._node.own_offers.resume(self._find_lot_id(id)))
 
     @route("POST /v1/lots/{id}/repeat")
     @signed_by_lister
-    async def repeat(self, id: str, every_s: Annotated[int, Meta(ge=1, le=10**9)] | None) -> Json:
-        """Republish one of the user's offers every `every_s` seconds. Null stops the repetition."""
+    async def repeat(
+        self, id: str, every_s: Annotated[int, Meta(ge=1, le=10**9)] | None
+    ) -> OwnLotStatus:
+        """Make one of your offers recurring, so that it is published again after it ends.
+
+        Args:
+            every_s: The interval. 2629746 means one calendar month. Null stops the repetition.
+        """
         repeats, lot_id = self._node.repeats, self._find_lot_id(id)
         return self._own_lot_json(
             repeats.stop(lot_id) if every_s is None else repeats.start(lot_id, every_s)
         )
 
-    def _own_lot_json(self, lot: bytes) -> Json:
+    def _own_lot_json(self, lot: bytes) -> OwnLotStatus:
         """Return the stock, pause and repeat status of one of the user's listings as JSON."""
         own_offers, reader = self._node.own_offers, self._node.chains.reader
         first, newest = own_offers.first(lot), own_offers.newest(lot)
@@ -339,7 +398,7 @@ class LotsApi(ApiComponent):
     @route("GET /v1/book")
     async def book(
         self,
-        side: str = "offer",
+        side: Annotated[str, SchemaOf(SideName)] = "offer",
         category: str | None = None,
         text: str | None = None,
         gtin: str | None = None,
@@ -351,15 +410,27 @@ class LotsApi(ApiComponent):
         limit: int = 50,
         newest: bool = False,
         looks: bool = False,
-    ) -> Json:
+    ) -> SearchResults:
         """Search the open listings, nearest first, or best match first if `text` is given.
 
-        `skip` and `limit` select a page of results. With `newest` and without `text`, the most
-        recent listings come first. A listing beyond the default radius is included if its author is
-        willing to travel that far, unless `radius_m` sets an explicit limit. The default radius
-        does not apply with `cell`, or when own listings are requested without `text`.
+        A listing beyond the default radius is included if its author is willing to travel that far,
+        unless `radius_m` sets an explicit limit. The default radius does not apply with `cell`, or
+        to a search for your own listings without `text`.
 
-        `looks` marks the query as a search by the user, which features may learn from.
+        Args:
+            side: Whether to search offers or requests.
+            category: Return only listings in this category.
+            text: The words to search for. Listings with all the words come first, followed by
+                those that use another name for the same product.
+            gtin: Return only listings of the product with this barcode number.
+            own: True returns only your listings, and false only other people's.
+            radius_m: Return only listings within this distance.
+            cell: Return only the listings that the map shows in this H3 cell.
+            skip: The number of results to skip, for paging.
+            limit: The maximum number of results.
+            newest: Put the newest listings first. Ignored with `text`.
+            looks: Set this if a person, not a program, is searching. The node then counts a search
+                with `text` in its search statistics.
         """
         if looks and text:
             for callback in self._on_search:
@@ -382,7 +453,7 @@ class LotsApi(ApiComponent):
         lots = await collect_when_idle(
             self._lots_json.lot(lot) for lot, _distance_m in matches[skip:]
         )
-        response: Json = {"lots": lots}
+        response: SearchResults = {"lots": lots}
         if own and book_side is Side.OFFER:
             own_offers = self._node.own_offers
             response["paused"] = [self._own_lot_json(lot) for lot in own_offers.paused()]
@@ -393,7 +464,7 @@ class LotsApi(ApiComponent):
             response["resting"] = await run_when_idle(partial(resting_offers, self._node, text))
         return response
 
-    async def by_author(self, author: str, limit: int) -> list[Json]:
+    async def by_author(self, author: str, limit: int) -> list[LotJson]:
         """Return up to `limit` offers and as many requests of a device, at any distance."""
         market, key = self._node.market, bytes.fromhex(author)
         found = (market.by_author(side, key, limit) for side in (Side.OFFER, Side.REQUEST))
@@ -420,28 +491,41 @@ class LotsApi(ApiComponent):
         return answers
 
     @route("GET /v1/ended")
-    def ended(self, limit: int = 20) -> Json:
-        """Return this device's recently ended offers and requests, newest first."""
+    def ended(self, limit: int = 20) -> EndedListings:
+        """List this device's listings that have ended, newest first.
+
+        Args:
+            limit: The maximum number of listings.
+        """
         ended_lots = islice(ended(self._node.chains, self._node.clock()), limit)
         return {
             "ended": [
-                {"id": listing.first.hex(), "why": listing.why, "lot": listing.lot}
+                {
+                    "id": listing.first.hex(),
+                    "why": listing.why,
+                    "lot": msgspec.convert(listing.lot, ListingJson),
+                }
                 for listing in ended_lots
             ]
         }
 
     @route("GET /v1/lots/{id}")
-    def lot(self, id: str) -> Json:
-        """Return the details of an open listing, or of an own offer that is paused or expired."""
+    def lot(self, id: str) -> LotJson:
+        """Return one open listing.
+
+        For your own offer, this also works while it is paused and after it has ended, unless you
+        closed it.
+        """
         lot_id = self._find_lot_id(id)
         return self._lots_json.lot(resting_lot(self._node, lot_id) or self._node.market.lot(lot_id))
 
     @route("GET /v1/matches")
-    async def matches(self, lot: str | None = None, limit: int = 20) -> Json:
-        """Return the best offer/request matches for one listing, or for all of the user's.
+    async def matches(self, lot: str | None = None, limit: int = 20) -> Matches:
+        """Find offers for your requests and requests for your offers, best match first.
 
-        Each match has a `suggested` amount, chosen so that competing requests get as much as
-        possible in total.
+        Args:
+            lot: The id of one listing to match. By default, all your listings are matched.
+            limit: The maximum number of matches.
         """
         market = self._node.market
         lot_id = None if lot is None else self._find_lot_id(lot)
@@ -454,17 +538,24 @@ class LotsApi(ApiComponent):
         best = list(distinct.values())
         matches_json = await collect_when_idle(map(self._lots_json.match, best))
         pairs = [(match.offer.id, match.request.id) for match in best]
-        return {
+        response: Matches = {
             "matches": [
                 {**match_json, "suggested": suggested.get(pair, 0)}
                 for match_json, pair in zip(matches_json, pairs, strict=True)
             ],
-            **({} if lot else {name: hook(limit) for name, hook in self.beside_matches.items()}),
         }
+        if not lot:
+            for name, hook in self.beside_matches.items():
+                response[name] = hook(limit)
+        return response
 
     @route("GET /v1/swaps")
-    async def swaps(self, limit: int = 20) -> Json:
-        """Return the nearest possible swaps between the user's offers and other people's."""
+    async def swaps(self, limit: int = 20) -> Swaps:
+        """Find the nearest possible swaps between your offers and other people's.
+
+        Args:
+            limit: The maximum number of swaps.
+        """
         candidates = await collect_when_idle(each_swaps(self._node.chains, self._node.market))
         return {
             "swaps": await collect_when_idle(
@@ -501,7 +592,7 @@ class LotsJson(ApiComponent):
         """Hook like `fitted` that also reads the offer's title and description."""
         self._pictures = pictures
 
-    def lot(self, lot: BookLot) -> Json:
+    def lot(self, lot: BookLot) -> LotJson:
         """Return the JSON representation of a listing, including the details from its payload."""
         node, reader = self._node, self._node.chains.reader
         record = reader.record(lot.id)
@@ -510,11 +601,12 @@ class LotsJson(ApiComponent):
         if self._pictures is not None and isinstance(payload, Offer):
             self._pictures.note(payload.pictures, lot.author, lot.until_ms)
         item_id = thing_named(record, payload) if record else None
-        fields = UNSAID | lot_json(payload or lot)
-        return fields | {
+        fields = msgspec.convert(UNSAID | lot_json(payload or lot), PublishedTerms)
+        return {
+            **fields,
             "id": (payload.first if payload and payload.first else lot.id).hex(),
             "entry": lot.id.hex(),
-            "side": lot.side.name.lower(),
+            "side": "offer" if lot.side is Side.OFFER else "request",
             "author": lot.author.hex(),
             "author_name": node.names.of(lot.author),
             "own": lot.author == node.chains.author,
@@ -531,13 +623,13 @@ class LotsJson(ApiComponent):
             "until_ms": lot.until_ms,
             "distance_m": distance_m(node.market.home, lot.cell),
             "fits_yours": self.fitted_by(payload) if isinstance(payload, Offer) else [],
-            "warning": self.warning(lot.id) if item_id or fields.get("gtin") else None,
+            "warning": self.warning(lot.id) if item_id or fields["gtin"] else None,
             "near": place_near(lot.cell),
             "way": shown_way(payload),
             "thing": item_id.hex() if item_id else None,
         }
 
-    def match(self, match: Match) -> Json:
+    def match(self, match: Match) -> MatchJson:
         """Return an offer/request match as JSON, including the components of its score."""
         return {
             "request": self.lot(match.request),
@@ -559,15 +651,18 @@ def _listed_amount(record: Record | None) -> int | None:
     return record.entry.body.stock[3] if record is not None and record.entry.body.stock else None
 
 
-def shown_way(said: Offer | Request | None) -> Json | None:
+def shown_way(said: Offer | Request | None) -> WayJson | None:
     """Return the origin, destination and time window of a ride or transport, or else None."""
     if said is None or said.carriage is None:
         return None
-    endpoints = {"from": place_near(said.cell), "to": place_near(said.carriage.to)}
-    return endpoints | {"window": shown_window(said.window)}
+    return {
+        "from": place_near(said.cell),
+        "to": place_near(said.carriage.to),
+        "window": shown_window(said.window),
+    }
 
 
-def shown_window(window: Window | None) -> Json | None:
+def shown_window(window: Window | None) -> WindowJson | None:
     """Return the JSON representation of a time window, or None if there is no window."""
     return {"from_ms": window.from_ms, "until_ms": window.until_ms} if window else None
 
@@ -597,14 +692,30 @@ class PicturesApi(RunningApiComponent):
     """Routes for uploading and downloading the photos of offers."""
 
     @route("POST /v1/pictures")
-    async def add(self, photo: AsyncIterable[bytes]) -> Json:
-        """Store an uploaded photo and return its reference, for use in an offer's `pictures`."""
+    async def add(self, photo: AsyncIterable[bytes]) -> UploadedPicture:
+        """Upload a photo for a listing.
+
+        The node shrinks the photo and removes its metadata. You then have one day to attach it to
+        an offer. 16-bit, palette and CMYK images are converted to RGB, transparent areas become
+        white, and colour profiles are ignored.
+
+        A JPEG may have 200 megapixels or more, a progressive JPEG 85 to 350 depending on its colour
+        sampling, and the other formats 120. HEIC is not supported.
+
+        Args:
+            photo: A JPEG, PNG, WebP, GIF or AVIF file of at most 80 MB.
+        """
         data = await whole_body(photo, PHOTO_MAX, too_many_bytes)
         return {"picture": (await self._running.pictures.add(data)).hex()}
 
-    @route("GET /v1/pictures/{id}")
+    @route("GET /v1/pictures/{id}", media_type="image/jpeg")
     async def jpeg(self, id: str, size: str = "") -> Response:
-        """Return a photo as JPEG, fetching it from peers if it is not stored locally."""
+        """Download a photo as JPEG, fetching it from peers if this node does not have it.
+
+        Args:
+            id: A reference from a listing's `pictures`, or the hash at its start.
+            size: `small` returns a thumbnail.
+        """
         if not _PICTURE_ID.fullmatch(id):
             raise UsageError("This names no photo.")
         picture_size = PictureSize.SMALL if size == "small" else PictureSize.LARGE

@@ -8,14 +8,22 @@ from passby.geo.lexicon.classify import SURE
 from passby.ledger.open_lots import said_in
 from passby.node.api.ledger import find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S
+from passby.node.api.message_types import (
+    MessageContent,
+    MessageJson,
+    QuotesAndBids,
+    ThreadJson,
+    ThreadList,
+)
 from passby.node.api.route_registration import ApiComponent
+from passby.node.api.trade_types import PaymentDetails
 from passby.node.feature import route
 from passby.node.market.find_lots import share_of
 from passby.node.market.listing import ListingWindow
 from passby.node.messages.message_store import StoredMessage, is_between_devices
 from passby.node.notifications.notice_store import NoticeStore
 from passby.node.parsing.bank_transfer import epc_code
-from passby.node.parsing.json_value import Json, Latitude, Longitude, to_jsonable
+from passby.node.parsing.json_value import Latitude, Longitude, to_jsonable
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import (
     offer_of,
@@ -37,7 +45,21 @@ from passby.protocol.trade import Trade
 
 
 class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Request body of `POST /v1/quotes`: our price as seller, with optional place and time."""
+    """A price that you promise one person for one of your offers.
+
+    Attributes:
+        about: The id of the person's request, or of your offer if they have bid on it.
+        lot: The id of your offer.
+        total_minor: The total price.
+        amount: The amount that the price is for.
+        valid_within_s: How long the quote is valid, up to 30 days. The default is one day.
+        text: A message to the recipient.
+        at: The exact location of the goods, as `[latitude, longitude]`. Only the recipient sees it.
+        window: The period in which you can meet for the handover.
+        to: The name or key of the bidder to respond to. The default is the most recent bidder.
+        seen: The terms of the request or bid that you showed to the user. The request fails with
+            status 412 if they have become worse.
+    """
 
     about: str
     lot: str
@@ -48,15 +70,19 @@ class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):
     at: tuple[Latitude, Longitude] | None = None
     window: ListingWindow | None = None
     to: str | None = None
-    """The name or key of the bidder to respond to. Defaults to the most recent bidder."""
     seen: SeenLots = []
-    """The terms of the request or bid as the user saw them, to guard against changes."""
 
 
 class BidBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Request body of `POST /v1/bids`: a buyer's price suggestion for an offer.
+    """The price that you are willing to pay for an offer.
 
-    Omitted values default to the terms of the offer.
+    Attributes:
+        lot: The offer's id.
+        total_minor, currency: The total price that you bid. The default is the asking price.
+        amount: The amount that you want. The default is as much as one person may take.
+        text: A message to the seller.
+        seen: The terms of the offer that you showed to the user, at its asking price. The request
+            fails with status 412 if they have become worse, or if the bid exceeds a lowered price.
     """
 
     lot: str
@@ -65,8 +91,6 @@ class BidBody(msgspec.Struct, forbid_unknown_fields=True):
     amount: int | None = None
     text: str | None = None
     seen: SeenLots = []
-    """The terms of the offer, at its asking price, as the user saw them, to guard against changes.
-    """
 
 
 class MessagesApi(ApiComponent):
@@ -114,7 +138,7 @@ class MessagesApi(ApiComponent):
             node.messenger.send(recipient, MessageKind.SAY, trade_id, body)
         await node.messenger.save()
 
-    def about(self, subject: bytes) -> list[Json]:
+    def about(self, subject: bytes) -> list[MessageJson]:
         """Return the messages about a trade or listing as JSON, oldest first.
 
         Omits control messages between the user's own devices.
@@ -122,14 +146,14 @@ class MessagesApi(ApiComponent):
         messages = self._node.messenger.about(subject)
         return [self.shown(stored) for stored in messages if not is_between_devices(stored.message)]
 
-    def shown(self, held: StoredMessage) -> Json:
+    def shown(self, held: StoredMessage) -> MessageJson:
         message, names = held.message, self._node.names
         is_incoming = held.state in {"in", "done"}
         other = message.author if is_incoming else message.to
         body = msgspec.to_builtins(message.body, builtin_types=(bytes,))
-        body.pop("reply_key", None)
-        delay = self._node.messenger.delay_of(other) if held.state == "waiting" else None
-        return {
+        shown: MessageJson = {
+            # The conversion drops the fields that are not for the user, such as `reply_key`.
+            **msgspec.convert(to_jsonable(body), MessageContent),
             "id": message.id.hex(),
             "kind": message.kind.name.lower(),
             "about": message.about.hex(),
@@ -138,14 +162,15 @@ class MessagesApi(ApiComponent):
             "other": other.hex(),
             "other_name": names.of(other),
             "at_ms": message.at_ms,
-            "state": "in" if is_incoming else held.state,
-            **({"delay": delay} if delay else {}),
-            **to_jsonable(body),
+            "state": "in" if held.state == "done" else held.state,
         }
+        if held.state == "waiting" and (delay := self._node.messenger.delay_of(other)):
+            shown["delay"] = delay
+        return shown
 
     @route("GET /v1/quotes")
-    def quotes(self) -> Json:
-        """Return valid price quotes from sellers, and buyers' bids on this device's offers."""
+    def quotes(self) -> QuotesAndBids:
+        """List the valid quotes from sellers, and the bids on this device's offers."""
         quote_service = self._node.quotes
         unanswered, refused = (
             {bid.id for bid in quote_service.unanswered()},
@@ -166,7 +191,7 @@ class MessagesApi(ApiComponent):
             ],
         }
 
-    def _message_with_lot_json(self, stored: StoredMessage) -> Json:
+    def _message_with_lot_json(self, stored: StoredMessage) -> MessageJson:
         body = stored.message.body
         record = self._node.chains.reader.record(
             body.lot if isinstance(body, Quote) else stored.message.about
@@ -175,20 +200,18 @@ class MessagesApi(ApiComponent):
         lowest = (
             self._node.lowest_prices.of(stored.message.about) if isinstance(body, Bid) else None
         )
-        if lowest is not None and isinstance(body, Bid) and body.total_minor is not None:
-            lowest_fields = {"reaches_lowest": body.total_minor >= lowest.total_minor(body.amount)}
-        else:
-            lowest_fields = {}
+        shown = self.shown(stored)
+        if lowest is not None and isinstance(body, Bid):
+            shown["reaches_lowest"] = body.total_minor >= lowest.total_minor(body.amount)
         return {
-            **self.shown(stored),
-            **lowest_fields,
+            **shown,
             "name": offer.name if offer else None,
             "unit": str(offer.unit) if offer else None,
             "recalls": self._node.desk.recalls.of_offers([record.entry.id] if record else []),
         }
 
     @route("POST /v1/quotes")
-    async def quote(self, body: QuoteBody) -> Json:
+    async def quote(self, body: QuoteBody) -> MessageJson:
         """Send a seller's price quote in response to a wanted listing (request) or a bid.
 
         To respond to a bid, set both `about` and `lot` to the offer, and select the bidder with
@@ -238,7 +261,7 @@ class MessagesApi(ApiComponent):
         return self._message_with_lot_json(StoredMessage(message, "waiting"))
 
     @route("POST /v1/bids")
-    async def bid(self, body: BidBody) -> Json:
+    async def bid(self, body: BidBody) -> MessageJson:
         """Send a bid, a non-binding price suggestion, to the seller of an offer.
 
         Raises:
@@ -269,8 +292,13 @@ class MessagesApi(ApiComponent):
         )
 
     @route("POST /v1/bids/{id}/refuse")
-    async def refuse(self, id: str, text: str | None = None) -> Json:
-        """Decline a bid and send the bidder `text`, or a default message."""
+    async def refuse(self, id: str, text: str | None = None) -> MessageJson:
+        """Decline a bid on one of your offers, and notify the bidder.
+
+        Args:
+            id: The bid's full id, not a prefix.
+            text: Your reason, which the bidder can read. By default, a polite refusal.
+        """
         node = self._node
         bid = next((bid for bid in node.quotes.bids() if bid.id.hex() == id), None)
         if bid is None:
@@ -284,7 +312,7 @@ class MessagesApi(ApiComponent):
         await node.messenger.save()
         return self.shown(StoredMessage(sent[0], "waiting"))
 
-    def payments(self, trade: Trade) -> list[Json]:
+    def payments(self, trade: Trade) -> list[PaymentDetails]:
         """Return the payment details that sellers have sent for our unpaid parts of `trade`.
 
         The result is empty unless this device is the buyer, and covers only sellers who have
@@ -295,7 +323,7 @@ class MessagesApi(ApiComponent):
         terms = terms_in(node.chains, trade)
         if trade.taker != node.chains.author or terms is None:
             return []
-        payments: list[Json] = []
+        payments: list[PaymentDetails] = []
         for message in node.messenger.heard(MessageKind.PAYMENT):
             if message.about != trade.id or not isinstance(message.body, Payment):
                 continue
@@ -345,12 +373,14 @@ class ThreadsApi(ApiComponent):
         self._threads = Threads(participant.chains, participant.messenger, participant.market)
 
     @route("GET /v1/threads")
-    def all(self, text: str | None = None, limit: int = 50) -> Json:
-        """Return the chat threads, unread first, optionally filtered by `text`.
+    def all(self, text: str | None = None, limit: int = 50) -> ThreadList:
+        """List your conversations, unread ones first.
 
-        `text` matches words in the name of the listing or the other person, or a prefix of the ID
-        of the thread, trade or listing. Failing that, it matches listing names that mean the same
-        product. A search also finds open trades that have no messages yet.
+        Args:
+            text: Words in the name of the listing or the other person, or a prefix of the id of
+                the conversation, trade or listing. Failing that, another name for the product. A
+                search also finds open trades that have no messages yet.
+            limit: The maximum number of conversations.
         """
         threads = self._every()
         if text:
@@ -376,8 +406,8 @@ class ThreadsApi(ApiComponent):
         return sum(map(self._unread_count, self._threads.all()))
 
     @route("GET /v1/threads/{id}")
-    def one(self, id: str) -> Json:
-        """Return one chat thread with all its messages, oldest first."""
+    def one(self, id: str) -> ThreadJson:
+        """Return one conversation with all its messages, oldest first."""
         thread = self._find(id)
         messages = [self._messages_api.shown(stored) for stored in thread.messages]
         subjects = {stored.message.about for stored in thread.messages} | {thread.trade}
@@ -386,12 +416,17 @@ class ThreadsApi(ApiComponent):
             for trade in subjects
             if trade and (proposal := self._proposal_message(thread, trade))
         ]
-        messages.sort(key=lambda message: int(message["at_ms"]))
+        messages.sort(key=lambda message: message["at_ms"])
         return {**self._thread_json(thread), "messages": messages}
 
     @route("POST /v1/questions")
-    async def ask(self, lot: str, text: str) -> Json:
-        """Send a question to the author of a listing, and return the chat thread."""
+    async def ask(self, lot: str, text: str) -> ThreadJson:
+        """Send a question to the author of a listing, and return the conversation.
+
+        Args:
+            lot: The id of the offer or request.
+            text: The question.
+        """
         node, entry = self._node, find_lot(self._node, lot).entry
         if entry.author in node.circle.own or entry.author == node.chains.author:
             raise RefusedError(
@@ -400,8 +435,14 @@ class ThreadsApi(ApiComponent):
         return await self._send_text(entry.author, entry.id, text)
 
     @route("POST /v1/threads/{id}/say")
-    async def say(self, id: str, text: str) -> Json:
-        """Send a message in a chat thread, and return the updated thread."""
+    async def say(self, id: str, text: str) -> ThreadJson:
+        """Send a message in a conversation, and return the conversation.
+
+        The message is end-to-end encrypted, and is delivered as soon as both nodes are online.
+
+        Args:
+            text: The message.
+        """
         thread = self._find(id)
         # Prefer a subject that the other party has referred to, because their node certainly has
         # that entry.
@@ -413,8 +454,8 @@ class ThreadsApi(ApiComponent):
         return await self._send_text(thread.other, about, text)
 
     @route("POST /v1/threads/{id}/read")
-    async def read(self, id: str) -> Json:
-        """Mark a chat thread and its notifications as read, and return the thread."""
+    async def read(self, id: str) -> ThreadJson:
+        """Mark a conversation and its notifications as read, and return the conversation."""
         thread = self._find(id)
         self._node.messenger.mark_read(
             stored.message for stored in thread.messages if stored.unread
@@ -424,7 +465,7 @@ class ThreadsApi(ApiComponent):
             await self._notices.see_about(thread.other.hex(), thread.lot.hex())
         return self.one(thread.id)
 
-    async def _send_text(self, other: bytes, about: bytes, text: str) -> Json:
+    async def _send_text(self, other: bytes, about: bytes, text: str) -> ThreadJson:
         cleaned = plain_text(text)
         if not cleaned:
             raise UsageError("There is nothing to say.", 'passby ask ladder "how wide is it?"')
@@ -450,7 +491,7 @@ class ThreadsApi(ApiComponent):
             )
         return matches[0]
 
-    def _thread_json(self, thread: Thread) -> Json:
+    def _thread_json(self, thread: Thread) -> ThreadJson:
         node = self._node
         record = node.chains.reader.record(thread.lot)
         payload = self._threads.latest_listing(thread.lot)
@@ -484,7 +525,7 @@ class ThreadsApi(ApiComponent):
         blocking, other = self._node.blocking, thread.other
         return 0 if blocking.has(other) and not blocking.is_needed(other) else thread.unread
 
-    def _proposal_message(self, thread: Thread, trade: bytes) -> Json | None:
+    def _proposal_message(self, thread: Thread, trade: bytes) -> MessageJson | None:
         """Return the text of a trade's proposal as a JSON message, or None if it has no text."""
         node, record = self._node, self._node.chains.reader.record(trade)
         if record is None or not self._threads.is_trade(trade):
@@ -507,8 +548,8 @@ class ThreadsApi(ApiComponent):
         }
 
 
-def _matches_query(thread: Json, query: str) -> bool:
-    if any((thread[key] or "").startswith(query) for key in ("id", "trade", "lot")):
+def _matches_query(thread: ThreadJson, query: str) -> bool:
+    if any(key.startswith(query) for key in (thread["id"], thread["trade"] or "", thread["lot"])):
         return True
     names = folded(f"{thread['name'] or ''} {thread['other_name'] or ''}")
     return all(word in names for word in query.split())

@@ -15,8 +15,8 @@ from passby.geo.lexicon.classify import SURE
 from passby.ledger.open_lots import said_in
 from passby.ledger.store_types import until_ms
 from passby.node.api.fuzzy_name_matching import telling_words
+from passby.node.api.listing_types import RestingOffer
 from passby.node.market.listing_edit_entries import paused_amount
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.unavailable_goods_detection import tells_no_longer_good
 from passby.node.participant import Participant
 from passby.protocol.entry_types import EntryType
@@ -32,7 +32,7 @@ The scan runs only when a search finds no open offer.
 _RESULTS_MAX: Final = 20
 
 
-def resting_offers(node: Participant, text: str | None) -> list[Json]:
+def resting_offers(node: Participant, text: str | None) -> list[RestingOffer]:
     """Return paused offers from the user's web of trust whose name matches `text`, if given.
 
     Scans the recent entries of at most `_PEOPLE_MAX` people, and returns at most `_RESULTS_MAX`
@@ -44,11 +44,11 @@ def resting_offers(node: Participant, text: str | None) -> list[Json]:
     def matches_query(name: str) -> bool:
         return query_words <= set(telling_words(name)) or similarity(text or "", name) >= SURE
 
-    matches = (offer for offer in _paused_offers(node) if matches_query(str(offer["name"])))
+    matches = (offer for offer in _paused_offers(node) if matches_query(offer["name"]))
     return list(islice(matches, _RESULTS_MAX))
 
 
-def _paused_offers(node: Participant) -> Iterator[Json]:
+def _paused_offers(node: Participant) -> Iterator[RestingOffer]:
     reader, now_ms = node.chains.reader, node.clock()
     others = [member for member in node.circle.members() if member not in node.circle.own]
     for author in others[:_PEOPLE_MAX]:

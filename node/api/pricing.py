@@ -20,10 +20,15 @@ from passby.protocol.units import Unit
 
 
 class SuggestPriceBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Request body of `POST /v1/suggest-price`.
+    """The goods for which to suggest a price.
 
-    `original_minor` is what `original_amount` cost new, which defaults to `amount`. `currency`
-    defaults to the node's.
+    Attributes:
+        name: The name of the goods, which is used to look up local prices.
+        best_before_ms: The best-before date. It must be in the future.
+        unit, amount: The quantity to price. The default is one piece.
+        original_minor: What `original_amount` cost new.
+        currency: The currency of both prices. The default is the node's currency.
+        original_amount: The quantity that `original_minor` is for. The default is `amount`.
     """
 
     name: Annotated[str, Meta(min_length=1, max_length=400)]

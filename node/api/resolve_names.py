@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import pairwise
-from typing import Any, Final, Literal
+from typing import Final, Literal
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.lexicon.classify import SURE
@@ -32,15 +32,17 @@ from passby.node.api.fuzzy_name_matching import (
 )
 from passby.node.api.limits import API_LIST_MAX, WHICH_SHOWN
 from passby.node.api.lots import resting_lot
+from passby.node.api.message_types import MessageJson, ThreadJson
 from passby.node.api.messages import MessagesApi
+from passby.node.api.parsing_types import NameMatch, NameMatches
 from passby.node.api.route_registration import ApiComponent
+from passby.node.api.trade_types import TradeJson
 from passby.node.api.trades import TradesApi
 from passby.node.feature import route
 from passby.node.market.listing_edit_entries import paused_amount
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject, between_people
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import moment, show_amount, show_money
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
@@ -136,18 +138,22 @@ class ResolveApi(ApiComponent):
         ]
 
     @route("GET /v1/which")
-    async def which(self, for_: str = "look", words: str = "", name_max: int | None = None) -> Json:
-        """Return the listings, trades or other objects that the typed `words` may name.
-
-        If the match is uncertain, the response includes a clarifying question for the user.
+    async def which(
+        self, for_: str = "look", words: str = "", name_max: int | None = None
+    ) -> NameMatches:
+        """Look up a name that the user typed, such as "jam", among listings, trades or people.
 
         Args:
-            for_: the intended action: a key of `PURPOSES`, or a value registered with `knows`.
-            words: words from the name of the object or the other person. "it" or "" matches every
-                candidate for which the action is possible.
-            name_max: the maximum number of leading words that form the name, as in "the ladder for
-                3 euro". The words after the name are returned as `rest`. If None, all words belong
-                to the name.
+            for_: The intended action or the type of object, such as `accept` (a trade to accept),
+                `take` (an offer to buy), `own` (one of your listings) or `person`.
+            words: Up to 200 characters from the name of the object or the other person. "it" or an
+                empty string matches every candidate for which the action is possible.
+            name_max: The maximum number of leading words that form the name, as in "the ladder for
+                3 euro". The words after the name are returned as `rest`. By default, all words
+                belong to the name.
+
+        Raises:
+            RefusedError: nothing matches.
         """
         if for_ not in self._empty_errors:
             raise UsageError(_("“{purpose}” is nothing that can be done.", purpose=for_[:20]))
@@ -176,18 +182,15 @@ class ResolveApi(ApiComponent):
             if match.found and not is_actionable and for_ in _STEPS:
                 # The step is impossible for all matches, so do not ask the user to choose. The
                 # first match serves to explain why.
-                return {
-                    **_response_json(BestNamed(match.found[:1], is_guess=False), words),
-                    "now": False,
-                }
+                return _response_json(BestNamed(match.found[:1], is_guess=False), words, now=False)
             if match.found:
-                return {**_response_json(match, words), "now": is_actionable}
+                return _response_json(match, words, now=is_actionable)
         if (
             query_words
             and for_ in {"take", "ask"}
             and (search_results := await self._search_offers(words))
         ):
-            return {**_response_json(BestNamed(search_results, is_guess=True), words), "now": True}
+            return _response_json(BestNamed(search_results, is_guess=True), words, now=True)
         if not query_words or not actionable:
             raise self._empty_errors[for_]()
         raise RefusedError(
@@ -199,13 +202,13 @@ class ResolveApi(ApiComponent):
         lot_names = [lot.name for lot in self._own_lots(*Side) if lot.name]
         return [person.name for person in self._people() if person.name], lot_names
 
-    def subjects(self, threads: Iterable[Json]) -> list[Subject]:
+    def subjects(self, threads: Iterable[ThreadJson]) -> list[Subject]:
         """Return the trades, bids, quotes, threads and listings that a sentence can refer to."""
         trades = (
-            trade | {"is_rated": trade["fulfilled"] and self._is_rated(trade)}
+            {**trade, "is_rated": trade["fulfilled"] and self._is_rated(trade)}
             for trade in self._trades()
         )
-        subjects = between_people(trades, self._messages_api.quotes(), threads)
+        subjects = between_people(trades, dict(self._messages_api.quotes()), map(dict, threads))
         lots: dict[Literal["own", "offer", "request"], list[Candidate]] = {
             "own": self._own_lots(*Side),
             "offer": self._others_offers(),
@@ -376,7 +379,7 @@ class ResolveApi(ApiComponent):
 
     # --- trades ------------------------------------------------------------------------------
 
-    def _trades(self) -> list[Json]:
+    def _trades(self) -> list[TradeJson]:
         newest = self._trades_api.newest(WHICH_TRADES_MAX)
         open_trades = self._trades_api.newest(only_open=True)
         return list({trade["id"]: trade for trade in (*open_trades, *newest)}.values())
@@ -399,7 +402,7 @@ class ResolveApi(ApiComponent):
             partial(map, to_candidate, tier) for tier in (actionable, with_command, ongoing, trades)
         ]
 
-    def _is_possible(self, purpose: str, trade: Json) -> bool:
+    def _is_possible(self, purpose: str, trade: TradeJson) -> bool:
         """Return whether the action `purpose` is currently possible for a trade in JSON form."""
         commands = [turn["command"].split() for turn in trade["your_turn"]]
         is_party, state = trade["role"] != "observer", trade["state"]
@@ -444,12 +447,12 @@ class ResolveApi(ApiComponent):
             case _:
                 return purpose in _TURN_STEPS and any(line[1:2] == [purpose] for line in commands)
 
-    def _has_reschedule_request(self, trade: Json) -> bool:
+    def _has_reschedule_request(self, trade: TradeJson) -> bool:
         """Return whether another party is waiting for us to agree to a new handover date."""
         request = trade["day_asked"]
         return trade["state"] in _MEETING_STATES and request is not None and not request["said"]
 
-    def _is_rated(self, trade: Json) -> bool:
+    def _is_rated(self, trade: TradeJson) -> bool:
         parsed_trade = self._node.desk.trade(bytes.fromhex(trade["id"]))
         return any(
             rating.author in self._node.circle.own
@@ -496,15 +499,17 @@ An example is "bike" and "child's bicycle".
 """
 
 
-def _offered_purposes(trade: Json) -> set[str]:
+def _offered_purposes(trade: TradeJson) -> set[str]:
     """Return the names of the actions, such as "accept", in a trade's `your_turn` list."""
     lines = [turn["command"].split() for turn in trade["your_turn"]]
     return {"paid" if "--money" in line else line[1] for line in lines}
 
 
-def _is_money_step_possible(purpose: str, trade: Json, commands: Sequence[Sequence[str]]) -> bool:
+def _is_money_step_possible(
+    purpose: str, trade: TradeJson, commands: Sequence[Sequence[str]]
+) -> bool:
     """Return whether the action `purpose` (`pay`, `paid` or `refund`) applies to a trade."""
-    legs: list[dict[str, Any]] = trade["legs"]
+    legs = trade["legs"]
     if purpose == "paid":
         return any("--money" in line for line in commands)
     if purpose == "refund":
@@ -517,7 +522,7 @@ def _is_money_step_possible(purpose: str, trade: Json, commands: Sequence[Sequen
     )
 
 
-def _message_candidate(message: Json, kind: str) -> Candidate:
+def _message_candidate(message: MessageJson, kind: str) -> Candidate:
     sender = message["other_name"] or message["other"][:8]
     money = show_money(message["total_minor"], message["currency"])
     return Candidate(
@@ -529,18 +534,18 @@ def _owner_candidate(candidate: Candidate) -> Candidate:
     return Candidate("", "person", candidate.who)
 
 
-def _trade(trade: Json) -> Candidate:
+def _trade(trade: TradeJson) -> Candidate:
     """Return a trade as a name lookup candidate, named after the goods received or given."""
     is_receiver = trade["role"] in {"taker", "observer"}
-    legs: list[dict[str, Any]] = [leg for leg in trade["legs"] if leg["own"] is not is_receiver]
+    legs = [leg for leg in trade["legs"] if leg["own"] is not is_receiver]
     leg = (legs or trade["legs"])[0]
     other_name, key = (
         (leg["lister_name"], leg["lister"])
         if is_receiver
         else (trade["taker_name"], trade["taker"])
     )
-    minor, unit = leg["total_minor"], leg["unit"]
-    price = "" if minor is None else show_money(minor, leg["currency"])
+    minor, currency, unit = leg["total_minor"], leg["currency"], leg["unit"]
+    price = "" if minor is None or currency is None else show_money(minor, currency)
     detail = _format_deal(leg["amount"], unit, price)
     name = other_name or (key or "")[:8]
     is_swap = any(any_leg["lister"] == trade["taker"] for any_leg in trade["legs"])
@@ -558,7 +563,7 @@ def _trade(trade: Json) -> Candidate:
     )
 
 
-def _proposal_candidate(trade: Json) -> Candidate:
+def _proposal_candidate(trade: TradeJson) -> Candidate:
     """Return a proposed trade as a name lookup candidate, described by when it was proposed."""
     candidate = _trade(trade)
     return candidate._replace(detail=", ".join((candidate.detail, *candidate.further)), further=())
@@ -583,10 +588,18 @@ def _format_deal(amount: int, unit: str | None, price: str) -> str:
     return _("{amount} for {price}", amount=quantity, price=price) if price else quantity
 
 
-def _response_json(match: BestNamed, text: str) -> Json:
+def _response_json(match: BestNamed, text: str, *, now: bool) -> NameMatches:
     """Build the response of `GET /v1/which`, with a question unless there is one sure match."""
     candidates, is_sure = told_apart(match.found), len(match.found) == 1 and not match.is_guess
-    candidates_json = [fields._asdict() for fields in candidates[:API_LIST_MAX]]
-    for candidate in candidates_json:
-        del candidate["more"], candidate["further"], candidate["asked_ms"], candidate["aliases"]
-    return {"found": candidates_json, "question": None if is_sure else question(candidates, text)}
+    found: list[NameMatch] = [
+        {
+            "id": candidate.id,
+            "kind": candidate.kind,
+            "name": candidate.name,
+            "who": candidate.who,
+            "detail": candidate.detail,
+            "gives": candidate.gives,
+        }
+        for candidate in candidates[:API_LIST_MAX]
+    ]
+    return {"found": found, "question": None if is_sure else question(candidates, text), "now": now}

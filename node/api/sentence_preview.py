@@ -15,8 +15,17 @@ import msgspec
 import trio
 from msgspec import Meta
 
+from passby.node.api.common_types import Problem
 from passby.node.api.context import RunningApiComponent, RunningNode
+from passby.node.api.listing_types import LotJson
 from passby.node.api.lots import LotsApi
+from passby.node.api.parsing_types import (
+    Ambiguity,
+    Interpretation,
+    ParsedEdit,
+    ParsedListing,
+    Reading,
+)
 from passby.node.api.pricing import PricingApi, SuggestPriceBody
 from passby.node.feature import route
 from passby.node.home.config import Config
@@ -35,6 +44,7 @@ from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.limits import SENTENCE_MAX
 from passby.node.parsing.listing_cues import take_verb
+from passby.node.parsing.listing_types import ListingChanges, ListingDraft, WindowJson
 from passby.node.parsing.lot_fields import terms_json
 from passby.node.parsing.offer_edits import NothingLeft, read_change
 from passby.node.parsing.offer_sentence import Sentence
@@ -64,15 +74,17 @@ Typed = Annotated[str, Meta(max_length=400)]
 
 
 class UnderstandBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Request body of `POST /v1/understand`: a description of a listing as the user typed it.
+    """A description of a listing as the user typed it.
 
     Attributes:
-        words: the sentence.
-        side: whether the listing is an offer or a request.
-        lend: whether the listing is a loan, or None to infer that from the sentence.
-        measure: US or imperial, for units such as quarts. Defaults to the node's setting.
-        amount, price, until, window, place, best_before, original_price: the text of separate form
-        fields. Each overrides the sentence.
+        words: The description, such as "3 jars of jam, 2 euro each".
+        side: Whether the listing is an offer or a request.
+        lend: Whether the listing is a loan. By default, this is inferred from `words`.
+        measure: The system for units such as quarts. The default is the node's setting.
+        amount, price, until, window, place: The amount, price, expiry date, collection period and
+            location as free text, from separate form fields. Each overrides `words`.
+        best_before, original_price: For an offer, the best-before date and what the goods cost new,
+            as free text. Each overrides `words`.
     """
 
     words: str
@@ -105,27 +117,33 @@ class ParsePreviewApi(RunningApiComponent):
         self._lots = lots
 
     @route("POST /v1/understand")
-    async def lot(self, body: UnderstandBody) -> Json:
-        """Parse a description into a listing, or return both interpretations if it is ambiguous."""
+    async def lot(self, body: UnderstandBody) -> ParsedListing:
+        """Parse a description into a listing that you can send to `POST /v1/lots`.
+
+        Nothing is published. If the text is ambiguous, the response has both interpretations.
+        """
         # Looking up a place abroad can take a second, which must not block the event loop.
         response, unpriced = await trio.to_thread.run_sync(self._parse_listing, body)
         if unpriced is not None:
             response["suggestion"] = await self._pricing.suggested(unpriced)
         if (lot := response["lot"]) is None:
-            return {**response, "known": None, "category": None}
+            return response
         name = lot["name"]
         category = lot.get("category") or self._lots.category(name)
         return {**response, "known": self._lots.knows(name), "category": category}
 
     @route("POST /v1/lots/{id}/understand")
-    async def news(self, id: str, words: str) -> Json:
+    async def news(self, id: str, words: str) -> ParsedEdit:
         """Parse an edit such as "now 40 euro, a week longer" into changes to an offer's fields.
 
-        Returns both interpretations if the text is ambiguous. The offer itself is not changed.
+        The offer is not changed. If the text is ambiguous, the response has both interpretations.
+
+        Args:
+            words: The description of the change.
         """
         return await trio.to_thread.run_sync(self._parse_edit, self._lots.lot(id), words)
 
-    def _parse_listing(self, body: UnderstandBody) -> tuple[Json, SuggestPriceBody | None]:
+    def _parse_listing(self, body: UnderstandBody) -> tuple[ParsedListing, SuggestPriceBody | None]:
         """Return the response, and the goods to price if the offer needs a suggestion."""
         check_length(body.words)
         parser = _InputParser(self._running.config(), self._node.clock(), body.measure)
@@ -133,9 +151,16 @@ class ParsePreviewApi(RunningApiComponent):
         try:
             sentence = parser.listing(words, body)
         except (AmbiguousInput, AmbiguousMeasure) as error:
-            empty_result: Json = {"lot": None, "every_s": None, "notes": [], "understood": []}
-            return empty_result | _ambiguity_json(error, with_hour(words)), None
-        field_errors: dict[str, Json] = {}
+            empty_result: ParsedListing = {
+                "lot": None,
+                "every_s": None,
+                "notes": [],
+                "understood": [],
+                "known": None,
+                "category": None,
+            }
+            return {**empty_result, **_ambiguity_json(error, with_hour(words))}, None
+        field_errors: dict[str, Problem] = {}
 
         def parse_field(field: str, parse: Callable[[str], T], default: T) -> T:
             """Parse a form field.
@@ -179,20 +204,25 @@ class ParsePreviewApi(RunningApiComponent):
                     currency,
                     whole.value,
                 )
-        return {
-            "lot": cut_to_length({key: value for key, value in lot.items() if value is not None}),
+        fields = cut_to_length({key: value for key, value in lot.items() if value is not None})
+        response: ParsedListing = {
+            "lot": msgspec.convert(fields, ListingDraft),
             "every_s": sentence.every_s if body.side == "offer" else None,
             "notes": [*sentence.notes, *loan_notes(body.side, sentence)],
             "understood": list(sentence.understood),
-            **({"faults": field_errors} if field_errors else {}),
-        }, unpriced
+            "known": None,
+            "category": None,
+        }
+        if field_errors:
+            response["faults"] = field_errors
+        return response, unpriced
 
     def _fields(
         self,
         sentence: Sentence,
         amount: TypedAmount,
         body: UnderstandBody,
-        field_errors: dict[str, Json],
+        field_errors: dict[str, Problem],
     ) -> Json:
         """Return the listing without its price, and record an unknown place in `field_errors`."""
         build = partial(lot_of_sentence, body.side, sentence, self._find_cell, amount=amount)
@@ -209,7 +239,7 @@ class ParsePreviewApi(RunningApiComponent):
         """Return a parsed listing as `Listing.as_json` does, with the user's named places."""
         return listing.as_json(self._find_cell, self._running.config().currency)
 
-    def _parse_edit(self, lot: Json, words: str) -> Json:
+    def _parse_edit(self, lot: LotJson, words: str) -> ParsedEdit:
         parser = _InputParser(self._running.config(), self._node.clock(), None)
         try:
             change = read_change(
@@ -224,10 +254,15 @@ class ParsePreviewApi(RunningApiComponent):
         except NothingLeft:
             return {"changes": {}, "every_s": None, "gone": True, "understood": []}
         except (AmbiguousInput, AmbiguousMeasure) as error:
-            empty_result: Json = {"changes": {}, "every_s": None, "gone": False, "understood": []}
-            return empty_result | _ambiguity_json(error, words)
+            return {
+                "changes": {},
+                "every_s": None,
+                "gone": False,
+                "understood": [],
+                **_ambiguity_json(error, words),
+            }
         return {
-            "changes": changed_fields(change, self._find_cell),
+            "changes": msgspec.convert(changed_fields(change, self._find_cell), ListingChanges),
             "every_s": change.every_s,
             "gone": False,
             "understood": list(change.understood),
@@ -285,7 +320,7 @@ class _InputParser:
     def until(self, text: str) -> int:
         return parse_until(text, self.now_ms, self.zone, month_first=self.habits.month_first)
 
-    def window(self, text: str) -> Json:
+    def window(self, text: str) -> WindowJson:
         window = parse_window(text, self.now_ms, self.zone, month_first=self.habits.month_first)
         return {"from_ms": window.from_ms, "until_ms": window.until_ms}
 
@@ -294,9 +329,9 @@ def _configured_measure(config: Config) -> Measure | None:
     return "us" if config.measure == "us" else "imperial" if config.measure else None
 
 
-def _ambiguity_json(error: AmbiguousInput | AmbiguousMeasure, words: str) -> Json:
+def _ambiguity_json(error: AmbiguousInput | AmbiguousMeasure, words: str) -> Ambiguity:
     """Return a clarifying question for ambiguous input, with values that select each meaning."""
-    readings: list[Json]
+    readings: list[Interpretation]
     if isinstance(error, AmbiguousMeasure):
         readings = [
             {"says": f"{size} ml", "words": words, "measure": measure}
@@ -345,7 +380,7 @@ class SentenceApi(RunningApiComponent):
         commands: Annotated[tuple[str, ...], Meta(max_length=400)] = (),
         *,
         steps: bool = False,
-    ) -> Json:
+    ) -> Reading:
         """Parse a sentence into an intent and a command line, or return a clarifying question.
 
         Args:
@@ -373,4 +408,5 @@ class SentenceApi(RunningApiComponent):
             response["besides"] = [phrase for part in parts for phrase in part.said.besides]
         if "lot" in response:
             response["has_borrowed"] = self._has_borrowed()
-        return response
+        # The parser names its slots at run time, so validate them here.
+        return msgspec.convert(response, Reading)

@@ -7,15 +7,15 @@ them.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from passby.node.parsing.json_value import Json
+    from passby.node.api.listing_types import LotJson
+    from passby.node.api.trade_types import LegJson, TradeJson
+    from passby.node.trade.json_types import SeenTerms
 
-_LOT_FIELDS: Final = ("name", "text", "unit", "window", "lent_s", "cell", "carry_to")
 
-
-def seen_in_lot(lot: Json, amount: int, at_ms: int) -> list[Json]:
+def seen_in_lot(lot: LotJson, amount: int, at_ms: int) -> list[SeenTerms]:
     """Return a snapshot of the terms that the user was shown for a quantity of an offer.
 
     Clients send it as `seen`, so that the node can detect that the terms have changed since.
@@ -30,16 +30,23 @@ def seen_in_lot(lot: Json, amount: int, at_ms: int) -> list[Json]:
     from passby.protocol.price import price_from
 
     price = lot["price"]
-    seen = {
+    seen: SeenTerms = {
+        "name": lot["name"],
+        "text": lot["text"],
+        "unit": lot["unit"],
+        "window": lot["window"],
+        "lent_s": lot["lent_s"],
+        "cell": lot["cell"],
+        "carry_to": lot["carry_to"],
         "lot": lot["id"],
         "amount": amount,
         "total_minor": min(price_from(price).total_minor(amount, at_ms), AMOUNT_MAX),
         "currency": price["currency"],
     }
-    return [{**{name: lot[name] for name in _LOT_FIELDS}, **seen}]
+    return [seen]
 
 
-def seen_in_trade(trade: Json, step: str = "accept") -> list[Json]:
+def seen_in_trade(trade: TradeJson, step: str = "accept") -> list[SeenTerms]:
     """Return a snapshot of a trade's terms as shown to a user who is about to act on it.
 
     Clients send it as `seen`, so that the node can detect that the terms have changed since.
@@ -57,21 +64,24 @@ def seen_in_trade(trade: Json, step: str = "accept") -> list[Json]:
         ]
         return [{"until_ms": requested_times[-1] if requested_times else None}]
     # The nodes confirm a reserved trade automatically within a second, so that is not a change.
-    state = {"state": "CONFIRMED" if trade["state"] == "RESERVED" else trade["state"]}
+    state: SeenTerms = {"state": "CONFIRMED" if trade["state"] == "RESERVED" else trade["state"]}
     if step == "cancel":
         return [state for _ in trade["legs"]]
-    return [_seen_in_leg(leg) | (state if step == "accept" else {}) for leg in trade["legs"]]
+    legs = [_seen_in_leg(leg) for leg in trade["legs"]]
+    return [leg | state for leg in legs] if step == "accept" else legs
 
 
-def _seen_in_leg(leg: Json) -> Json:
-    amounts: list[Any] = [leg["received_amount"], leg["handed_amount"], leg["amount"]]
-    seen = {
+def _seen_in_leg(leg: LegJson) -> SeenTerms:
+    amounts = [leg["received_amount"], leg["handed_amount"], leg["amount"]]
+    seen: SeenTerms = {
         "lot": leg["first"],
-        "name": leg["name"],
         "amount": next(amount for amount in amounts if amount is not None),
-        "unit": leg["unit"],
-        "total_minor": leg["total_minor"],
-        "currency": leg["currency"],
         "until_ms": leg["handover_until_ms"],
     }
-    return {name: value for name, value in seen.items() if value is not None}
+    if leg["name"] is not None:
+        seen["name"] = leg["name"]
+    if leg["unit"] is not None:
+        seen["unit"] = leg["unit"]
+    if leg["total_minor"] is not None and leg["currency"] is not None:
+        seen["total_minor"], seen["currency"] = leg["total_minor"], leg["currency"]
+    return seen

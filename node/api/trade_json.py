@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import suppress
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypedDict
 
 import trio
 
@@ -22,7 +22,18 @@ from passby.ledger.witness_policy import readable
 from passby.node.api.ledger import type_name
 from passby.node.api.lots import shown_way, shown_window
 from passby.node.api.trade_text import TradeWords, amount_in, answer_to_less, shown_marks
-from passby.node.parsing.json_value import Json
+from passby.node.api.trade_types import (
+    CustodyJson,
+    DebtJson,
+    LegJson,
+    OpenPostponement,
+    OwnStep,
+    Role,
+    StepJson,
+    TradeEntry,
+    TradeJson,
+    TradeWitnesses,
+)
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import lent_s, parties_of, priced_in, receipts_for, terms_in
 from passby.node.trade.failed_trade_detection import warnings_of
@@ -142,7 +153,7 @@ def own_debts(node: Participant, trade: Trade) -> list[Debt]:
     return [debt for debt in debts if (debt.debtor in own) != (debt.creditor in own)]
 
 
-def shown_debt(node: Participant, debt: Debt) -> Json:
+def shown_debt(node: Participant, debt: Debt) -> DebtJson:
     """Return a debt from `own_debts` as JSON. The `author` field is the other party."""
     is_owed_to_user = debt.creditor in node.circle.own
     other = debt.debtor if is_owed_to_user else debt.creditor
@@ -158,19 +169,27 @@ def shown_debt(node: Participant, debt: Debt) -> Json:
     }
 
 
-def shown_trade(node: Participant, trade: Trade, *, entries: bool = False) -> Json:
+def shown_trade(node: Participant, trade: Trade, *, entries: bool = False) -> TradeJson:
     """Return the JSON representation of a trade from the point of view of `node`.
 
     With `entries`, the result includes the trade's ledger entries in chronological order.
     """
-    builder = _TradeJson(node, trade)
+    builder = _TradeJsonBuilder(node, trade)
     shown = builder.whole()
-    deadline_ms = shown["put_off_until_ms"] or shown["legs"][0]["handover_until_ms"]
-    shown["pickup_ms"] = pickup_before(deadline_ms)
-    return shown | ({"entries": builder.entries()} if entries else {})
+    if entries:
+        shown["entries"] = builder.entries()
+    return shown
 
 
-class _TradeJson:
+class _Alternative(TypedDict):
+    """The fields of an `OwnStep` that change if accepting a proposal would fail."""
+
+    words: str
+    command: str
+    why_not: str | None
+
+
+class _TradeJsonBuilder:
     def __init__(self, node: Participant, trade: Trade) -> None:
         self._node = node
         self._chains = node.chains
@@ -188,7 +207,7 @@ class _TradeJson:
         self._agreed_ms = node.another_day.agreed_until_ms(trade)
         self._postponed_until_ms = self._agreed_ms if node.another_day.is_to_come(trade) else None
 
-    def whole(self) -> Json:
+    def whole(self) -> TradeJson:
         node, trade = self._node, self._trade
         # A revoked or frozen device takes no more steps. Any other device takes forwarded ones.
         me = self._chains.author if self._chains.is_closed(self._party) else self._party
@@ -259,9 +278,10 @@ class _TradeJson:
             "return_code": node.desk.return_code(trade),
             "may_leave": node.desk.may_leave(trade, me),
             "witnesses": self._witnesses_json(),
+            "pickup_ms": pickup_before(self._postponed_until_ms or trade.legs[0].handover_until_ms),
         }
 
-    def _reschedule_json(self) -> Json | None:
+    def _reschedule_json(self) -> OpenPostponement | None:
         """Return the pending request to reschedule the trade as JSON, or None if there is none.
 
         Its `said` field is true if the user has asked for, or agreed to, the same date.
@@ -291,7 +311,7 @@ class _TradeJson:
             return step.party in (me, receipts_for(self._chains, self._trade.parties()))
         return step.party == me
 
-    def _role(self) -> str:
+    def _role(self) -> Role:
         me = self._party
         if me == self._trade.taker:
             return "taker"
@@ -300,7 +320,7 @@ class _TradeJson:
                 return "carrier" if brought_to(self._trade, leg) else "lister"
         return "observer"
 
-    def _leg_json(self, leg: Leg) -> Json:
+    def _leg_json(self, leg: Leg) -> LegJson:
         lot_terms = priced_in(self._terms, leg)
         payload = said_in(self._chains.reader.record(leg.lot))
         goods_amount, goods_unit = self._text.goods(leg)
@@ -360,7 +380,7 @@ class _TradeJson:
             return self._node.yes_for_less.now_minor(lot_terms)
         return None
 
-    def _witnesses_json(self) -> Json | None:
+    def _witnesses_json(self) -> TradeWitnesses | None:
         """Return which witnesses have cosigned the reservation for this device's purchase.
 
         Returns None unless this device is the buyer in a reserved trade and requires a quorum.
@@ -380,7 +400,7 @@ class _TradeJson:
             "why": cover.why,
         }
 
-    def _step_json(self, step: Step) -> Json:
+    def _step_json(self, step: Step) -> StepJson:
         shortfall_step = answer_to_less(self._node, self._trade, step)
         is_postponed = (
             step.type == EntryType.HANDOVER and not step.back and self._postponed_until_ms
@@ -392,26 +412,27 @@ class _TradeJson:
             "words": shortfall_step[0] if shortfall_step else self._text.to_do(step),
         }
 
-    def _own_step_json(self, next_step: _NextStep) -> Json:
+    def _own_step_json(self, next_step: _NextStep) -> OwnStep:
         """Return an action that the user can take in the trade as JSON, with its CLI command.
 
         An acceptance that would be refused is replaced by an alternative action.
         """
-        fields = {
-            **self._step_json(next_step.step),
-            "awaited": next_step.is_awaited,
-            "why_not": None,
-        }
+        fields = self._step_json(next_step.step)
         if (
             next_step.step.type == EntryType.RESERVE
             and (refusal := self._accept_alternative()) is not None
         ):
-            return fields | refusal
+            return {**fields, "awaited": next_step.is_awaited, **refusal}
         shortfall_step = answer_to_less(self._node, self._trade, next_step.step)
         command = self._text.command(next_step.step, is_unclaimed=next_step.is_unclaimed)
-        return fields | {"command": shortfall_step[1] if shortfall_step else command}
+        return {
+            **fields,
+            "awaited": next_step.is_awaited,
+            "why_not": None,
+            "command": shortfall_step[1] if shortfall_step else command,
+        }
 
-    def _accept_alternative(self) -> Json | None:
+    def _accept_alternative(self) -> _Alternative | None:
         """Return why accepting would fail and what to do instead, or None if it would succeed."""
         acceptance, short_id = self._node.desk.yes, self._trade.id.hex()[:8]
         if (refusal := acceptance.refusal(self._trade)) is None:
@@ -429,7 +450,7 @@ class _TradeJson:
             words, command = "to say no", f"passby cancel {short_id}"
         return {"words": words, "command": command, "why_not": why_not}
 
-    def _custody_json(self, custody: Custody) -> Json:
+    def _custody_json(self, custody: Custody) -> CustodyJson:
         """Return as JSON who holds the goods of one offer in the trade, and the proving entry."""
         key, leg = self._trade.party(custody.holder), self._trade.legs[custody.number - 1]
         is_on_offer = custody.holder == leg.number and self._node.back_on_offer.is_to_be_had(leg)
@@ -442,7 +463,7 @@ class _TradeJson:
             "words": self._text.custody(custody, is_on_offer=is_on_offer),
         }
 
-    def entries(self) -> list[Json]:
+    def entries(self) -> list[TradeEntry]:
         records = self._chains.reader.trade(self._trade.id)
         records.sort(key=lambda record: (record.entry.at_ms, record.entry.id))
         return [

@@ -12,9 +12,9 @@ from datetime import tzinfo
 from typing import Final, NamedTuple
 
 from passby.ledger.open_lots import cell_until, said_in
+from passby.node.api.trade_types import IncidentJson, LateLoan
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import clock, integer, show_amount, show_money
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import from_ms, show_span
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import owed_minor, priced_in, terms_in
@@ -35,7 +35,7 @@ from passby.protocol.units import Unit
 _SHORT_ID_LENGTH: Final = 8
 
 
-def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
+def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[IncidentJson]:
     """Return a trade's incidents as JSON, each with a description and any command to resolve it.
 
     An incident ("mark") records a deviation from the agreement, such as a late return, without
@@ -61,7 +61,7 @@ def shown_marks(node: Participant, trade: Trade, me: bytes) -> list[Json]:
     ]
 
 
-def late_loans(node: Participant, trades: list[Trade]) -> list[Json]:
+def late_loans(node: Participant, trades: list[Trade]) -> list[LateLoan]:
     """Return the overdue loans among `trades`, as listed in `GET /v1/status`."""
     return [
         {"trade": trade.id.hex(), "words": mark["words"], "command": mark["command"]}

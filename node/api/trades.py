@@ -27,12 +27,13 @@ from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.api.trade_json import own_debts, shown_trade
 from passby.node.api.trade_step_waiting import ConfirmationWaiter
 from passby.node.api.trade_text import another_day_words, named_day
+from passby.node.api.trade_types import StepName, TradeId, TradeJson, TradeList
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
 from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.market.market import shared_out
 from passby.node.parsing.display_formatting import show_money
-from passby.node.parsing.json_value import Json
+from passby.node.parsing.json_value import SchemaOf
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import offer_of, parties_of
@@ -73,7 +74,13 @@ A node that is online needs about a second.
 
 
 class PartBody(msgspec.Struct, forbid_unknown_fields=True):
-    """One offer in a proposal, with the amount wanted and the unit in which the user typed it."""
+    """One offer in a proposal.
+
+    Attributes:
+        lot: The offer's id.
+        amount: The quantity to trade.
+        unit: The unit of `amount`. The node rejects one that differs from the offer's.
+    """
 
     lot: str
     amount: int | None = None
@@ -85,23 +92,29 @@ _RecallIds = Annotated[list[str], Meta(max_length=ACKNOWLEDGEMENTS_MAX)]
 
 
 class ProposeBody(msgspec.Struct, forbid_unknown_fields=True):
-    """Request body of `POST /v1/trades`, which proposes a trade.
+    """A proposal for a trade in which you are the buyer.
 
     Attributes:
-        lot: the ID of the offer. If empty, all offers suggested for `request` are proposed.
-        amount: the quantity. With a `request`, defaults to the quantity that matches it.
-        request: the user's request that the trade fulfils. Defaults to the only request that the
-            offer matches. "" links the trade to no request.
-        more: additional offers to include in the trade.
-        carriers: offers of transport that will deliver the goods from the seller.
-        given: the user's own offers to give in exchange.
-        even: the trade is an even swap, in which neither side pays.
-        quote: the ID of a quote message, which supplies the offer, amount and total price.
-        backup: allow proposing for goods that are currently reserved for someone else.
-        seen: the terms that the user saw and agreed to. None previews the terms, which are returned
-            in a `ChangedError`, without proposing.
-        acknowledged_recalls: the ids of the recalls that the user has seen and accepted. Automatic
-            callers must leave this None, so that a refusal also notifies the user.
+        lot: The id of the offer that you want.
+        amount: The quantity. The default is the amount that matches your request, or else as much
+            as one person may take.
+        unit: The unit of `amount`. The node rejects one that differs from the offer's.
+        request: The id of your request that the trade fulfils. The default is the only request that
+            the offer matches. An empty string links the trade to no request.
+        handover_until_ms: The handover deadline. The default is 15 minutes after the offer's
+            `window`, or one week from now if it has none or it is over.
+        respond_within_s: How long the seller has to respond, up to 30 days. The default is one day.
+        text: A message to the seller.
+        more: Additional offers to include in the trade.
+        carriers: Offers of transport that will bring the goods from the seller to you.
+        given: For a swap, your own offers to give in exchange.
+        even: If true, the trade is an even swap and neither side pays.
+        quote: The id of a quote to accept. It supplies the offer, amount and total price.
+        backup: If true, propose even if the goods are reserved for someone else.
+        seen: The terms that you showed to the user, one element per listing. The request fails with
+            status 412 if they have become worse. Null previews the current terms, in the error's `now`.
+        acknowledged_recalls: The ids of the recalls that the user has seen and accepted. A program
+            that buys unattended must omit this field, so that a refusal also notifies the user.
     """
 
     lot: str = ""
@@ -121,11 +134,21 @@ class ProposeBody(msgspec.Struct, forbid_unknown_fields=True):
     acknowledged_recalls: _RecallIds | None = None
 
 
+# Defaults are omitted because a step may be forwarded to a device that runs an older version.
 class StepBody(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """Request body of a trade action such as `accept`. Each uses only the fields that it needs.
+    """The parameters of a trade step. Each step uses only the fields that it needs.
 
-    Fields with default values are omitted when the action is forwarded to another device, which may
-    run an older version that does not know them.
+    Attributes:
+        code: For `handover` and `return`, the code that the recipient of the goods told you.
+        amount: For `handover`, `receive` and `putback`, the amount of goods.
+        amount_minor: For `paid` and `refund`, the sum received or refunded.
+        reason: For `cancel`, your reason.
+        text: A message to the other parties, or the comment of a rating.
+        stars: For `rate`, your rating from 1 to 5.
+        until_ms: For `later`, the new deadline that you request.
+        seen: The terms that you showed to the user, one element per listing. The request fails with
+            status 412 if they have become worse.
+        acknowledged_recalls: For `accept`, the ids of the recalls that the user has accepted.
     """
 
     code: str | None = None
@@ -202,11 +225,22 @@ class TradesApi(ApiComponent):
     # --- proposing ---------------------------------------------------------------------
 
     @route("POST /v1/trades")
-    async def propose(self, body: ProposeBody) -> Json:
-        """Propose a trade for an offer, a seller's price quote, or offers matching our request."""
+    async def propose(self, body: ProposeBody) -> TradeJson:
+        """Propose a trade in which you are the buyer.
+
+        Name the goods with `lot` (an offer), `quote` (a price that a seller sent you) or `request`
+        (your own request). With only `request`, the node proposes the offers that
+        `GET /v1/matches` suggests for it.
+
+        Raises:
+            ChangedError: the terms are worse than those in `seen`. If the user accepts the new
+                terms, copy the error's `now` into `seen` and repeat the request.
+            RecalledError: an offer has a recall that is not in `acknowledged_recalls`. Show each
+                warning, and repeat the request with their ids only if the user agrees.
+        """
         return shown_trade(self._node, await self._propose(body))
 
-    async def begin(self, body: ProposeBody) -> Json:
+    async def begin(self, body: ProposeBody) -> TradeId:
         """Propose a trade and return only its ID, for callers that fetch the trade next."""
         return {"id": (await self._propose(body)).id.hex()}
 
@@ -376,11 +410,42 @@ class TradesApi(ApiComponent):
     # --- steps -------------------------------------------------------------------------
 
     @route("POST /v1/trades/{id}/{step}")
-    async def step(self, id: str, step: str, body: StepBody) -> Json:
-        """Perform the trade action `step`, such as `accept` or `say`, and return the updated trade.
+    async def step(
+        self, id: str, step: Annotated[str, SchemaOf(StepName)], body: StepBody
+    ) -> TradeJson:
+        """Perform one step of a trade, and return the updated trade.
+
+        - `accept`: the seller accepts a proposal and reserves the goods. Both nodes then confirm
+          automatically. If the seller has lowered the price since, the response is the buyer's new
+          trade at that price, or has status 202 if that has not arrived yet. In a dispute, the
+          seller agrees to the buyer's amount. Either party resumes a trade that a recall has put
+          on hold. Fields: `seen`, `acknowledged_recalls`.
+        - `queue`: the seller's node accepts as soon as the goods are available. Fields: `seen`.
+        - `cancel`: decline or withdraw a proposal, or cancel a trade before the goods change hands.
+          Fields: `reason`, `seen`.
+        - `later`: ask for a new handover deadline. Without `until_ms`, agree to the one that
+          another party requested last. Fields: `until_ms`, `text`, `seen`.
+        - `handover`: the giver records the handover. Fields: `code` (required), `amount`.
+        - `receive`: the recipient confirms that the goods arrived. An `amount` below the one handed
+          over starts a dispute. Fields: `amount`, `seen`.
+        - `pay`: the payer reports having paid in full. The payee must confirm. Fields: `text`.
+        - `paid`: the payee confirms that the money arrived. Fields: `amount_minor`, `seen`.
+        - `refund`: record a further refund. Fields: `amount_minor` and `text` (both required).
+        - `return`: record giving goods back, for example after a loan. Fields: `code` (required).
+        - `putback`: the seller puts returned goods back on offer. Fields: `amount`.
+        - `check`: before paying in advance, check that enough witnesses have cosigned the seller's
+          chain. Needs a witness policy and a `CONFIRMED` trade. Status 503 means too few have.
+        - `say`: send a message to the other parties. Fields: `text` (required).
+        - `rate`: rate the trade once the goods are handed over. The rating is published when the
+          trade is settled. Fields: `stars` (required), `text`.
+
+        Args:
+            id: The trade's id, or a unique prefix of it.
+            step: The step to perform.
 
         Raises:
-            ChangedError: the terms have changed since the user saw them.
+            ChangedError: the terms are worse than those in `seen`.
+            RecalledError: the goods have a recall that is not in `acknowledged_recalls`.
         """
         # `pay` only sends a message, so it need not be signed by the device that is a party.
         if step != "pay" and await forward_trade_step(self._node, id, step, body, body.code):
@@ -558,11 +623,15 @@ class TradesApi(ApiComponent):
         )
 
     @route("GET /v1/trades")
-    def trades(self, state: str = "") -> Json:
-        """Return the user's trades, newest first. If `state` is "open", only unfinished ones."""
+    def trades(self, state: str = "") -> TradeList:
+        """List your trades, newest first.
+
+        Args:
+            state: `open` returns only unfinished trades.
+        """
         return {"trades": self.newest(only_open=state == "open")}
 
-    def newest(self, limit: int = API_LIST_MAX, *, only_open: bool = False) -> list[Json]:
+    def newest(self, limit: int = API_LIST_MAX, *, only_open: bool = False) -> list[TradeJson]:
         """Return up to `limit` trades of all the user's devices as JSON, newest first."""
         trade_service = self._node.desk
         trades = trade_service.open_trades()[::-1] if only_open else trade_service.trades()
@@ -587,12 +656,15 @@ class TradesApi(ApiComponent):
         return [trade for trade in trades if not only_open or node.desk.is_open(trade)]
 
     @route("GET /v1/trades/{id}")
-    async def agreed_trade(self, id: str) -> Json:
-        """Return one trade in full, waiting briefly for confirmation if it was just accepted."""
+    async def agreed_trade(self, id: str) -> TradeJson:
+        """Return one trade with its ledger entries, messages, payment details and ratings.
+
+        If the trade was just accepted, this waits up to three seconds for the nodes to confirm it.
+        """
         await self._confirmations.agreed(self._node.desk.trade(self._find_entry_id(id)))
         return self.trade(id)
 
-    def trade(self, text: str) -> Json:
+    def trade(self, text: str) -> TradeJson:
         """Return a trade by ID prefix, with its entries, messages, payment details and ratings."""
         node = self._node
         trade = node.desk.trade(self._find_entry_id(text))

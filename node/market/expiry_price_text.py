@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from datetime import tzinfo
-from typing import Any, NotRequired, TypedDict, assert_never
+from typing import Any, NotRequired, TypeAlias, TypedDict, assert_never
 
 from passby.node.market.expiry_price import Basis, Goods, Suggestion, price_label
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import moment, show_amount, show_money
+from passby.node.parsing.listing_types import PriceJson
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 from passby.protocol.units import Unit
@@ -16,17 +17,23 @@ from passby.protocol.units import Unit
 _FormatMoney = Callable[[int, str], str]
 
 
-class SuggestedTerms(TypedDict):
-    """A price in the form that `POST /v1/lots` accepts."""
-
-    minor: int
-    per_amount: int
-    currency: str
-    knots: NotRequired[list[list[int]]]
+SuggestedTerms: TypeAlias = PriceJson
 
 
 class SuggestedPrice(TypedDict):
-    """A `Suggestion` in the API, with its `price_label` and its basis in one sentence."""
+    """A price that is suggested from a best-before date.
+
+    Attributes:
+        price: The price of the whole amount, in the form that `POST /v1/lots` accepts.
+        label: The first and last amount of the price, such as `6.00-2.40EUR`.
+        basis: What the price is derived from.
+        reference_minor: The local, original or token price of the whole amount.
+        samples: The number of local offers behind `reference_minor`, or 0.
+        days_left: The number of days until the best-before date.
+        reason: The basis in one sentence, for the user.
+        original_minor, original_amount: What the whole container cost new, and its size if the
+            goods are a share of it.
+    """
 
     price: SuggestedTerms
     label: str

@@ -37,7 +37,9 @@ class NeighbourSearch(TypedDict):
     """The state of the search for neighbours. The texts are in the language of the request.
 
     Attributes:
-        situation: see `Situation`.
+        situation: `alone` if nobody is connected and the ledger has nobody else's chain, or else
+            `disconnected`. `syncing` while the first entries arrive, `stalled` if that takes longer
+            than usual, and otherwise `connected`.
         text: the situation as a sentence.
         neighbours: the connected peers, without the user's own devices.
         has_listings: whether the node has an open listing by another person, at any distance.

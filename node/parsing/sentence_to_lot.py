@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from passby.geo.limits import ANY_PRICE_MINOR
@@ -201,7 +201,7 @@ def changed_fields(said: TypedChange, cell_of: CellOf) -> dict[str, Any]:
     return changes
 
 
-def lent_until_ms(lot: dict[str, Any], now_ms: int) -> int | None:
+def lent_until_ms(lot: Mapping[str, Any], now_ms: int) -> int | None:
     """Return a loan's fixed due date in Unix milliseconds, or None if it has none.
 
     The due date is fixed if the loan ends with the offer's window, whenever the item is picked up.
@@ -233,7 +233,7 @@ def loan_notes(side: str, said: Sentence) -> tuple[str, ...]:
     )
 
 
-def lot_facts(lot: dict[str, Any]) -> LotFacts:
+def lot_facts(lot: Mapping[str, Any]) -> LotFacts:
     """Convert an offer in the local API's format to the facts needed for parsing an edit."""
     price, window = lot["price"], lot["window"]
     return LotFacts(

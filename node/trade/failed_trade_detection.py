@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import Any, Final, Literal
+from typing import Final, Literal
 
 import msgspec
 import trio
@@ -25,6 +25,7 @@ from passby.node.market.listing_edit_entries import newest_id, paused_by
 from passby.node.market.market import Market
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of
+from passby.node.trade.json_types import ProvenViolation
 from passby.node.trade.limits import LOT_SETTLES_S, TRADES_WATCHED_MAX
 from passby.node.trade.trade_service import TradeService
 from passby.node.trust.display_names import Names
@@ -358,13 +359,13 @@ def _is_cleanup_cancel(trade: Trade, cancel: Entry) -> bool:
 # nothing new with that party.
 
 
-def warnings_of(chains: Chains, trade: Trade) -> list[dict[str, Any]]:
+def warnings_of(chains: Chains, trade: Trade) -> list[ProvenViolation]:
     """Return a warning for each party to a trade that is proven to have broken a rule.
 
     Each warning has the party's key in hex ("author"), the position from which its chain is invalid
     ("false_from"), and the rule that it broke ("rule").
     """
-    warnings: list[dict[str, Any]] = []
+    warnings: list[ProvenViolation] = []
     for party in sorted(trade.parties()):
         false_from = chains.false_from(party)
         if false_from is not None:

@@ -13,9 +13,10 @@ from passby.ledger.audit import lent_in
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
-from passby.node.parsing.json_value import HexText, Json
+from passby.node.parsing.json_value import HexText
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of
+from passby.node.trade.json_types import PendingRating
 from passby.node.trust.reputation import is_fulfilled, rate, rating_draft
 from passby.protocol.entry_types import STARS_MAX
 from passby.protocol.errors import LocalError, RefusedError
@@ -63,7 +64,7 @@ class PendingRatings:
         ratings = self._file.read() | {trade_id.hex(): (stars, text)}
         self._file.write(dict(list(ratings.items())[-RATINGS_KEPT_MAX:]))
 
-    def shown(self, trade: Trade) -> Json | None:
+    def shown(self, trade: Trade) -> PendingRating | None:
         """Return the stored rating for a trade as API JSON while it waits to be published.
 
         Returns None if no rating is stored, or if the trade no longer makes it wait.

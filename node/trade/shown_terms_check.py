@@ -39,21 +39,23 @@ TradeCheck: TypeAlias = Callable[[Trade], None]
 
 
 class DisplayedTerms(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A snapshot of the terms of a listing or trade as they were displayed to the user.
+    """The terms of one listing as they were displayed to the user.
 
-    A field is `UNSET` if its value was not displayed.
+    Include every value that you displayed. Omitted fields are not compared, and a single element
+    with only a price is compared with the total of all listings. The price may have changed in the
+    user's favour, and `window` and `lent_s` may have grown. Every other field must be unchanged.
 
     Attributes:
         lot: the listing's original id in hex, or a prefix of it.
         name: the listing's title.
-        text: the description, which may contain conditions such as a deposit. None means that there
+        text: the description, which may contain conditions such as a deposit. Null means that there
             is none.
         amount, unit: the quantity.
         total_minor, currency: the price of the whole quantity.
-        window: the pickup window, or None for any time.
-        lent_s: the loan period in seconds, or None if it is not a loan.
+        window: the pickup window, or null for any time.
+        lent_s: the loan period in seconds, or null if it is not a loan.
         cell: the H3 cell of the listing.
-        carry_to: the destination cell of a ride or transport, or None for ordinary goods.
+        carry_to: the destination cell of a ride or transport, or null for ordinary goods.
         until_ms: the handover deadline, or the new deadline that a party has suggested.
         state: the state of the trade.
     """

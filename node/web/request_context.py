@@ -9,7 +9,7 @@ from datetime import tzinfo
 from hashlib import sha256
 from inspect import isawaitable
 from secrets import token_hex
-from typing import Any, Final
+from typing import Any, Final, TypeVar, overload
 from urllib.parse import quote
 
 from jinja2 import Environment
@@ -33,6 +33,8 @@ from passby.node.web.session_scopes import may, node_for
 from passby.node.web.status_bar import StatusCache
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
+
+_R = TypeVar("_R")
 
 _FORWARDED: Final = 'by=_passby;proto={scheme};host="{host}"'
 _FORWARDED_PATTERN: Final = re.compile(r'by=_passby;proto=(https?);host="([^"]+)"')
@@ -226,7 +228,11 @@ class RequestContext:
         text = escape_undecodable(text)  # a page may show the data directory's path
         return HTMLResponse(text if self.is_owner else without_forbidden(text, self.may), status)
 
-    async def call(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
+    @overload
+    async def call(self, ability: Callable[..., Awaitable[_R]], *ids: str, **said: Any) -> _R: ...
+    @overload
+    async def call(self, ability: Callable[..., _R], *ids: str, **said: Any) -> _R: ...
+    async def call(self, ability: Callable[..., object], *ids: str, **said: Any) -> object:
         """Validate form input and call one of the node's API methods with it. Return the result.
 
         Args:
@@ -239,13 +245,16 @@ class RequestContext:
                 another of the user's devices will perform the action once it is online.
         """
         result = ability(**validate_arguments(ability, *ids, **said))
-        response: Json = await result if isawaitable(result) else result
-        return response
+        return await result if isawaitable(result) else result
 
-    async def do(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
+    @overload
+    async def do(self, ability: Callable[..., Awaitable[_R]], *ids: str, **said: Any) -> _R: ...
+    @overload
+    async def do(self, ability: Callable[..., _R], *ids: str, **said: Any) -> _R: ...
+    async def do(self, ability: Callable[..., object], *ids: str, **said: Any) -> object:
         """Call an API method like `call`, but only once if a form is submitted twice."""
 
-        async def call_once() -> Json | LocalError:
+        async def call_once() -> object:
             try:
                 return await self.call(ability, *ids, **said)
             except LocalError as error:
@@ -259,12 +268,12 @@ class RequestContext:
             raise outcome
         return outcome
 
-    async def put_up(self, lot: Json) -> str:
+    async def put_up(self, lot: Mapping[str, object]) -> str:
         """Publish a listing, only once per form submission, and return its ID."""
         (result,) = (await self.do(self.node.lots.add, lots=[lot]))["results"]
         if error := result.get("error"):
             raise UsageError(error["message"], error["hint"])
-        return str(result["id"])
+        return result["id"]
 
     def own_place(self) -> str:
         """Return the user's pickup address (the `place` setting), or "" if it is not set."""

@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from passby.node.api.listing_types import LotJson
 from passby.node.feature import NodeFeature, route
+from passby.node.features.public_offers.responses import OfferLink, PublicOffer, SharedOffers
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.lots import LotsApi
     from passby.node.api.service import Service
-    from passby.node.parsing.json_value import Json
 
 SHARED_MAX: Final = 200
 """Maximum number of offers with a public page, as many as the user's own listings page shows."""
@@ -38,8 +39,8 @@ class PublicOffersFeature(NodeFeature):
         """Original ids in hex of the shared offers, most recently shared last."""
 
     @route("GET /v1/shared")
-    def all(self) -> Json:
-        """Return the open offers that the user has shared by link, most recently shared first."""
+    def all(self) -> SharedOffers:
+        """List your open offers that have a public page, most recently shared first."""
         listings = (
             (lot_id, self._open_listing(lot_id)) for lot_id in reversed(self._shared.read())
         )
@@ -53,10 +54,14 @@ class PublicOffersFeature(NodeFeature):
         }
 
     @route("POST /v1/lots/{id}/share")
-    def share(self, id: str, *, on: bool = True) -> Json:
-        """Publish a public page for one of the user's offers, or remove it if `on` is false."""
+    def share(self, id: str, *, on: bool = True) -> OfferLink:
+        """Create a public page for one of your offers. Anyone with the link can open it.
+
+        Args:
+            on: False removes the page instead.
+        """
         listing = self._lots.lot(id)
-        original_id: str = listing["id"]
+        original_id = listing["id"]
         if listing["side"] != "offer" or not (listing["own"] or listing["other_device"]):
             raise UsageError(_("Only what you offer yourself can have a page for everybody."))
         if on and self._running.passes.origin_outside() is None:
@@ -74,11 +79,11 @@ class PublicOffersFeature(NodeFeature):
         return (self._running.passes.origin_outside() or "").startswith("https:")
 
     @route("GET /v1/shared/{id}")
-    def shown(self, id: str) -> Json:
-        """Return the shared offer with this URL id, and the link to its public page.
+    def shown(self, id: str) -> PublicOffer:
+        """Return the content of an offer's public page.
 
-        `offer` is null if the offer is not shared or has ended, or if the node has no address for
-        public pages. `come` is the guest sign-up URL, which is null unless sign-up is open.
+        Args:
+            id: The last part of the page's URL.
         """
         has_valid_length = len(id) == _URL_ID_DIGITS
         original_id = next(
@@ -104,7 +109,7 @@ class PublicOffersFeature(NodeFeature):
         origin = guests_origin(config) if config.guests_open else None
         return f"{origin}/come" if origin else None
 
-    def _open_listing(self, original_id: str) -> Json | None:
+    def _open_listing(self, original_id: str) -> LotJson | None:
         try:
             listing = self._lots.lot(original_id)
         except LocalError:

@@ -8,6 +8,7 @@ import msgspec
 
 from passby.geo.match import Match
 from passby.node.api.limits import API_LIST_MAX
+from passby.node.api.listing_types import SavedSearch, StoredSearch
 from passby.node.api.service import Service
 from passby.node.events import wish_matched, wish_proposed
 from passby.node.features.items.api import ItemsFeature
@@ -15,12 +16,13 @@ from passby.node.features.items.equipment import model_name
 from passby.node.features.saved_searches.auto_buy import AutoBuy
 from passby.node.features.saved_searches.fit_alerts import FitAlerts, fits_notice_id, wished_marker
 from passby.node.features.saved_searches.inventory_garage import InventoryGarage
+from passby.node.features.saved_searches.responses import GarageProduct
 from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.home.data_directory import Home
 from passby.node.market.listing_edit_entries import first_id
 from passby.node.notifications.from_events import quoted_title
 from passby.node.notifications.notice_store import Notice, notice_id, shortened
-from passby.node.parsing.json_value import Json
+from passby.node.parsing.listing_types import ListingJson
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import use_catalogue
@@ -60,8 +62,8 @@ class WishParts:
         service.lots.beside_matches["wishes"] = lambda limit: [
             wish for wish in self.shown(limit) if wish["matches"]
         ]
-        service.own_records["wishes"] = lambda: map(_wish_json, wishes.held())
-        service.own_records["things"] = self.things
+        service.own_records["wishes"] = lambda: (dict(_wish_json(wish)) for wish in wishes.held())
+        service.own_records["things"] = lambda: map(dict, self.things())
         service.meant.knows(
             "wish",
             lambda: ((wish.id, wish.listed.name) for wish in wishes.held()),
@@ -73,15 +75,15 @@ class WishParts:
             lambda: RefusedError("Your garage is empty.", "`passby garage add` adds a thing."),
         )
 
-    def shown(self, limit: int) -> list[Json]:
+    def shown(self, limit: int) -> list[SavedSearch]:
         return [self.with_matches(wish, limit) for wish in self.wishes.held()]
 
-    def with_matches(self, wish: Wish, limit: int) -> Json:
+    def with_matches(self, wish: Wish, limit: int) -> SavedSearch:
         matches = self.wishes.matches(wish, min(limit, API_LIST_MAX))
         return {**_wish_json(wish), "matches": [self._lots.match(match) for match in matches]}
 
-    def things(self) -> Iterator[Json]:
-        return map(msgspec.to_builtins, self.garage.held())
+    def things(self) -> Iterator[GarageProduct]:
+        return ({"id": item.id, "name": item.name} for item in self.garage.held())
 
     def _notify_user(self, wish: Wish, match: Match) -> None:
         node, lot = self._node, match.offer
@@ -109,10 +111,10 @@ class WishParts:
         )
 
 
-def _wish_json(wish: Wish) -> Json:
+def _wish_json(wish: Wish) -> StoredSearch:
     return {
         "id": wish.id,
         "saved_ms": wish.saved_ms,
-        "lot": msgspec.to_builtins(wish.listed),
+        "lot": msgspec.convert(msgspec.to_builtins(wish.listed), ListingJson),
         "buys_every_days": wish.buys_every_days,
     }

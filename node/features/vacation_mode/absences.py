@@ -18,7 +18,9 @@ from typing import Final
 import msgspec
 import trio
 
+from passby.node.api.listing_types import OwnLotStatus
 from passby.node.api.lots import LotsApi
+from passby.node.features.vacation_mode.responses import AbsenceJson
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
 from passby.node.market.edit_own_listings import PAUSE_CHECK_S, PAUSED_MAX
@@ -72,7 +74,7 @@ class Absence:
         self._lock = trio.Lock()
         self._changed = trio.Event()
 
-    def shown(self) -> Json:
+    def shown(self) -> AbsenceJson:
         days = self._file.read()
         return {
             "away": 0 < days.from_ms <= self._node.clock(),
@@ -81,7 +83,7 @@ class Absence:
             "offers": len(days.lots),
         }
 
-    async def go(self, from_ms: int, until_ms: int) -> list[Json]:
+    async def go(self, from_ms: int, until_ms: int) -> list[OwnLotStatus]:
         """Start, plan or change an absence, and return the state of each affected offer.
 
         Times are in Unix milliseconds. A `from_ms` in the past means now, and an `until_ms` of 0
@@ -112,7 +114,7 @@ class Absence:
             self._changed.set()
             return await self._pause(days)
 
-    async def end(self) -> list[Json]:
+    async def end(self) -> list[OwnLotStatus]:
         """End or cancel the absence, and return the state of each restored offer."""
         async with self._lock:
             return await self._end()
@@ -142,7 +144,7 @@ class Absence:
             days = self._file.read()
             return days.until_ms if days.has_begun else days.from_ms
 
-    async def _pause(self, days: DaysAway) -> list[Json]:
+    async def _pause(self, days: DaysAway) -> list[OwnLotStatus]:
         self._check_clock()
         paused = self._own_offers.paused()
         lots = {lot.hex(): 0 for lot in self._active_offers() if lot not in paused}
@@ -180,7 +182,7 @@ class Absence:
                 lots.append(leg.lot)
         return [self._own_offers.first(lot) for lot in lots]
 
-    async def _end(self) -> list[Json]:
+    async def _end(self) -> list[OwnLotStatus]:
         days = self._file.read()
         if not days.from_ms:
             return []
@@ -189,7 +191,7 @@ class Absence:
         self._file.write(DaysAway())
         return results
 
-    async def _restore_offer(self, days: DaysAway, lot: str) -> Json | None:
+    async def _restore_offer(self, days: DaysAway, lot: str) -> OwnLotStatus | None:
         """Resume an offer, unless it is also paused for another reason, which then still applies.
 
         A non-repeating offer that expired during the absence is extended by the time it lost. The
@@ -233,8 +235,8 @@ class Absence:
         return min(filter(None, ends), default=AT_MS_MAX)
 
     async def _for_each_offer(
-        self, days: DaysAway, step: Callable[[str], Awaitable[Json | None]]
-    ) -> list[Json]:
+        self, days: DaysAway, step: Callable[[str], Awaitable[OwnLotStatus | None]]
+    ) -> list[OwnLotStatus]:
         """Apply `step` to each paused offer and return the results, skipping refused offers."""
         results = []
         for lot in days.lots:

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Annotated
 from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.vacation_mode.responses import AbsenceJson, ChangedAbsence
 from passby.protocol.limits import AT_MS_MAX
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.node.parsing.json_value import Json
 
 _TimestampMs = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 
@@ -30,18 +30,25 @@ class VacationModeFeature(NodeFeature):
         node.tasks["the days away"] = self._absence.run
 
     @route("GET /v1/away")
-    async def show(self) -> Json:
-        """Return whether the user is away, the dates, and the number of offers affected."""
+    async def show(self) -> AbsenceJson:
+        """Return whether you are away, the dates, and the number of offers affected."""
         return self._absence.shown()
 
     @route("POST /v1/away")
-    async def go(self, until_ms: _TimestampMs = 0, from_ms: _TimestampMs = 0) -> Json:
-        """Pause all offers from `from_ms` (0 for now) to `until_ms` (0 for no fixed end)."""
+    async def go(self, until_ms: _TimestampMs = 0, from_ms: _TimestampMs = 0) -> ChangedAbsence:
+        """Start or plan an absence, which pauses all your offers.
+
+        An offer that expires while you are away is extended afterwards to make up for the pause.
+
+        Args:
+            until_ms: When you return. By default, the absence lasts until you end it.
+            from_ms: When you leave. By default, the absence starts now.
+        """
         lots = await self._absence.go(from_ms, until_ms)
-        return self._absence.shown() | {"lots": lots}
+        return {**self._absence.shown(), "lots": lots}
 
     @route("POST /v1/away/back")
-    async def back(self) -> Json:
+    async def back(self) -> ChangedAbsence:
         """End vacation mode and restore the paused offers, including those that expired."""
         lots = await self._absence.end()
-        return self._absence.shown() | {"lots": lots}
+        return {**self._absence.shown(), "lots": lots}
