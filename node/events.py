@@ -7,13 +7,14 @@ emitted. Emitting an event never blocks: a subscriber that reads too slowly is d
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 
 import trio
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match
 from passby.geo.route_corridor import Meeting
+from passby.node.event_types import Event
 from passby.protocol.direct_messages import Message
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import TRADE_TYPES, EntryType
@@ -22,8 +23,6 @@ from passby.protocol.errors import RefusedError
 EVENTS_WAITING_MAX: Final = 256
 """Maximum number of events buffered per subscriber. A subscriber is dropped on overflow."""
 EVENT_READERS_MAX: Final = 32
-
-Event = dict[str, Any]
 
 
 class Events:
@@ -82,7 +81,7 @@ def lot_left(lot: bytes | None, remaining: int) -> Event:
 
     `lot` is the listing's id, or None if many listings have changed at once.
     """
-    return {"kind": "lot", "lot": lot and lot.hex(), "remaining": remaining}
+    return {"kind": "lot", "lot": lot.hex() if lot else None, "remaining": remaining}
 
 
 def trade_step(entry: Entry) -> Event | None:

@@ -6,13 +6,28 @@ import unicodedata
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Annotated, Final
 
-import msgspec
 import trio
 from msgspec import Meta
 from starlette.responses import Response
 
 from passby.geo.book_lots import Side
 from passby.ledger.open_lots import said_in
+from passby.node.api.admin_types import (
+    BrowserSessionJson,
+    BrowserSessionList,
+    DeviceActivity,
+    DeviceList,
+    DeviceListing,
+    NamedPlace,
+    PlaceMatches,
+    RecoveryPhraseJson,
+    RecoveryPhraseStatus,
+    SettingJson,
+    SettingList,
+    SignInLink,
+    Takeover,
+    UnlockedDevice,
+)
 from passby.node.api.context import RunningApiComponent, RunningNode
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_json import shown_trade
@@ -23,7 +38,6 @@ from passby.node.home.data_directory import Home
 from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
 from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
 from passby.node.market.lost_device_listings import OrphanedListing, left_behind, list_again
-from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.storage.chains import CALL
 from passby.node.sync.rollback_check import ReadOnlyMode
@@ -40,10 +54,12 @@ class PlacesApi(ApiComponent):
         self.own = places
 
     @route("GET /v1/places")
-    async def places(self, text: str | None = None, limit: int = 10) -> Json:
-        """Return up to `limit` places that match `text`, best match first.
+    async def places(self, text: str | None = None, limit: int = 10) -> PlaceMatches:
+        """Search for a place by name.
 
-        Without `text`, returns all of the user's own named places.
+        Args:
+            text: The name to search for. Without it, all your own named places are returned.
+            limit: The maximum number of search results.
         """
         if text is None:
             matches = self.own.held()
@@ -65,19 +81,29 @@ class PlacesApi(ApiComponent):
         }
 
     @route("POST /v1/places")
-    async def add(self, name: str, place: str) -> Json:
-        """Look up `place` and save it among the user's named places under `name`."""
+    async def add(self, name: str, place: str) -> NamedPlace:
+        """Save your own name for a place, replacing any place of the same name.
+
+        The name is stored only in this node's data directory.
+
+        Args:
+            name: Your name for the place, such as `school`.
+            place: The location that the name stands for, such as `Haarlem`.
+        """
         return _landmark_json(await trio.to_thread.run_sync(self.own.add, name, place))
 
     @route("POST /v1/places/remove")
-    def remove(self, name: str) -> Json:
-        """Delete one of the user's named places and return it."""
+    def remove(self, name: str) -> NamedPlace:
+        """Delete one of your named places.
+
+        Args:
+            name: Your name for the place.
+        """
         return _landmark_json(self.own.remove(name))
 
 
-def _landmark_json(landmark: Landmark) -> Json:
-    fields: Json = msgspec.to_builtins(landmark)
-    return fields
+def _landmark_json(landmark: Landmark) -> NamedPlace:
+    return {"name": landmark.name, "latitude": landmark.latitude, "longitude": landmark.longitude}
 
 
 _ShortText = Annotated[str, Meta(max_length=40)]
@@ -92,8 +118,8 @@ class AdminApi(RunningApiComponent):
         self._stored_phrase = StoredRecoveryPhrase(self._home.unwritten_path)
 
     @route("GET /v1/settings")
-    def settings(self) -> Json:
-        """Return every setting with its description and its value in the form that users type."""
+    def settings(self) -> SettingList:
+        """List all settings with their values and descriptions."""
         config = self._home.config()
         return {
             "settings": [
@@ -103,12 +129,16 @@ class AdminApi(RunningApiComponent):
         }
 
     @route("POST /v1/settings")
-    def change(self, key: _ShortText, value: Annotated[str, Meta(max_length=4000)]) -> Json:
-        """Change one setting, parsing `value` as user input.
+    def change(self, key: _ShortText, value: Annotated[str, Meta(max_length=4000)]) -> SettingJson:
+        """Change one setting.
 
-        The value "none" unsets an optional setting or empties a list. The settings in
-        `config.AT_ONCE` (language, theme, phone access, notifications, pickup address, payment
-        details and a few more) apply immediately. The others apply at the next start.
+        Some changes apply immediately, among them the language, the theme, access from phones,
+        notifications, `place` and `pay_to`. Other changes apply when the node next starts.
+
+        Args:
+            key: The name of the setting.
+            value: The new value, as you would type it on the command line. `none` unsets an
+                optional setting or empties a list.
         """
         normalised = unicodedata.normalize("NFC", value.strip())
         if key == "cell":
@@ -119,8 +149,8 @@ class AdminApi(RunningApiComponent):
         return {"key": key, "value": new_value, "meaning": KEYS[key]}
 
     @route("GET /v1/devices")
-    def devices(self) -> Json:
-        """Return this device and the user's other devices that appear in the local ledger."""
+    def devices(self) -> DeviceList:
+        """List this device and your other devices that appear in the local ledger."""
         reader, me = self._node.chains.reader, self._node.chains.author
         root = Certificate.parse(self._node.identity.certificate).root
         devices = {device.key: device for device in reader.devices(root)}
@@ -141,8 +171,8 @@ class AdminApi(RunningApiComponent):
         }
 
     @route("GET /v1/passes")
-    def passes(self) -> Json:
-        """Return the signed-in browser sessions and the web UI's local and LAN addresses."""
+    def passes(self) -> BrowserSessionList:
+        """List the signed-in browsers and the addresses of the web app."""
         return {
             "passes": [shown_pass(session) for session in self._running.passes.all()],
             "address": self._running.passes.address,
@@ -151,26 +181,35 @@ class AdminApi(RunningApiComponent):
         }
 
     @route("POST /v1/page")
-    def give(self, scope: Scope = "whole", name: Annotated[str, Meta(max_length=80)] = "") -> Json:
-        """Return a single-use sign-in link that gives a browser a session token for the web UI."""
+    def give(
+        self, scope: Scope = "whole", name: Annotated[str, Meta(max_length=80)] = ""
+    ) -> SignInLink:
+        """Create a sign-in link for the web app.
+
+        The link works once and expires after 10 minutes. Opening it sets a cookie, and it counts as
+        used once the browser has loaded a page with that cookie.
+
+        Args:
+            scope: The browser's permissions. `whole` gives full access, and its link works on this
+                machine, or on a phone over HTTPS if you give a `name`. `door` allows browsing,
+                messages and handover codes, and `look` only browsing. Their links work on the local
+                network.
+            name: A label for the browser, such as the name of a phone.
+        """
         return {"link": self._running.passes.link(scope, name.strip())}
 
     @route("POST /v1/passes/{id}/take-back")
-    def take_back(self, id: str) -> Json:
-        """Revoke a browser's session token, which signs the browser out.
-
-        Returns the revoked session.
-        """
+    def take_back(self, id: str) -> BrowserSessionJson:
+        """Revoke a session token, which signs that browser out."""
         session = self._running.passes.find(id)
         self._running.passes.revoke(id)
         return shown_pass(session)
 
     @route("GET /v1/words")
-    def words(self) -> Json:
-        """Return whether the node still stores the recovery phrase, and which words to confirm.
+    def words(self) -> RecoveryPhraseStatus:
+        """Report whether the node still stores your recovery phrase.
 
-        `asked` lists the 1-based positions of the two words that prove that the user has written
-        the phrase down. It is empty if the phrase is no longer stored.
+        The node stores the phrase only if you postponed writing it down.
         """
         is_stored = self._stored_phrase.are_kept
         return {"kept": is_stored, "asked": list(self._stored_phrase.asked()) if is_stored else []}
@@ -178,21 +217,23 @@ class AdminApi(RunningApiComponent):
     @route("POST /v1/words")
     def show_words(
         self, written: Annotated[tuple[_ShortText, ...], Meta(max_length=2)] = ()
-    ) -> Json:
-        """Return the stored recovery phrase, or delete it once the user has written it down.
+    ) -> RecoveryPhraseJson:
+        """Return the stored recovery phrase, or delete it once you have written it down.
 
-        To delete the phrase, pass as `written` the two words that `GET /v1/words` requests.
+        Args:
+            written: The two words at the positions in `asked` of `GET /v1/words`. If they are
+                correct, the node deletes its copy of the phrase.
         """
         if not written:
             return {"words": list(self._stored_phrase.read())}
         self._stored_phrase.confirm(written)
         return {"words": []}
 
-    @route("GET /v1/backup")
+    @route("GET /v1/backup", media_type="application/octet-stream")
     async def backup(self) -> Response:
-        """Return an encrypted backup of this device, and record the time of the download.
+        """Download an encrypted backup of this device.
 
-        Only the recovery phrase can decrypt the backup.
+        Only your recovery phrase can decrypt it. The node records the time of the download.
         """
         data = await self._running.daily_backup.copy()
         self._running.copied.write(self._node.clock())
@@ -200,7 +241,7 @@ class AdminApi(RunningApiComponent):
         return Response(data, media_type="application/octet-stream")
 
 
-def shown_pass(held: BrowserSession) -> Json:
+def shown_pass(held: BrowserSession) -> BrowserSessionJson:
     """Return the JSON representation of a browser session, which the API calls a pass."""
     return {"id": held.id, "name": held.name, "scope": held.scope, "given_ms": held.given_ms}
 
@@ -230,12 +271,14 @@ class LostDeviceApi(ApiComponent):
         self._takeover_lock = trio.Lock()
 
     @route("POST /v1/unlock")
-    async def unlock(self, certificate: str) -> Json:
-        """Allow this device to append ledger entries again, although its data may be a copy.
+    async def unlock(self, certificate: str) -> UnlockedDevice:
+        """Unlock a read-only node, so that it can sign ledger entries again.
+
+        A node becomes read-only when it detects that its data directory has been copied.
 
         Args:
-            certificate: a newly signed certificate for this device, in hex. It proves that the user
-                has the recovery phrase, and is not stored.
+            certificate: A certificate for this device in hex, signed with your root key within the
+                last 10 minutes. It proves that you have the recovery phrase, and is not stored.
         """
         node = self._node
         try:
@@ -257,8 +300,12 @@ class LostDeviceApi(ApiComponent):
         }
 
     @route("GET /v1/devices/{id}/left")
-    def left(self, id: str) -> Json:
-        """Return the open listings and trades of another of the user's devices."""
+    def left(self, id: str) -> DeviceActivity:
+        """List the open listings and trades of another of your devices, such as a lost laptop.
+
+        Args:
+            id: The device's key, or a unique prefix of it.
+        """
         node, key = self._node, self._other(id)
         replication = node.replication
         return {
@@ -273,16 +320,19 @@ class LostDeviceApi(ApiComponent):
         }
 
     @route("POST /v1/devices/{id}/take-over")
-    async def take_over(self, id: str) -> Json:
-        """Relist the open listings of a revoked device and start renewing its agreed trades.
+    async def take_over(self, id: str) -> Takeover:
+        """Move the open listings and agreed trades of a revoked device to this device.
 
-        Idempotent: repeating the request creates no duplicate listings or proposals.
+        Repeating the request creates no duplicate listings or proposals.
+
+        Args:
+            id: The device's key, or a unique prefix of it.
         """
         CALL.set("")  # no idempotency key needed: the ledger shows which are relisted
         async with self._takeover_lock:
             return await self._take_over(id)
 
-    async def _take_over(self, device: str) -> Json:
+    async def _take_over(self, device: str) -> Takeover:
         node, key = self._node, self._other(device)
         if key not in node.chains.sealed:
             raise RefusedError(
@@ -332,7 +382,7 @@ class LostDeviceApi(ApiComponent):
         node = self._node
         return left_behind(node.chains, key, node.circle.own, node.clock())
 
-    def _lot_json(self, lot: OrphanedListing) -> Json:
+    def _lot_json(self, lot: OrphanedListing) -> DeviceListing:
         payload = said_in(lot.record)
         return {
             "id": self._node.own_offers.first(lot.record.entry.id).hex(),

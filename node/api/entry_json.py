@@ -9,7 +9,9 @@ from typing import Any, Final
 from passby.ledger.fraud_proof import encode_proof, prove_evidence
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.validation_verdicts import Head
-from passby.node.parsing.json_value import Json, to_jsonable
+from passby.node.api.common_types import EntryFields, EntryJson, PayloadState
+from passby.node.api.ledger_types import ChainHead, ChainStatus, ExportedEntry
+from passby.node.parsing.json_value import to_jsonable
 from passby.protocol.codec import decode
 from passby.protocol.entry import Body, Entry, Record, encode_record
 from passby.protocol.entry_types import EntryType
@@ -49,7 +51,7 @@ def type_name(entry: Entry) -> str:
         return _("type {type}", type=entry.body.type)
 
 
-def entry_fields(record: Record, *, erased: bool) -> Json:
+def entry_fields(record: Record, *, erased: bool) -> EntryFields:
     """Return the fields that can be decoded from a record. `erased` explains a missing payload."""
     entry, body = record.entry, record.entry.body
     return {
@@ -70,12 +72,12 @@ def entry_fields(record: Record, *, erased: bool) -> Json:
     }
 
 
-def entry_json(reader: SqliteReader, record: Record, author_name: str | None) -> Json:
+def entry_json(reader: SqliteReader, record: Record, author_name: str | None) -> EntryJson:
     """Return a stored record as an API `Entry`."""
     return {**entry_fields(record, erased=_is_erased(reader, record)), "author_name": author_name}
 
 
-def head_json(author: bytes, head: Head, name: str | None, frozen_from: int | None) -> Json:
+def head_json(author: bytes, head: Head, name: str | None, frozen_from: int | None) -> ChainHead:
     """Return the head of a chain as an element of `GET /v1/ledger/heads`."""
     return {
         "author": author.hex(),
@@ -94,18 +96,18 @@ def export_pages(reader: SqliteReader, author: bytes) -> Iterator[list[bytes]]:
     an audit of the export reaches the same verdict on its author. Lines are ASCII, so they survive
     any code page and cannot control a terminal.
     """
-    status: Json = _chain_status(reader, author)
+    status = _chain_status(reader, author)
     for page in chain_pages(reader, author):
         lines = []
         for record in page:
             fields = entry_fields(record, erased=_is_erased(reader, record))
-            fields |= {"record": encode_record(record).hex(), **status}
-            lines.append(json.dumps(fields, separators=(",", ":")).encode() + b"\n")
+            line: ExportedEntry = {**fields, "record": encode_record(record).hex(), **status}
+            lines.append(json.dumps(line, separators=(",", ":")).encode() + b"\n")
             status = {}
         yield lines
 
 
-def _chain_status(reader: SqliteReader, author: bytes) -> Json:
+def _chain_status(reader: SqliteReader, author: bytes) -> ChainStatus:
     proof = next(map(prove_evidence, reader.evidence(author)), None)
     return {
         "proof": None if proof is None else encode_proof(proof).hex(),
@@ -152,7 +154,7 @@ def _decode_payload(record: Record) -> Any:
         return None
 
 
-def _payload_state(record: Record, *, erased: bool) -> str:
+def _payload_state(record: Record, *, erased: bool) -> PayloadState:
     if record.entry.body.payload_hash is None:
         return "none"
     if record.payload is not None:

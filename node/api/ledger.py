@@ -10,14 +10,22 @@ from starlette.responses import Response, StreamingResponse
 from passby.geo.book_lots import Side
 from passby.ledger.entry_drafts import Draft
 from passby.ledger.open_lots import CountFault, LotCount, LotCounted, said_in
+from passby.node.api.common_types import EntryJson
 from passby.node.api.context import RunningApiComponent
 from passby.node.api.entry_json import chain_pages, entry_json, export_pages, head_json, type_name
+from passby.node.api.ledger_types import (
+    ChainHeads,
+    ChainLog,
+    ErasedEntry,
+    ExportedEntry,
+    PublishedStatement,
+    Recount,
+)
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
-from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.storage.chains import Chains
-from passby.node.storage.prune import DAY_MS, checked_keep_ms, plain_freed
+from passby.node.storage.prune import DAY_MS, PruneReport, checked_keep_ms, plain_freed
 from passby.protocol.entry import Entry, Record, encode_record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, RefusedError, RemoteError, UsageError
@@ -32,8 +40,8 @@ class LedgerApi(RunningApiComponent):
     """Routes for inspecting and maintaining the chains that this node stores."""
 
     @route("GET /v1/ledger/heads")
-    def heads(self) -> Json:
-        """Return the head (latest entry) of every author's chain that this node stores."""
+    def heads(self) -> ChainHeads:
+        """Return the newest entry of every chain that your node stores."""
         frozen = self._node.chains.reader.frozen()
         return {
             "heads": [
@@ -43,11 +51,15 @@ class LedgerApi(RunningApiComponent):
         }
 
     @route("GET /v1/ledger/log")
-    def log(self, author: str | None = None, before: int | None = None, limit: int = 50) -> Json:
-        """Return a chain's entries, newest first, and the point at which it is revoked, if any.
+    def log(
+        self, author: str | None = None, before: int | None = None, limit: int = 50
+    ) -> ChainLog:
+        """List the entries of one chain, newest first.
 
-        Each device signs its own chain of ledger entries. `author` selects the device, and defaults
-        to this one. Pass a sequence number as `before` to get older entries.
+        Args:
+            author: The chain's device key or its owner's name. The default is this device.
+            before: Return only entries with a lower sequence number. Use it to page through a chain.
+            limit: The maximum number of entries.
         """
         key = self._node.chains.author if author is None else self._find_author(author)
         records = self._node.chains.reader.log(key, before, limit)
@@ -57,19 +69,26 @@ class LedgerApi(RunningApiComponent):
         }
 
     @route("GET /v1/ledger/entries/{id}")
-    def entry(self, id: str) -> Json:
-        """Return the entry whose ID starts with `id`, including its encoded bytes in hex."""
+    def entry(self, id: str) -> EntryJson:
+        """Return one ledger entry, including its `raw` bytes.
+
+        Args:
+            id: The entry's id, or a unique prefix of it.
+        """
         record = find_entry(self._node.chains, id)
         return {**self._entry_json(record), "raw": record.entry.raw.hex()}
 
     @route("POST /v1/statements")
-    async def state(self, statement: str) -> Json:
-        """Publish a device certificate, revocation or fork resolution by appending it to our chain.
+    async def state(self, statement: str) -> PublishedStatement:
+        """Publish a device certificate, a revocation or a fork resolution.
 
-        `statement` is hex-encoded, is signed by its owner's root key, and may concern any device. A
-        fork resolution is also sent directly to every peer, because our own chain may be the forked
-        one. A revocation of this device is only sent directly, because any further entry in its
-        chain would be ignored.
+        The statement is appended to this device's chain, and may concern any device. A fork
+        resolution is also sent directly to every peer, because this device's chain may be the
+        forked one. A revocation of this device is only sent directly, because any further entry in
+        its chain would be ignored.
+
+        Args:
+            statement: The statement in hex, signed by the root key of the device's owner.
         """
         try:
             parsed = parse_statement(bytes.fromhex(statement))
@@ -85,19 +104,28 @@ class LedgerApi(RunningApiComponent):
         return {"entry": record.entry.id.hex(), "seq": record.entry.seq}
 
     @route("POST /v1/ledger/prune")
-    async def prune(self, keep_days: int | None = None, *, dry_run: bool = False) -> Json:
-        """Delete old entries of other people's chains. With `dry_run`, only report the effect."""
+    async def prune(self, keep_days: int | None = None, *, dry_run: bool = False) -> PruneReport:
+        """Free disk space by deleting old entries of other people's chains.
+
+        Args:
+            keep_days: The age up to which entries are kept. Defaults to the configured age.
+            dry_run: If true, report the result without deleting anything.
+        """
         pruner = self._node.pruner
         keep_ms = pruner.keep_ms if keep_days is None else keep_days * DAY_MS
         result = await pruner.prune(checked_keep_ms(keep_ms), dry=dry_run)
         return plain_freed(result.freed, self._node.names.of, dry=dry_run, is_all=result.is_all)
 
     @route("POST /v1/ledger/entries/{id}/erase")
-    async def erase(self, id: str) -> Json:
-        """Permanently erase an entry's payload from this node.
+    async def erase(self, id: str) -> ErasedEntry:
+        """Permanently delete an entry's payload, such as a listing's text, from your node.
 
-        An offer's photos are deleted too, unless they are still in use. Refuses to erase this
-        device's genesis entry or an entry of one of this device's open trades.
+        The signed entry itself remains. An offer's photos are deleted too, unless they are still in
+        use.
+
+        Raises:
+            RefusedError: the entry has no payload, is this device's genesis entry, or belongs to
+                one of this device's open trades.
         """
         node = self._node
         record = find_entry(node.chains, id)
@@ -126,9 +154,13 @@ class LedgerApi(RunningApiComponent):
             "own": body.author == node.chains.author,
         }
 
-    @route("GET /v1/ledger/export")
+    @route("GET /v1/ledger/export", media_type="application/x-ndjson", record_type=ExportedEntry)
     def exported(self, author: str | None = None) -> Response:
-        """Stream the records of one chain, or of all chains, as NDJSON in chain order."""
+        """Export ledger entries as newline-delimited JSON, in chain order.
+
+        Args:
+            author: The device key or name of the only chain to export. The default is all chains.
+        """
         lines = self._export_lines(self._authors(author))
         return StreamingResponse(lines, media_type="application/x-ndjson")
 
@@ -156,7 +188,7 @@ class LedgerApi(RunningApiComponent):
     def _find_author(self, text: str) -> bytes:
         return self._node.names.find(text, self._node.chains.heads)
 
-    def _entry_json(self, record: Record) -> Json:
+    def _entry_json(self, record: Record) -> EntryJson:
         """Return an entry as JSON, including its decoded payload if the payload is stored."""
         name = self._node.names.of(record.entry.author)
         return entry_json(self._node.chains.reader, record, name)
@@ -184,8 +216,11 @@ class RecountApi(ApiComponent):
     """The route that recomputes an offer's stock from the signed entries."""
 
     @route("GET /v1/lots/{id}/recount")
-    async def count(self, id: str) -> Json:
-        """Recompute an offer's remaining stock from its seller's chain, listing each change."""
+    async def count(self, id: str) -> Recount:
+        """Recalculate an offer's remaining amount from the signed ledger entries.
+
+        If `left` differs from `stored`, the ledger data on this disk has been modified.
+        """
         node = self._node
         offer = find_lot(node, id).entry
         if offer.body.type != EntryType.OFFER:
@@ -195,13 +230,13 @@ class RecountApi(ApiComponent):
         return {
             "id": node.own_offers.first(offer.id).hex(),
             "lines": [
-                {"kind": str(line.kind), "amount": line.amount, "at_ms": line.at_ms}
+                {"kind": line.kind.value, "amount": line.amount, "at_ms": line.at_ms}
                 for line in result.lines
             ],
             "left": None if result.fault else result.left,
             "stored": stock.remaining if stock else None,
             "signatures": result.signatures,
-            "fault": str(result.fault) if result.fault else None,
+            "fault": result.fault.value if result.fault else None,
             "at_ms": node.clock(),
         }
 

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 from passby.node.api.context import RunningApiComponent
+from passby.node.api.notification_types import (
+    ChannelResults,
+    ChannelStatus,
+    NotificationList,
+    NotificationsSeen,
+)
 from passby.node.api.trade_json import awaits_person, shown_trade
 from passby.node.feature import route
 from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.notifications.notice_store import Notice, notice_id, shown
-from passby.node.parsing.json_value import Json
 from passby.protocol.i18n import gettext as _
 
 
@@ -15,8 +20,14 @@ class NotificationsApi(RunningApiComponent):
     """Routes for the user's notifications and the channels that deliver them."""
 
     @route("GET /v1/news")
-    async def news(self, limit: int = 50) -> Json:
-        """Return the notifications and the trades that need the user's action, newest first."""
+    async def news(self, limit: int = 50) -> NotificationList:
+        """List your notifications and the trades that need your action.
+
+        To receive notifications as they happen, use `GET /v1/events`.
+
+        Args:
+            limit: The maximum number of notifications.
+        """
         node = self._node
         trades = await run_when_idle(node.desk.open_trades)
         needs_action = await collect_when_idle(awaits_person(node, trade) for trade in trades)
@@ -37,8 +48,13 @@ class NotificationsApi(RunningApiComponent):
         }
 
     @route("POST /v1/news/seen")
-    async def see(self, shown: list[str] | None = None) -> Json:
-        """Mark notifications as seen. If `shown` lists IDs, later notifications stay unseen."""
+    async def see(self, shown: list[str] | None = None) -> NotificationsSeen:
+        """Mark notifications as seen.
+
+        Args:
+            shown: The ids of the notifications that you displayed. Any that arrived later stay
+                unseen. By default, all are marked.
+        """
         await self._running.notices.mark_seen(shown)
         return {"seen_ms": self._running.notices.seen_ms}
 
@@ -53,13 +69,13 @@ class NotificationsApi(RunningApiComponent):
         return (notice and notice.link) or "/"
 
     @route("GET /v1/notify")
-    def ways(self) -> Json:
+    def ways(self) -> ChannelStatus:
         """Return the configured notification channels and the outcome of the last delivery."""
         is_ok, detail = self._running.teller.check()
         return {"ways": self._running.teller.enabled_channels(), "ok": is_ok, "detail": detail}
 
     @route("POST /v1/notify/test")
-    async def test(self) -> Json:
+    async def test(self) -> ChannelResults:
         """Send a test notification through every channel, and return any error per channel."""
         text = _("This is how passby tells you what is new.")
         notice = Notice(notice_id("test"), "message", text, self._node.clock())

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Final, Literal, TypedDict
+from typing import Final
 
+from passby.node.api.ledger_types import PartialChainJson, PartialChainsJson
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.participant import Participant
@@ -15,24 +16,6 @@ _NOTES_MAX: Final = 3
 """Maximum number of partial chains described in `passby status` and `passby peers`."""
 _KEY_DIGITS: Final = 12
 """Hex digits of an author's key in a hint. A name could be ambiguous, or need quoting."""
-
-
-class PartialChainJson(TypedDict):
-    """A chain that is stored only in part, and what would fetch the rest."""
-
-    author: str
-    name: str | None
-    entries_held: int
-    entries_known: int
-    outdated: bool
-    remedy: Literal["vouch", "connect", "unblock"]
-
-
-class PartialChainsJson(TypedDict):
-    """The partial chains, with the outdated and then the longest first, and their total number."""
-
-    chains: list[PartialChainJson]
-    total: int
 
 
 def partial_chain(node: Participant, author: bytes | None) -> PartialChainJson | None:

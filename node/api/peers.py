@@ -9,6 +9,16 @@ import trio
 from msgspec import Meta
 
 from passby.node.api.partial_chains import partial_chain, partial_chain_notes
+from passby.node.api.peer_types import (
+    BanJson,
+    BlockChange,
+    BlockJson,
+    BlockListJson,
+    LiftedBan,
+    PeerJson,
+    PeerList,
+    UnreachablePeer,
+)
 from passby.node.api.people import PeopleApi
 from passby.node.api.reachability_advice import keeps_out, router_words, what_helps
 from passby.node.api.route_registration import ApiComponent
@@ -16,7 +26,6 @@ from passby.node.feature import route
 from passby.node.network.blocklist import Block, BlockKind
 from passby.node.network.reachability import ReachResult
 from passby.node.network.subnets import read_ip, read_subnet, show_address, subnet_of
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import show_span
 from passby.node.participant import Participant
 from passby.protocol.errors import RefusedError, UsageError
@@ -37,12 +46,12 @@ A shorter absence may just mean that their computer is asleep.
 """
 
 
-def missed_people(node: Participant) -> list[Json]:
+def missed_people(node: Participant) -> list[UnreachablePeer]:
     """Return the contacts whose nodes we have failed to reconnect to, most recently seen first.
 
     Contacts are people whom the user vouches for, follows or trades with.
     """
-    people: list[Json] = []
+    people: list[UnreachablePeer] = []
     for missed in node.reconnector.missed():
         author = bytes.fromhex(missed.author)
         if node.circle.is_near(author) or node.circle.is_bound_to(author):
@@ -99,12 +108,12 @@ class PeersApi(ApiComponent):
         self._people = people
 
     @route("GET /v1/peers")
-    def peers(self) -> Json:
-        """Return the connected peers with their sync status, unreachable contacts, and bans."""
+    def peers(self) -> PeerList:
+        """List the connected peers, the unreachable nodes of people you know, and the bans."""
         node = self._node
         now_s, now_ms = trio.current_time(), node.clock()
         synced = node.replication.synced_peers
-        peers_json = []
+        peers_json: list[PeerJson] = []
         for peer, connection in sorted(node.network.peers().items()):
             author = node.peer_identities.of(peer)
             relayed = [address for address in connection.addresses if _CIRCUIT in address]
@@ -130,7 +139,7 @@ class PeersApi(ApiComponent):
                     "entries_behind": node.replication.entries_behind(peer),
                 }
             )
-        bans = [
+        bans: list[BanJson] = [
             {
                 "whom": ban.whom,
                 "kind": "peer" if read_subnet(ban.whom) is None else "subnet",
@@ -144,8 +153,12 @@ class PeersApi(ApiComponent):
         return {"peers": peers_json, "missed": missed_people(node), "bans": bans, "notes": notes}
 
     @route("POST /v1/bans/lift")
-    def unban(self, whom: _Target) -> Json:
-        """Lift the ban on a subnet, or on a peer given by its peer ID or a unique prefix."""
+    def unban(self, whom: _Target) -> LiftedBan:
+        """End the ban on a peer or subnet early.
+
+        Args:
+            whom: The subnet, the peer id, or a unique prefix of the peer id.
+        """
         gate = self._node.network.gate
         subnet = read_subnet(whom)
         query = whom.strip() if subnet is None else str(subnet)
@@ -194,16 +207,23 @@ class PeersApi(ApiComponent):
     # --- blocking ----------------------------------------------------------------------
 
     @route("GET /v1/blocked")
-    def blocked(self) -> Json:
-        """Return the user's block list, in the order in which the entries were added."""
+    def blocked(self) -> BlockListJson:
+        """List the people, devices, peers and subnets that you have blocked."""
         return {"blocked": [_block_json(block) for block in self._node.network.gate.blocked.all()]}
 
     @route("POST /v1/blocked")
-    def change(self, who: _Target, *, device: bool = False, blocks: bool = True) -> Json:
-        """Block `who`, or unblock them if `blocks` is false. See `block` for the parameters."""
-        return self.block(who, device=device) if blocks else self.unblock(who)
+    def change(self, who: _Target, *, device: bool = False, blocks: bool = True) -> BlockChange:
+        """Block or unblock a person, a device, a peer or a range of IP addresses.
 
-    def block(self, who: str, *, device: bool) -> Json:
+        Args:
+            who: A name, a device or root key, a peer id, an IP address, or a subnet such as
+                `192.0.2.0/24`.
+            device: If true, block only this device instead of all its owner's devices.
+            blocks: False removes the block.
+        """
+        return self.block(who, device=device) if blocks else {**self.unblock(who)}
+
+    def block(self, who: str, *, device: bool) -> BlockChange:
         """Block a person, device, peer or subnet, so that the node rejects their data.
 
         The response reports any remaining ties: whether the user vouches for them, and whether they
@@ -237,7 +257,7 @@ class PeersApi(ApiComponent):
             and (mailbox.peer == value or mailbox_host in authors),
         }
 
-    def unblock(self, who: str) -> Json:
+    def unblock(self, who: str) -> BlockJson:
         """Remove an entry from the block list and return it.
 
         Args:
@@ -372,7 +392,7 @@ def _parse_hex(text: str) -> bytes | None:
         return None
 
 
-def _block_json(block: Block) -> Json:
+def _block_json(block: Block) -> BlockJson:
     return {
         "kind": block.kind,
         "value": block.value,

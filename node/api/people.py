@@ -8,12 +8,24 @@ from collections.abc import Sequence
 
 from passby.geo.cells import topics_around
 from passby.ledger.reputation import WHOLE
+from passby.node.api.common_types import PersonJson
 from passby.node.api.limits import API_LIST_MAX
+from passby.node.api.people_types import (
+    FollowChange,
+    FollowedList,
+    IncidentCount,
+    InviteJson,
+    JoinResult,
+    RatingSummary,
+    ReputationJson,
+    TrustedPerson,
+    VouchChange,
+    WebOfTrustJson,
+)
 from passby.node.api.reachability_advice import ReachabilityAdvice
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
 from passby.node.network.interface import DialError
-from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.trust.invite_link import Invite
 from passby.node.trust.invite_redemption import InviteAnswer
@@ -46,12 +58,12 @@ def community_note(link: CommunityLink, home: int) -> str:
     return note
 
 
-def _count_marks(marks: Sequence[Mark]) -> list[Json]:
+def _count_marks(marks: Sequence[Mark]) -> list[IncidentCount]:
     """Count trade incidents (such as late returns) by type, including how many were resolved."""
     kinds = Counter(mark.kind for mark in marks)
     put_right = Counter(mark.kind for mark in marks if mark.is_put_right)
     return [
-        {"kind": str(kind), "count": kinds[kind], "put_right": put_right[kind]}
+        {"kind": kind.value, "count": kinds[kind], "put_right": put_right[kind]}
         for kind in MarkKind
         if kinds[kind]
     ]
@@ -65,8 +77,12 @@ class PeopleApi(ApiComponent):
         self._reachability_advice = ReachabilityAdvice(participant)
 
     @route("POST /v1/join")
-    async def join(self, address: str) -> Json:
-        """Connect to the peer at a network address or in a link, and stay connected."""
+    async def join(self, address: str) -> JoinResult:
+        """Connect to another node, and stay connected.
+
+        Args:
+            address: An invite link, a community link, or the node's network address.
+        """
         try:
             peer, answer = await self._node.joining.join(address, prove=True)
         except DialError as error:
@@ -88,13 +104,21 @@ class PeopleApi(ApiComponent):
         }
 
     @route("GET /v1/invite")
-    async def new_invite(self, *, open: bool = False) -> Json:
-        """Create an invite link, after waiting for port mapping and reachability results."""
+    async def new_invite(self, *, open: bool = False) -> InviteJson:
+        """Create an invite link with which another node can connect to yours.
+
+        By default, the link is for one person, and your node vouches for them when they join. The
+        response waits for any pending port mapping and reachability check.
+
+        Args:
+            open: If true, create a public link, for example for a poster. Any number of people can
+                join with it, and your node does not vouch for them.
+        """
         await self._node.router_ports.answered()
         await self._node.reachability.known()
         return self.invite(is_open=open)
 
-    def invite(self, *, is_open: bool = False) -> Json:
+    def invite(self, *, is_open: bool = False) -> InviteJson:
         """Create an invite link for one person, or with `is_open` a link that anyone can use.
 
         People who join through an open invite are not vouched for (added to the web of trust).
@@ -110,7 +134,7 @@ class PeopleApi(ApiComponent):
             "note": self._reachability_advice.note(),
         }
 
-    def stars(self, author: str) -> Json:
+    def stars(self, author: str) -> RatingSummary:
         """Return the average `stars` and the number of `ratings` for an author's full hex key.
 
         This is the part of `reputation` that lists display. `stars` is None if the author is
@@ -123,13 +147,13 @@ class PeopleApi(ApiComponent):
         return {"stars": reputation.stars_milli / 1000, "ratings": len(reputation.ratings)}
 
     @route("POST /v1/vouches")
-    async def vouch(self, author: str, *, stands: bool = True) -> Json:
-        """Vouch for an author, or withdraw the vouch.
+    async def vouch(self, author: str, *, stands: bool = True) -> VouchChange:
+        """Vouch for a person, which publicly states that you know them, or withdraw your vouch.
 
         Args:
-            author: a key, a key prefix or a name. An author unknown to this node needs the full
-                key.
-            stands: True to vouch, or False to withdraw the vouch.
+            author: The person's key, key prefix or name. Someone who is unknown to this node needs
+                the full key.
+            stands: False withdraws the vouch.
         """
         key = self.author(author)
         if key == self._node.chains.author:
@@ -151,11 +175,18 @@ class PeopleApi(ApiComponent):
         return self._node.names.find(text, (*known_authors, *self._node.circle.vouched_for()))
 
     @route("POST /v1/followed")
-    def change(self, author: str, *, follows: bool = True) -> Json:
-        """Follow an author, or unfollow them if `follows` is false."""
+    def change(self, author: str, *, follows: bool = True) -> FollowChange:
+        """Follow or unfollow a person.
+
+        Your node replicates the chain of a person you follow, even if they live far away.
+
+        Args:
+            author: The person's key, key prefix or name, or the id of one of their listings.
+            follows: False unfollows the person. Their stored entries are not deleted.
+        """
         return self.follow(author) if follows else self.unfollow(author)
 
-    def follow(self, text: str) -> Json:
+    def follow(self, text: str) -> FollowChange:
         """Follow an author, so that the node replicates their chain regardless of location.
 
         Args:
@@ -168,7 +199,7 @@ class PeopleApi(ApiComponent):
             author, fresh=self._node.following.add(author, self._node.clock()), stands=True
         )
 
-    def unfollow(self, text: str) -> Json:
+    def unfollow(self, text: str) -> FollowChange:
         """Stop following an author. Their entries that are already stored are not deleted."""
         author = self._author_or_lister(text)
         if not self._node.following.remove(author):
@@ -182,8 +213,8 @@ class PeopleApi(ApiComponent):
         return self._report_follow_change(author, fresh=True, stands=False)
 
     @route("GET /v1/followed")
-    def followed(self) -> Json:
-        """Return the authors that the user follows, in the order in which they were added."""
+    def followed(self) -> FollowedList:
+        """List the people you follow."""
         chains = self._node.chains
         return {
             "followed": [
@@ -198,7 +229,7 @@ class PeopleApi(ApiComponent):
             ]
         }
 
-    def _report_follow_change(self, author: bytes, *, fresh: bool, stands: bool) -> Json:
+    def _report_follow_change(self, author: bytes, *, fresh: bool, stands: bool) -> FollowChange:
         if fresh:
             self._node.events.emit(
                 {"kind": "follow" if stands else "unfollow", "author": author.hex()}
@@ -225,11 +256,8 @@ class PeopleApi(ApiComponent):
         return lot.entry.author if lot and lot.entry.body.type in PLACED_TYPES else None
 
     @route("GET /v1/vouches")
-    def vouches(self) -> Json:
-        """Return the web of trust: authors vouched for by this device, and by other people.
-
-        Also returns the blocked authors and the storage that strangers' chains use.
-        """
+    def vouches(self) -> WebOfTrustJson:
+        """List your web of trust: the people you vouch for, and the people they vouch for."""
         circle = self._node.circle
         vouched = circle.vouched_for()
         others = sorted(set(circle.shares).difference(vouched))
@@ -244,8 +272,12 @@ class PeopleApi(ApiComponent):
         }
 
     @route("GET /v1/reputation")
-    def reputation(self, author: str = "") -> Json:
-        """Return an author's trust score, with the trades, ratings and incidents behind it."""
+    def reputation(self, author: str = "") -> ReputationJson:
+        """Return a person's trading record, and how much you trust them.
+
+        Args:
+            author: The person's key or name.
+        """
         node = self._node
         # Skip the lookup by name, which reads every author's name, for the web UI's full keys.
         key = bytes.fromhex(author) if _FULL_KEY.fullmatch(author) else b""
@@ -303,10 +335,10 @@ class PeopleApi(ApiComponent):
             "blocked": node.blocking.has(reputation.author),
         }
 
-    def _author_json(self, author: bytes) -> Json:
+    def _author_json(self, author: bytes) -> PersonJson:
         return {"author": author.hex(), "name": self._node.names.of(author)}
 
-    def _vouch_json(self, author: bytes) -> Json:
+    def _vouch_json(self, author: bytes) -> TrustedPerson:
         share = self._node.quotas.share(author)
         return {
             "author": author.hex(),

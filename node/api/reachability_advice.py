@@ -5,22 +5,24 @@ An invite works only if one of the two nodes can be dialled.
 
 from __future__ import annotations
 
+from passby.node.api.status_types import ForwardedPort, RouterStatus
 from passby.node.home.config import PORT
 from passby.node.network.counts import DialFailure
 from passby.node.network.interface import WEB_FAILURES, DialError
 from passby.node.network.port_mapping_state import OpenedPorts, PortState
 from passby.node.network.subnets import ip_in, is_private_address
-from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.trust.invite_link import Invite
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 
 
-def router_json(node: Participant) -> Json:
+def router_json(node: Participant) -> RouterStatus:
     """Return the router's port mapping state, the forwarded addresses and a description."""
     ports, result = node.router_ports, node.reachability.found
-    outside = [{"address": str(address), "port": port} for address, port in ports.outside()]
+    outside: list[ForwardedPort] = [
+        {"address": str(address), "port": port} for address, port in ports.outside()
+    ]
     text = router_words(ports)
     mapped_addresses = {address for address, _port in ports.outside()}
     if result is not None and result.reached and result.address not in mapped_addresses:
@@ -37,7 +39,7 @@ def router_json(node: Participant) -> Json:
         text = _("{said}; others reach your node through a neighbour’s", said=text)
     elif keeps_out(ports):
         text = _("{said}; `passby doctor` says what helps", said=text)
-    return {"state": str(ports.state), "open": outside, "text": text}
+    return {"state": ports.state.value, "open": outside, "text": text}
 
 
 def router_words(ports: OpenedPorts) -> str:

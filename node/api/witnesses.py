@@ -7,10 +7,10 @@ from typing import Final
 from passby.ledger.checkpoint import author_of
 from passby.ledger.witness_policy import NONE, readable
 from passby.node.api.ledger import find_lot
+from passby.node.api.ledger_types import ChainConfirmations, WitnessOverview, WitnessRole
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.route_registration import ApiComponent
 from passby.node.feature import route
-from passby.node.parsing.json_value import Json
 from passby.node.trust.witness_quorum import NoQuorumError, newest_promise
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
@@ -29,8 +29,12 @@ class WitnessesApi(ApiComponent):
     """Routes for this node's witness role and for checking chains with other witnesses."""
 
     @route("GET /v1/witnesses")
-    async def show(self) -> Json:
-        """Return the checkpoints that this node has cosigned, and the peers that are witnesses."""
+    async def show(self) -> WitnessOverview:
+        """List the chains that this node has cosigned, and the peers that are witnesses.
+
+        A witness confirms that it has seen only one version of a chain, by adding its signature to
+        a checkpoint of that chain.
+        """
         node = self._node
         names = {str(key): readable(name) for name, key in node.quorum.policy.witnesses.items()}
         peer_witnesses = await node.quorum.known()
@@ -56,12 +60,15 @@ class WitnessesApi(ApiComponent):
         }
 
     @route("GET /v1/witnesses/{id}")
-    async def seen(self, id: str) -> Json:
-        """Return the peers that confirm our version of an author's chain, up to a given entry.
+    async def seen(self, id: str) -> ChainConfirmations:
+        """Compare your copy of a seller's chain with the copies held by people you know.
+
+        This helps to detect a seller who shows different records to different people.
 
         Args:
-            id: the ID of the entry. For a listing, its newest version is used. For a trade, the
-                first seller's latest `commit` or `reserve` is used, or else their offer.
+            id: The id of the entry at which the comparison ends. For a listing, its newest version
+                is used. For a trade, the first seller's latest `commit` or `reserve` is used, or
+                else their offer.
         """
         node = self._node
         author, seq = self._position_to_witness(find_lot(node, id).entry)
@@ -96,8 +103,12 @@ class WitnessesApi(ApiComponent):
         return entry.author, entry.seq
 
     @route("POST /v1/witness")
-    def turn(self, *, on: bool) -> Json:
-        """Enable or disable this node's witness role: cosigning checkpoints of peers' chains."""
+    def turn(self, *, on: bool) -> WitnessRole:
+        """Set whether this node acts as a witness.
+
+        Args:
+            on: True to cosign checkpoints of peers' chains, or false to stop.
+        """
         self._node.own_witness.is_on = on
         return {"on": on, "vkey": str(self._node.own_witness.verifier)}
 

@@ -19,8 +19,8 @@ class DiscoveryProgress(TypedDict):
         cells_total: the number of topic cells in that round.
         candidates: the number of other nodes that the latest round's records name.
         found: the peer ids of the connected neighbours that public discovery has found.
-        next_search_s: seconds until the next round, or None if none is scheduled.
-        error: why no server could be reached, or None.
+        next_search_s: seconds until the next round, or null if none is scheduled.
+        error: why no server could be reached, or null.
     """
 
     state: Literal["off", "connecting", "offline", "searching", "waiting"]

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import takewhile
 from pathlib import Path
-from typing import Final, Literal
+from typing import Final, Literal, TypedDict
 
 import msgspec
 import trio
@@ -180,7 +180,40 @@ def notification_payload(notices: Sequence[Notice]) -> Json:
     }
 
 
-def shown(notice: Notice) -> Json:
+class NoticeFields(TypedDict):
+    """The fields of a notification in the API.
+
+    Attributes:
+        id, at_ms: The notification's id and time.
+        kind: What happened. `ask`: someone proposed a trade. `yes`: your proposal was accepted.
+            `ended`: a trade ended without a handover. `day`: a new handover date was requested or
+            agreed. `message`: a message arrived. `price`: a bid, a quote or a price change.
+            `changed`, `gone`: a listing that you enquired about changed or ended. `wish`: a saved
+            search has a match. `route`: a match along a route. `fits`: an offer fits an item that
+            you own. `refill`: a refill is offered or due. `ends`: a deadline is near. `recall`: a
+            product recall. `maker`: another notice or reply from a manufacturer. `rule`: an
+            automation rule acted. `flag`: an offer was reported. `mailbox`: your mailbox changed.
+            `hint`: a recommended offer. `reminder`: a reminder is due.
+        text: The notification's text.
+        who: The person that the notification is about, or null.
+        lot, trade, thing: The ids of the related listing, trade and inventory item, or null.
+        link: The path of the related page in the web app, or null.
+        command: A command that acts on the notification, or null.
+    """
+
+    id: str
+    kind: Kind
+    text: str
+    at_ms: int
+    who: str | None
+    lot: str | None
+    trade: str | None
+    thing: str | None
+    link: str | None
+    command: str | None
+
+
+def shown(notice: Notice) -> NoticeFields:
     """Return a notification as JSON, with null for the ids that do not apply to it."""
     return {
         "id": notice.id,

@@ -147,7 +147,7 @@ class Notifier:
         config = self._config
         return [name for name, channel in self.by.items() if channel.is_on(config)]
 
-    async def tell(self, notices: list[Notice]) -> Json:
+    async def tell(self, notices: list[Notice]) -> dict[str, str | None]:
         """Deliver a batch of notifications through each enabled channel in turn.
 
         A failure is logged and reported by `passby doctor`. It is not retried, except when no

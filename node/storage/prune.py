@@ -14,7 +14,7 @@ from __future__ import annotations
 import bisect
 import logging
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, TypedDict
 
 import msgspec
 import trio
@@ -285,13 +285,44 @@ def checked_keep_ms(keep_ms: int) -> int:
     return keep_ms
 
 
+class PrunedChain(TypedDict):
+    """The result of pruning one chain.
+
+    Attributes:
+        author, name: The key of the chain's device, and its owner's name or null.
+        entries, bytes: The number and total size of the pruned entries.
+    """
+
+    author: str
+    name: str | None
+    entries: int
+    bytes: int
+
+
+class PruneReport(TypedDict):
+    """The result of pruning the ledger.
+
+    Attributes:
+        dry_run: True if this is only a preview, so nothing was deleted.
+        more: True if more entries can be pruned. Repeat the request until this is false.
+        entries, bytes: The number and total size of the pruned entries.
+        chains: The result per chain, largest first.
+    """
+
+    dry_run: bool
+    more: bool
+    entries: int
+    bytes: int
+    chains: list[PrunedChain]
+
+
 def plain_freed(
     freed: Mapping[bytes, Freed],
     name_of: Callable[[bytes], str | None],
     *,
     dry: bool,
     is_all: bool = True,
-) -> dict[str, Any]:
+) -> PruneReport:
     """Return the JSON report of what was pruned, or would be in a dry run."""
     return {
         "dry_run": dry,

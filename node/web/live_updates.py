@@ -16,7 +16,7 @@ from typing import Any, Final
 
 import trio
 
-from passby.node.events import Event
+from passby.node.event_types import Event
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 

@@ -42,7 +42,10 @@ class AuditFeature(NodeFeature):
     async def compare(self, peer: str = "") -> Comparison:
         """Compare every chain with a connected peer's copy, without changing either ledger.
 
-        `peer` is the name of the peer's owner, or its peer id.
+        The request fails if it takes more than 50 seconds.
+
+        Args:
+            peer: The name of the peer's owner, or its peer id.
 
         Raises:
             RefusedError: the peer is not connected, is too old or does not respond properly.

@@ -2,24 +2,45 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypedDict
+from typing import TYPE_CHECKING, Literal, TypedDict
 
 if TYPE_CHECKING:
     from passby.ledger.replica_comparison import ChainComparison
 
 
 class ComparedChain(TypedDict):
-    """One chain in a comparison. docs/reference/api/ledger.md describes the fields."""
+    """One chain in a comparison of two ledgers.
+
+    Attributes:
+        author, name: The key of the chain's device, and its owner's name or null.
+        relation: The state of your copy relative to the other.
+        differs: True if any difference was found, including in payloads or status.
+        ours, theirs: The sequence number of the newest entry in each copy, or 0 if it lacks the
+            chain.
+        seq: The sequence number at which the copies start to differ, or null.
+        linked: False if the copies do not overlap, so that a fork cannot be ruled out.
+        damaged: The damaged copy, or null.
+        resolved: True if the chain is forked and its author has already resolved that fork.
+        payloads_missing_ours, payloads_missing_theirs: The sequence numbers of the payloads that
+            only the other copy has. At most 1,000 are looked up. The second list is always empty
+            for a peer.
+        status_differs: True if the copies disagree on whether the chain is frozen or its device is
+            revoked.
+        gap_ours, gap_theirs: A sequence number below the head of that copy that only the other copy
+            has, or null. A peer is asked about 50 gaps, and any others are reported without asking.
+            The second value is always null for a peer.
+        proof: For a fork, a proof bundle in hex. Otherwise null.
+    """
 
     author: str
     name: str | None
-    relation: str
+    relation: Literal["equal", "behind", "ahead", "forked", "damaged"]
     differs: bool
     ours: int
     theirs: int
     seq: int | None
     linked: bool
-    damaged: str | None
+    damaged: Literal["ours", "theirs"] | None
     resolved: bool
     payloads_missing_ours: list[int]
     payloads_missing_theirs: list[int]
@@ -30,7 +51,12 @@ class ComparedChain(TypedDict):
 
 
 class Comparison(TypedDict):
-    """The comparison of this node's ledger with that of `peer`."""
+    """The comparison of this node's ledger with a peer's.
+
+    Attributes:
+        peer: The peer's id.
+        chains: One element for each chain that either node stores.
+    """
 
     peer: str
     chains: list[ComparedChain]
@@ -46,13 +72,13 @@ def compared_chain(result: ChainComparison, name: str | None) -> ComparedChain:
     return {
         "author": result.author.hex(),
         "name": name,
-        "relation": str(result.relation),
+        "relation": result.relation.value,
         "differs": result.differs,
         "ours": result.ours,
         "theirs": result.theirs,
         "seq": result.seq,
         "linked": result.linked,
-        "damaged": str(result.damaged) if result.damaged else None,
+        "damaged": result.damaged.value if result.damaged else None,
         "resolved": result.resolved,
         "payloads_missing_ours": list(result.payloads_missing_ours),
         "payloads_missing_theirs": list(result.payloads_missing_theirs),

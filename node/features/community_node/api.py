@@ -6,11 +6,20 @@ the offers that the node hides.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Final, Literal
+from typing import TYPE_CHECKING, Annotated, Final
 
 from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.community_node.responses import (
+    CommunityServices,
+    CommunityServicesChange,
+    ReachabilityCheck,
+    ReportedOffer,
+    ReportedOffers,
+    ReportReason,
+    TakedownResult,
+)
 from passby.node.features.mailbox.api import MailboxFeature
 from passby.protocol.entry_types import FlagReason
 from passby.protocol.errors import LocalError, RefusedError
@@ -22,10 +31,9 @@ if TYPE_CHECKING:
 
     from passby.node.api.service import Service
     from passby.node.features.community_node.offer_moderation import OfferFlag, TakenDownOffer
-    from passby.node.parsing.json_value import Json
     from passby.protocol.entry import Record
 
-_REASONS: Final = {
+_REASONS: Final[dict[ReportReason, FlagReason]] = {
     "unsafe": FlagReason.UNSAFE,
     "forbidden": FlagReason.FORBIDDEN,
     "fraud": FlagReason.FRAUD,
@@ -60,7 +68,7 @@ class CommunityNodeFeature(NodeFeature):
         return self._since_file.read() > 0
 
     @route("GET /v1/street")
-    async def show(self) -> Json:
+    async def show(self) -> CommunityServices:
         """Return the users of this node's community services, and the disk and traffic used."""
         from passby.node.messages.retention_limits import MAIL_OWNERS_MAX
         from passby.node.trust.limits import WITNESS_CHAINS_MAX
@@ -83,7 +91,10 @@ class CommunityNodeFeature(NodeFeature):
                 {
                     "author": author.hex(),
                     "name": node.names.of(author),
-                    **{service: author in users for service, users in users_by_service.items()},
+                    "relay": author in users_by_service["relay"],
+                    "mailbox": author in users_by_service["mailbox"],
+                    "witness": author in users_by_service["witness"],
+                    "backup": author in users_by_service["backup"],
                 }
                 for author in sorted(served)
             ],
@@ -98,20 +109,23 @@ class CommunityNodeFeature(NodeFeature):
         }
 
     @route("POST /v1/street")
-    async def turn(self, on: bool) -> Json:  # noqa: FBT001 - a field of the API request
+    async def turn(self, on: bool) -> CommunityServicesChange:  # noqa: FBT001 - a field of the API request
         """Turn the community services (relay, mailbox and witness) on or off.
 
         Peers that are no longer served are disconnected. When they reconnect, they learn of the
         change and look for another provider. Data stored for them is kept until they fetch it.
 
-        Returns:
-            the response of `show`, plus `reach` (whether the node is publicly reachable) and `told`
-            (the people who were served until now, when turning off).
+        Args:
+            on: True to serve other nodes, or false to stop.
         """
         previously_served = [] if on else (await self.show())["people"]
         await self.apply(on=on)
         is_reachable, text, advice = await self._service.peering.reach() if on else (True, "", "")
-        reach = {"ok": is_reachable, "text": text, "mend": "" if is_reachable else advice}
+        reach: ReachabilityCheck = {
+            "ok": is_reachable,
+            "text": text,
+            "mend": "" if is_reachable else advice,
+        }
         return {**await self.show(), "reach": reach, "told": previously_served}
 
     async def apply(self, *, on: bool) -> None:
@@ -150,10 +164,11 @@ class OfferReportsFeature(NodeFeature):
                 )
 
     @route("GET /v1/flags")
-    async def show(self, lot: str | None = None) -> Json:
-        """Return the reports about the offer `lot`, and whether this node has taken it down.
+    async def show(self, lot: str | None = None) -> ReportedOffers:
+        """List the open offers that people have reported, and the offers that this node hides.
 
-        Without `lot`, lists the open offers that have reports, and all taken-down offers.
+        Args:
+            lot: The id of one offer to return, even if it has no reports.
         """
         from passby.node.features.community_node.offer_moderation import flags_of
         from passby.node.idle_scheduling import collect_when_idle
@@ -188,7 +203,7 @@ class OfferReportsFeature(NodeFeature):
 
     def _offer_json(
         self, original_id: bytes, flags: list[OfferFlag], takedown: TakenDownOffer | None
-    ) -> Json:
+    ) -> ReportedOffer:
         from passby.ledger.open_lots import said_in
 
         node = self._node
@@ -217,12 +232,15 @@ class OfferReportsFeature(NodeFeature):
     async def flag(
         self,
         lot: _LotId,
-        why: Literal["unsafe", "forbidden", "fraud", "nothing"],
+        why: ReportReason,
         text: _ShortText = "",
-    ) -> Json:
-        """Publish a report about an offer, and return all current reports about it.
+    ) -> ReportedOffers:
+        """Publicly report an offer, or withdraw your report. Return all reports about the offer.
 
-        The reason `nothing` retracts the user's earlier report.
+        Args:
+            lot: The offer's id.
+            why: The reason for the report. `nothing` withdraws your earlier report.
+            text: Your explanation of what is wrong with the offer.
         """
         from passby.node.features.community_node.offer_moderation import flag
 
@@ -230,14 +248,18 @@ class OfferReportsFeature(NodeFeature):
         return await self.show(lot)
 
     @route("POST /v1/taken-down")
-    async def take_down(self, lot: _LotId, why: _ShortText = "") -> Json:
-        """Hide an offer from this node's web UI and its guests, and send the reason to its owner.
+    async def take_down(self, lot: _LotId, why: _ShortText = "") -> TakedownResult:
+        """Hide an offer from this node's web app and its guests, or show it again.
 
-        An empty `why` restores the offer. The change applies even if the owner cannot be notified.
-        In that case the response has `told` set to false and the error message in `note`.
+        The change applies even if the offer's owner cannot be notified.
+
+        Args:
+            lot: The offer's id.
+            why: The reason, which the node sends to the offer's owner. Omit it to show the offer
+                again.
 
         Raises:
-            RefusedError: the offer is the user's own, or `why` is empty and it was not taken down.
+            RefusedError: the offer is your own, or `why` is empty and the offer was not hidden.
         """
         from passby.ledger.open_lots import said_in
         from passby.node.features.community_node.offer_moderation import TakenDownOffer

@@ -24,7 +24,12 @@ _Addresses = Annotated[list[Annotated[str, Meta(max_length=300)]], Meta(max_leng
 
 
 class LinkProblem(TypedDict):
-    """A reason why the community link may not work for newcomers."""
+    """A reason why the community link may not work for newcomers.
+
+    Attributes:
+        kind: The type of problem.
+        text: A description for the operator.
+    """
 
     kind: Literal[
         "closed",
@@ -39,7 +44,15 @@ class LinkProblem(TypedDict):
 
 
 class OwnCommunityLink(TypedDict):
-    """This node's community link. `link` is None if the node has no address to put in it."""
+    """This node's community link.
+
+    Attributes:
+        link: The link, or null if the node has no address to put in it.
+        name, addresses: The name and the multiaddrs in the link.
+        open: True if the community services are on and the node relays for anyone.
+        checked: True if the node has dialled the addresses for this response.
+        problems: The reasons why the link may not work for newcomers.
+    """
 
     link: str | None
     name: str
@@ -69,7 +82,8 @@ class CommunityLinkFeature(NodeFeature):
     async def show(self, *, check: bool = False) -> OwnCommunityLink:
         """Return this node's community link, and the reasons why it may not work.
 
-        With `check`, the node also dials each address itself, which can take ten seconds.
+        Args:
+            check: If true, the node also dials each address itself, which can take ten seconds.
         """
         addresses = self._configured_addresses() or await self._detected_addresses()
         link = self._link(addresses)
@@ -94,8 +108,8 @@ class CommunityLinkFeature(NodeFeature):
         """Turn on the community services, and relay for everyone who joins by the link.
 
         Args:
-            addresses: host names, IP addresses, `https://` URLs or multiaddrs to put in the link.
-                If omitted, they are unchanged. An empty list selects the detected IP addresses.
+            addresses: Up to four host names, IP addresses, `https://` URLs or multiaddrs for the
+                link. If omitted, they are unchanged. An empty list selects the detected addresses.
 
         Raises:
             UsageError: an address is invalid, or they do not fit in a link.

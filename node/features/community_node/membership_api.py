@@ -25,7 +25,13 @@ log = logging.getLogger(__name__)
 
 
 class JoinedCommunity(TypedDict):
-    """A community that the user has joined. `name` comes from its link and is not authenticated."""
+    """A community that you have joined by its link.
+
+    Attributes:
+        peer_id: The peer id of the community node.
+        name: The name in the link, which is not authenticated.
+        connected: True if your node is connected to the community node.
+    """
 
     peer_id: str
     name: str
@@ -33,6 +39,12 @@ class JoinedCommunity(TypedDict):
 
 
 class _JoinedCommunities(TypedDict):
+    """The communities that you have joined.
+
+    Attributes:
+        communities: The communities whose links are saved.
+    """
+
     communities: list[JoinedCommunity]
 
 
@@ -134,7 +146,10 @@ class MembershipFeature(NodeFeature):
     async def leave(self, peer_id: Annotated[str, Meta(max_length=64)]) -> JoinedCommunity:
         """Forget a community's link, and end this node's directory listing and relay reservation.
 
-        The node no longer dials the community node by itself, until the user joins again.
+        The node no longer dials the community node by itself, until you join again.
+
+        Args:
+            peer_id: The peer id of the community node.
 
         Raises:
             RefusedError: no saved link has this peer id.

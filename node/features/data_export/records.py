@@ -8,7 +8,7 @@ exception, because they are sorted and grouped by trade first.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Mapping
 from typing import Final
 
 import msgspec
@@ -17,6 +17,7 @@ import trio
 from passby.geo.cells import cell_text
 from passby.ledger.open_lots import cell_until, said_in
 from passby.node.api.lots import shown_window
+from passby.node.api.message_types import MessageJson
 from passby.node.api.service import Service
 from passby.node.api.trade_json import own_trades, shown_trade
 from passby.node.home.config import KEYS
@@ -40,7 +41,7 @@ _SECRET_SETTINGS: Final = ("ntfy", "ntfy_auth", "notify_command")
 
 Anyone who knows the ntfy topic can read its notifications, and a command may contain a password.
 """
-Found = tuple[str, Json]
+Found = tuple[str, Mapping[str, object]]
 """One exported record, as (kind, JSON object)."""
 
 
@@ -134,13 +135,11 @@ class ExportRecords:
 
     def _trade_json(self, trade: Trade, messages: list[StoredMessage]) -> Json:
         trade_json = shown_trade(self._node, trade, entries=True)
-        for field in _OMITTED_TRADE_FIELDS:
-            trade_json.pop(field, None)
         for leg in trade_json["legs"]:
             leg.pop("code", None)
         names = self._node.names
         return {
-            **trade_json,
+            **{key: value for key, value in trade_json.items() if key not in _OMITTED_TRADE_FIELDS},
             "deals": self._service.deals_of(trade.id.hex()),
             "talk": [self._message_json(stored) for stored in messages],
             "ratings": [
@@ -154,7 +153,7 @@ class ExportRecords:
             ],
         }
 
-    def _message_json(self, stored: StoredMessage) -> Json:
+    def _message_json(self, stored: StoredMessage) -> MessageJson:
         """Return a message as JSON, adding the listing's currency to a price that has none."""
         message_json = self._talking.shown(stored)
         if "total_minor" in message_json and "currency" not in message_json:

@@ -7,15 +7,17 @@ restore or dismiss each one.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
+from passby.node.api.ledger_types import LedgerCondition
 from passby.node.feature import NodeFeature, route
+from passby.node.features.diagnostics.responses import HomeFaults, LedgerStatus
+from passby.node.parsing.json_value import SchemaOf
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.node.features.diagnostics.responses import HomeFaults, LedgerStatus
 
 
 LOOK_S: Final = 24 * 3600
@@ -36,15 +38,17 @@ class DiagnosticsFeature(NodeFeature):
 
     @route("GET /v1/repairs")
     async def show(self) -> HomeFaults:
-        """Show which files of your home cannot be read."""
+        """List the files in the data directory that the node cannot read."""
         return self._list_faults()
 
     @route("POST /v1/repairs")
     # a field of the API request
     async def decide(self, file: str, leave: bool = False) -> HomeFaults:  # noqa: FBT001, FBT002
-        """Restore a file that was moved aside as corrupt, at the next start.
+        """Restore a file that was moved aside as corrupt, when the node next starts.
 
-        With `leave`, only stop reporting the file.
+        Args:
+            file: The file's current name.
+            leave: If true, the node does not restore the file and stops reporting it.
         """
         from passby.node.home.atomic_files import unwritable
         from passby.node.home.corrupt_files import decide
@@ -71,12 +75,18 @@ class DiagnosticsFeature(NodeFeature):
         }
 
     @route("POST /v1/repairs/ledger")
-    # a field of the API request
-    async def repair_ledger(self, rebuild: bool = False, found: str = "ok") -> LedgerStatus:  # noqa: FBT001, FBT002
-        """Start a full check of the ledger that repairs any damage, and return at once.
+    async def repair_ledger(
+        self,
+        rebuild: bool = False,  # noqa: FBT001, FBT002 - a field of the API request
+        found: Annotated[str, SchemaOf(LedgerCondition)] = "ok",
+    ) -> LedgerStatus:
+        """Start a check of the whole ledger that repairs any damage, and respond immediately.
 
-        With `rebuild`, a ledger that could not be repaired in place is salvaged into a new file.
-        `found` is the state that the caller's own check found. It applies until this check ends.
+        Args:
+            rebuild: If true and the ledger is damaged, the node rebuilds the database file instead.
+                The API is unavailable meanwhile.
+            found: The state that your own check of the file found. The node reports that state until
+                its own check has ended.
         """
         from passby.ledger.damage_scan import LedgerState
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TypedDict
 
+from passby.node.api.ledger_types import LedgerCondition
+
 
 class HomeFault(TypedDict):
     """An unreadable file in the data directory.
@@ -14,7 +16,7 @@ class HomeFault(TypedDict):
         held: a description of its contents for the user.
         means: how the node behaves without it.
         mend: the suggested fix.
-        since_ms: when it was moved aside, or None if it is still in place.
+        since_ms: when it was moved aside, or null if it is still in place.
     """
 
     file: str
@@ -26,7 +28,11 @@ class HomeFault(TypedDict):
 
 
 class HomeFaults(TypedDict):
-    """All unreadable files: those still in place, then those moved aside, oldest first."""
+    """The unreadable files in the data directory.
+
+    Attributes:
+        faults: the files that are still in place, then those moved aside, oldest first.
+    """
 
     faults: list[HomeFault]
 
@@ -36,14 +42,14 @@ class LedgerStatus(TypedDict):
 
     Attributes:
         state: "ok", "incomplete" if lost data is awaited from peers, or "damaged".
-        problems: descriptions of the first remaining problems.
+        problems: descriptions of up to 20 remaining problems.
         scanning: whether a full scan is running or due.
-        scanned_ms: when the last full scan ended, or None if none has since the start.
+        scanned_ms: when the last full scan ended, or null if none has since the start.
         repairs: the number of repairs since `started_ms`.
         started_ms: when the node last opened the ledger.
     """
 
-    state: str
+    state: LedgerCondition
     problems: list[str]
     scanning: bool
     scanned_ms: int | None

@@ -62,7 +62,11 @@ class DiscoveryFeature(NodeFeature):
 
     @route("POST /v1/discovery/search")
     async def search(self) -> DiscoveryProgress:
-        """Search for neighbours now, or as soon as the rate limit allows."""
+        """Search for neighbours now, or as soon as the rate limit allows.
+
+        Raises:
+            UsageError: public discovery is off.
+        """
         if self._wanted_bootstrap() is None:
             raise UsageError(
                 _("Public discovery is off."), "passby config set public_discovery true"

@@ -13,12 +13,19 @@ from typing import TYPE_CHECKING, Annotated, Final
 from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.invitations.responses import (
+    ExpiredInvitation,
+    InstallerJson,
+    InvitationJson,
+    JoinOptions,
+    RecommendedHost,
+    ValidInvitation,
+)
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.node.parsing.json_value import Json
 
 _ORIGIN: Final = re.compile(r"(?:https://)?([a-z0-9-]+(?:\.[a-z0-9-]+)+(?::[0-9]{1,5})?)(?:/\S*)?")
 
@@ -35,44 +42,54 @@ class InvitationsFeature(NodeFeature):
         self._guest_host_file = PrivateFile[str](node.home / "street-host.json", str, "")
 
     @route("GET /v1/invitation")
-    async def new(self) -> Json:
-        """Create a personal invite, with the URL of its page and a message to send with it.
-
-        `page` is null if the node has no web address that other devices can reach.
-        """
+    async def new(self) -> InvitationJson:
+        """Create an invitation for someone who has not installed passby yet."""
         from passby.node.home.tls_certificate import guests_origin
         from passby.node.trust.invite_link import Invite
 
         node = self._node
-        invitation = await node.people.new_invite()
-        token = Invite.parse(invitation["link"]).token
+        invite = await node.people.new_invite()
+        token = Invite.parse(invite["link"]).token
         assert token is not None
         # The guest gateway forwards to the local web UI, so both must be enabled.
         guest_origin = guests_origin(node.config()) if node.config().guests != "off" else None
         guest_origin = guest_origin if node.passes.address else None
         origin = guest_origin or node.passes.origin_outside()
         key = node.participant.joining.page_key(token)
-        invitation |= {
-            "page": origin and f"{origin}/hello/{node.participant.chains.author.hex()[:8]}/{key}",
+        page = origin and f"{origin}/hello/{node.participant.chains.author.hex()[:8]}/{key}"
+        options = await self._join_options()
+        return {
+            **invite,
+            "page": page,
             "takes_guests": guest_origin is not None,
-            **await self._join_options(),
+            **options,
+            "message": _invitation_text(invite["link"], page, options),
         }
-        return invitation | {"message": _invitation_text(invitation)}
 
     @route("GET /v1/invitation/{id}")
-    async def opened(self, id: str) -> Json:
-        """Return the invite whose page URL ends in `id`. `link` is null if used or expired."""
+    async def opened(self, id: str) -> ValidInvitation | ExpiredInvitation:
+        """Look up an invitation.
+
+        Args:
+            id: The last part of the URL that `GET /v1/invitation` returned in `page`.
+        """
         node = self._node.participant
         invite = node.joining.invite_by(id, node.location_privacy.topic, node.identity.name)
         if invite is None:
             return {"link": None}
-        return {"link": invite.link(), "name": invite.name, **await self._join_options()}
+        options = await self._join_options()
+        valid: ValidInvitation = {"link": invite.link(), "name": invite.name, **options}
+        return valid
 
     @route("POST /v1/invitation/street")
-    def name_street(self, address: Annotated[str, Meta(max_length=300)] = "") -> Json:
-        """Set the address of the guest-hosting node to which invitations refer newcomers.
+    def name_street(self, address: Annotated[str, Meta(max_length=300)] = "") -> RecommendedHost:
+        """Choose which community node your invitations recommend.
 
-        An empty address clears it.
+        An invited person who does not want to install passby can get an account on that node.
+
+        Args:
+            address: The HTTPS address of a community node that hosts guests. Omit it to clear the
+                setting.
         """
         normalised = address.strip().lower()
         parsed = _ORIGIN.fullmatch(normalised)
@@ -84,28 +101,31 @@ class InvitationsFeature(NodeFeature):
         self._guest_host_file.write(f"https://{parsed[1]}/come" if parsed else "")
         return {"street": self._guest_host_file.read() or None}
 
-    async def _join_options(self) -> Json:
-        packages = [package._asdict() for package in await self.packages.handed_out()]
+    async def _join_options(self) -> JoinOptions:
+        packages: list[InstallerJson] = [
+            {"name": name, "system": system, "size": size, "sha256": sha256}
+            for name, system, size, sha256 in await self.packages.handed_out()
+        ]
         return {"street": self._guest_host_file.read() or None, "packages": packages}
 
 
-def _invitation_text(invitation: Json) -> str:
+def _invitation_text(link: str, page: str | None, options: JoinOptions) -> str:
     """Return the text to send with an invite, written for someone who does not know passby."""
     lines = [_("We have a market in our street, passby: we lend, give and sell each other things.")]
-    if invitation["page"]:
+    if page:
         # Browsers never send the fragment to the server, and any passby version finds its link
         # there.
-        lines += [_("Have a look, and come in:"), f"{invitation['page']}#{invitation['link']}"]
+        lines += [_("Have a look, and come in:"), f"{page}#{link}"]
     else:
-        if invitation["street"]:
-            lines += [_("Begin in your browser, with nothing to install:"), invitation["street"]]
+        if options["street"]:
+            lines += [_("Begin in your browser, with nothing to install:"), options["street"]]
         lines += [
             _("For your own computer I give you passby itself."),
             _("Then paste this under “I have a link from a neighbour”:"),
-            invitation["link"],
+            link,
         ]
     lines += [
         _("The checksum (SHA-256) of {name}: {sha256}", **package)
-        for package in invitation["packages"]
+        for package in options["packages"]
     ]
     return "\n".join(lines)

@@ -6,13 +6,13 @@ from collections import Counter
 from typing import TYPE_CHECKING, Literal
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.mailbox.responses import Mailboxes
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import use_catalogue
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.node.features.mailbox.responses import Mailboxes
     from passby.node.participant import Participant
 
 
@@ -47,15 +47,16 @@ class MailboxFeature(NodeFeature):
 
     @route("GET /v1/mailbox")
     async def show(self) -> Mailboxes:
-        """Show who holds your mail, and whose mail your node holds."""
+        """Show which node stores your messages, and whose messages your node stores."""
         return self._status()
 
     @route("POST /v1/mailbox/use")
     async def use(self, at: str = "") -> Mailboxes:
-        """Use another node as this device's mailbox, or stop using one if `at` is empty.
+        """Choose the node that stores your messages while you are offline.
 
-        A mailbox stores messages while this device is offline. `at` is an invite, a multiaddr, or
-        the name or peer id of a connected peer.
+        Args:
+            at: An invite link, a multiaddr, or the name or peer id of a connected peer. With an
+                empty value, you stop using a mailbox.
 
         Raises:
             RefusedError: that node is unreachable or does not run a mailbox for this device.
@@ -70,11 +71,12 @@ class MailboxFeature(NodeFeature):
     async def serve(
         self, whom: Literal["nobody", "vouched"] = "vouched", author: str | None = None
     ) -> Mailboxes:
-        """Choose for which devices this node stores messages while they are offline.
+        """Choose the people whose messages your node stores while they are offline.
 
-        The mailbox can serve nobody, the whole web of trust, or only an allowlist of devices. If
-        `author` is given, `whom` is ignored. That device is added to the allowlist, and the rest of
-        the web of trust is no longer served.
+        Args:
+            whom: `vouched` serves everyone in your web of trust, and `nobody` stops serving.
+            author: The key or name of a person to add to the allowlist. The node then serves only
+                the allowlist, and ignores `whom`.
 
         Raises:
             RefusedError: `author` is unknown or ambiguous, or too many devices are served.

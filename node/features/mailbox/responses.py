@@ -6,7 +6,14 @@ from typing import Literal, TypedDict
 
 
 class OwnMailbox(TypedDict):
-    """Status of the mailbox that this device uses. `note` explains why it is unreachable."""
+    """The node that stores your messages while you are offline.
+
+    Attributes:
+        peer, addresses: The mailbox's peer id and addresses.
+        connected: True if your node is connected to the mailbox.
+        fetched: The number of messages fetched since your node started.
+        note: The reason why your node cannot reach the mailbox, or an empty string.
+    """
 
     peer: str
     addresses: list[str]
@@ -16,7 +23,13 @@ class OwnMailbox(TypedDict):
 
 
 class HeldFor(TypedDict):
-    """The number and total size of the messages that this node stores for one device."""
+    """The messages that this node stores for one device.
+
+    Attributes:
+        author, name: The recipient's key, and their name or null.
+        messages, bytes: The number and total size of the stored messages.
+        served: True if your node currently acts as this recipient's mailbox.
+    """
 
     author: str
     name: str | None
@@ -26,7 +39,14 @@ class HeldFor(TypedDict):
 
 
 class Mailboxes(TypedDict):
-    """The mailbox that this device uses, and the devices for which this node runs one."""
+    """Your mailbox settings. A mailbox stores encrypted messages for someone who is offline.
+
+    Attributes:
+        uses: The node that acts as your mailbox, or null.
+        serves: The people for whom your node acts as a mailbox: `nobody`, `vouched` (everyone in
+            your web of trust) or `named` (only those on your allowlist).
+        held: The messages that your node stores for other people, per recipient.
+    """
 
     uses: OwnMailbox | None
     serves: Literal["nobody", "named", "vouched"]

@@ -6,23 +6,35 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, TypedDict
 
 from msgspec import Meta
 
 from passby.node.api.admin import shown_pass
+from passby.node.api.admin_types import BrowserSessionJson
 from passby.node.feature import NodeFeature, route
 from passby.node.features.push.alerts import alerts_in
 from passby.node.features.push.ntfy import NtfySender
 from passby.node.features.push.subscriptions import PushAddress, PushSender
 from passby.node.home.data_directory import Home
 from passby.node.notifications.notifier import NotificationChannel
-from passby.node.parsing.json_value import Json
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.notifications.notifier import Notifier
+
+
+class PushStatus(TypedDict):
+    """The node's Web Push key and subscribers.
+
+    Attributes:
+        key: The VAPID public key that identifies this node in a browser's push subscription.
+        told: The session ids of the browsers that receive push notifications.
+    """
+
+    key: str
+    told: list[str]
 
 
 class PushFeature(NodeFeature):
@@ -59,8 +71,8 @@ class PushFeature(NodeFeature):
         return ntfy
 
     @route("GET /v1/phones")
-    async def show(self) -> Json:
-        """Return this node's VAPID public key, and the ids of the sessions that get Web Push."""
+    async def show(self) -> PushStatus:
+        """Return the node's public key for Web Push, and the browsers that have subscribed."""
         session_ids = [
             phone.holder for phone in self._phones.all() if self._phones.can_tell(phone.address)
         ]
@@ -72,8 +84,14 @@ class PushFeature(NodeFeature):
         id: str,
         address: PushAddress | None = None,
         language: Annotated[str, Meta(max_length=35)] = "en",
-    ) -> Json:
-        """Subscribe a browser session to Web Push, or unsubscribe it if `address` is null."""
+    ) -> BrowserSessionJson:
+        """Subscribe a signed-in browser to push notifications, or unsubscribe it.
+
+        Args:
+            id: The id of the browser's session.
+            address: The browser's `PushSubscription`. Omit it to unsubscribe.
+            language: The language of the notifications.
+        """
         browser_session = self._sessions.find(id)
         if address is None:
             self._phones.forget(browser_session.id)

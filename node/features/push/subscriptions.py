@@ -145,7 +145,11 @@ _SECRET_BYTES: Final = 16
 
 
 class BrowserKeys(msgspec.Struct, frozen=True):
-    """The encryption keys of a Web Push subscription, in base64url (RFC 8291, section 2)."""
+    """The encryption keys of a Web Push subscription (RFC 8291, section 2).
+
+    Attributes:
+        p256dh, auth: The browser's public key and authentication secret, in base64url.
+    """
 
     p256dh: _Key
     auth: _Key
@@ -155,6 +159,10 @@ class PushAddress(msgspec.Struct, frozen=True):
     """A browser's Web Push subscription.
 
     See https://www.w3.org/TR/push-api/#dom-pushsubscriptionjson.
+
+    Attributes:
+        endpoint: The URL of the browser's push service.
+        keys: The subscription's encryption keys.
     """
 
     endpoint: Annotated[str, Meta(max_length=PUSH_ENDPOINT_MAX)]

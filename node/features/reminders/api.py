@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import secrets
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 
 import msgspec
 from msgspec import Meta
@@ -22,10 +22,31 @@ if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.clock import Clock
     from passby.node.notifications.notice_store import NoticeStore
-    from passby.node.parsing.json_value import Json
 
 
 _ReminderText = Annotated[str, Meta(min_length=1, max_length=200)]
+
+
+class ReminderJson(TypedDict):
+    """A reminder. It stays on your node.
+
+    Attributes:
+        id, text, at_ms: The reminder's id, text and due time.
+    """
+
+    id: str
+    text: str
+    at_ms: int
+
+
+class ReminderList(TypedDict):
+    """Your upcoming reminders.
+
+    Attributes:
+        reminders: The reminders, soonest first.
+    """
+
+    reminders: list[ReminderJson]
 
 
 class RemindersFeature(NodeFeature):
@@ -39,17 +60,24 @@ class RemindersFeature(NodeFeature):
         node.tasks["the reminders"] = self._reminders.run
 
     @route("GET /v1/reminders")
-    async def every(self) -> Json:
+    async def every(self) -> ReminderList:
         """Return the pending reminders, soonest first."""
         return {"reminders": [reminder.shown() for reminder in self._reminders.held()]}
 
     @route("POST /v1/reminders")
-    async def add(self, text: _ReminderText, at_ms: int) -> Json:
-        """Schedule a notification with `text` for the time `at_ms`, in Unix milliseconds."""
+    async def add(self, text: _ReminderText, at_ms: int) -> ReminderJson:
+        """Create a reminder, which the node delivers as a notification.
+
+        You can have up to 200 pending reminders.
+
+        Args:
+            text: The text of the notification.
+            at_ms: When to deliver it. This must be in the future.
+        """
         return self._reminders.add(text, at_ms).shown()
 
     @route("POST /v1/reminders/{id}/drop")
-    async def drop(self, id: str) -> Json:
+    async def drop(self, id: str) -> ReminderJson:
         """Delete a pending reminder and return it."""
         return self._reminders.drop(id).shown()
 
@@ -67,7 +95,7 @@ class Reminder(msgspec.Struct, frozen=True):
     text: str
     at_ms: int
 
-    def shown(self) -> Json:
+    def shown(self) -> ReminderJson:
         return {"id": self.id, "text": self.text, "at_ms": self.at_ms}
 
 
