@@ -124,6 +124,22 @@ class LotJson(PublishedTerms, Authored):
     thing: str | None
 
 
+class OfferTerms(TypedDict):
+    """The fields of a `LotJson` that a user agrees to when they propose a trade."""
+
+    id: str
+    name: str | None
+    text: str | None
+    unit: str
+    remaining: int
+    price: PriceJson
+    window: WindowJson | None
+    lent_s: int | None
+    cell: str
+    carry_to: str | None
+    at_ms: int
+
+
 class OwnLotStatus(TypedDict):
     """The state of one of your listings, for example after you have edited or paused it.
 

@@ -10,12 +10,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from passby.node.api.listing_types import LotJson
+    from passby.node.api.listing_types import OfferTerms
     from passby.node.api.trade_types import LegJson, TradeJson
     from passby.node.trade.json_types import SeenTerms
 
 
-def seen_in_lot(lot: LotJson, amount: int, at_ms: int) -> list[SeenTerms]:
+def seen_in_lot(lot: OfferTerms, amount: int, at_ms: int) -> list[SeenTerms]:
     """Return a snapshot of the terms that the user was shown for a quantity of an offer.
 
     Clients send it as `seen`, so that the node can detect that the terms have changed since.

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.deposit import deposit_of
@@ -39,6 +40,9 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
+    from passby.node.api.listing_types import LotJson, SwapJson
+    from passby.node.api.message_types import MessageJson
+    from passby.node.api.trade_types import PartFields
     from passby.node.parsing.amounts import TypedAmount
     from passby.node.parsing.prices import TypedPrice
 
@@ -179,12 +183,12 @@ def _is_title(session: Session, words: tuple[str, ...]) -> bool:
 
     if not can_be_done(session, "take", words):
         return False
-    offers = session.get("/v1/which", **{"for": "take"}, words=" ".join(words))["found"]
+    offers = api.resolve_name(session, **{"for_": "take"}, words=" ".join(words))["found"]
     typed = set(telling_words(" ".join(words)))
     return any(typed <= set(telling_words(offer["name"])) for offer in offers)
 
 
-def _quantity_of(lot: dict[str, Any], typed: TypedAmount) -> int:
+def _quantity_of(lot: LotJson, typed: TypedAmount) -> int:
     """Convert a typed amount to the listing's unit. The "6 ft" of a "6 ft ladder" is one piece."""
     if lot["unit"] == Unit.PIECE and typed.unit is not Unit.PIECE:
         from passby.node.nlu.measured_amounts import is_size_in
@@ -205,7 +209,7 @@ def _time_expression(words: tuple[str, ...]) -> str | None:
     return next((" ".join(tokens[start:end]) for start, end in times_in(tokens)), None)
 
 
-def _check_loan_period(session: Session, lot: dict[str, Any], text: str | None) -> bool:
+def _check_loan_period(session: Session, lot: LotJson, text: str | None) -> bool:
     """Print advice if the dates in `text` differ from the loan period of the offer `lot`.
 
     Returns:
@@ -293,9 +297,9 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
     Raises:
         UsageError: there is no open quote, or there are several.
     """
-    quotes: list[dict[str, Any]] = []
+    quotes: list[MessageJson] = []
     with suppress(LocalError):  # if the node is down, still report the missing argument
-        quotes = session.get("/v1/quotes")["quotes"]
+        quotes = api.list_quotes(session)["quotes"]
     if not quotes:
         raise UsageError(
             "Something is missing behind the command.",
@@ -342,10 +346,10 @@ def _lot(
         RefusedError: nothing matches, or `is_lent` is true and the text search finds only offers
             that are not loans.
     """
-    offers: list[dict[str, Any]] = []
+    offers: list[LotJson] = []
     if (is_lent or not is_sure) and not is_id(words[0]):
         query = {"side": "offer", "own": 0, "text": " ".join(words)}
-        offers = session.get("/v1/book", **query)["lots"]
+        offers = api.search(session, **query)["lots"]
     if is_lent and offers:
         for_sale, offers = offers[0], [offer for offer in offers if offer["lent_s"]]
         if not offers:
@@ -358,7 +362,7 @@ def _lot(
             offers = []
     if not offers:
         try:
-            offers = [session.get(f"/v1/lots/{which(session, 'take', words)}")]
+            offers = [api.get_lot(session, which(session, "take", words))]
         except LocalError as error:
             query = {"side": "offer", "own": 0, "limit": 2}
             offers = found_otherwise(session, " ".join(words), query)
@@ -380,7 +384,7 @@ def _lot(
     return offers[0]
 
 
-def _capped_amount(session: Session, lot: dict[str, Any], quantity: int | None) -> int | None:
+def _capped_amount(session: Session, lot: LotJson, quantity: int | None) -> int | None:
     """Cap the requested amount at the offer's per-person and per-day limits.
 
     An amount of None means the whole remaining stock. Prints a note if the amount is reduced.
@@ -398,7 +402,7 @@ def _capped_amount(session: Session, lot: dict[str, Any], quantity: int | None) 
     return int(limit)
 
 
-def _typed_total(price: TypedPrice, lot: dict[str, Any], quantity: int | None) -> int:
+def _typed_total(price: TypedPrice, lot: LotJson, quantity: int | None) -> int:
     """Return the total, in minor units, that the user's typed price implies for an amount.
 
     A per-unit price is multiplied by the amount, where None means the whole remaining stock.
@@ -407,7 +411,7 @@ def _typed_total(price: TypedPrice, lot: dict[str, Any], quantity: int | None) -
     return price.minor * (amount if price.per not in {None, "all"} else 1)
 
 
-def _asked(lot: dict[str, Any], quantity: int | None) -> int:
+def _asked(lot: LotJson, quantity: int | None) -> int:
     """Return the current asking price, in minor units, for an amount of an offer.
 
     The price is pro rata and rounded up. An amount of None means the whole remaining stock.
@@ -420,7 +424,7 @@ def _asked(lot: dict[str, Any], quantity: int | None) -> int:
     )
 
 
-def _answered(session: Session, lot: dict[str, Any], quantity: int | None) -> dict[str, Any] | None:
+def _answered(session: Session, lot: LotJson, quantity: int | None) -> MessageJson | None:
     """Return the seller's open price quote for this offer and amount, or None if there is none.
 
     A quote takes precedence over the listed price. An amount of None matches a quote for any
@@ -429,7 +433,7 @@ def _answered(session: Session, lot: dict[str, Any], quantity: int | None) -> di
     Raises:
         RefusedError: there is no quote and the offer is available only as a swap.
     """
-    quotes: list[dict[str, Any]] = session.get("/v1/quotes")["quotes"]
+    quotes: list[MessageJson] = api.list_quotes(session)["quotes"]
     for quote in quotes:
         if quote["lot"] == lot["id"] and quantity in {None, quote["amount"]}:
             return quote
@@ -443,9 +447,9 @@ def _answered(session: Session, lot: dict[str, Any], quantity: int | None) -> di
 
 def _asking(
     session: Session,
-    lot: dict[str, Any],
+    lot: LotJson,
     quantity: int | None,
-    quote: dict[str, Any] | None,
+    quote: MessageJson | None,
     text: str | None,
 ) -> str:
     """Return the `passby propose` command for this purchase, with `text` as its message."""
@@ -459,7 +463,7 @@ def _asking(
     return taking(session, lot, amount + text_argument, quantity)
 
 
-def _line(lot: dict[str, Any]) -> str:
+def _line(lot: LotJson) -> str:
     quantity = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
     return _(
         "{what}, {price}, from {who}, {distance} away",
@@ -545,11 +549,11 @@ def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) ->
     from passby.node.parsing.amounts import show_amount
 
     words = " ".join(theirs.words)
-    category = session.post("/v1/understand", {"words": words, "side": "request"})["category"]
+    category = api.parse_listing(session, {"words": words, "side": "request"})["category"]
     if category is None or can_be_done(session, "offer", mine.words):
         return False
     if can_be_done(session, "take", theirs.words):
-        words = session.get(f"/v1/lots/{which(session, 'take', theirs.words)}")["name"]
+        words = api.get_lot(session, which(session, "take", theirs.words))["name"]
     quantity = "1 piece" if theirs.amount is None else formatting.amount(*theirs.amount[:2])
     swap, amount = (f"{quantity} of {category}",), mine.amount and show_amount(mine.amount)
     run_instead(session, offer_command, name=mine.words, amount=amount, swap=swap, text=words)
@@ -574,20 +578,20 @@ def _resolve_swap(
             raise error from None
 
 
-def _swap_part(session: Session, purpose: str, deal: TypedDeal) -> dict[str, Any]:
-    lot: dict[str, Any] = {"lot": which(session, purpose, deal.words)}
+def _swap_part(session: Session, purpose: str, deal: TypedDeal) -> PartFields:
+    lot: PartFields = {"lot": which(session, purpose, deal.words)}
     if deal.amount is not None:
         lot |= {"amount": deal.amount.value, "unit": deal.amount.unit.value}
     return lot
 
 
-def _suggested_swap(session: Session, own_id: str, other_id: str) -> dict[str, Any] | None:
+def _suggested_swap(session: Session, own_id: str, other_id: str) -> SwapJson | None:
     """Return the node's suggested swap between two offers, with its amounts, or None.
 
     The arguments are ids or id prefixes of the user's offer and the other person's offer.
     """
-    for swap in session.get("/v1/swaps")["swaps"]:
+    for swap in api.list_swaps(session)["swaps"]:
         if swap["own"]["id"].startswith(own_id) and swap["other"]["id"].startswith(other_id):
-            suggestion: dict[str, Any] = swap
+            suggestion: SwapJson = swap
             return suggestion
     return None

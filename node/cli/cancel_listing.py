@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli.framework import Session, run_instead
 from passby.node.cli.resolve_names import is_named, thing_in
 from passby.node.parsing.ids import is_id
@@ -11,6 +12,8 @@ from passby.protocol.errors import Exit, LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from passby.node.api.parsing_types import NameMatches
 
 
 def cancel_listing(session: Session, words: Sequence[str], *, yes: bool) -> bool:
@@ -46,11 +49,11 @@ def cancel_listing(session: Session, words: Sequence[str], *, yes: bool) -> bool
     return True
 
 
-def _lookup(session: Session, purpose: str, tokens: list[str]) -> dict[str, Any] | None:
+def _lookup(session: Session, purpose: str, tokens: list[str]) -> NameMatches | None:
     """Return the `GET /v1/which` response for the name at the start of `tokens`, or None."""
     query = {"for": purpose, "words": " ".join(tokens), "name_max": len(tokens)}
     try:
-        return dict(session.get("/v1/which", **query))
+        return dict(api.resolve_name(session, **query))
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise

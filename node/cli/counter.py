@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean, command
 from passby.node.cli.option_parsers import (
@@ -24,6 +25,8 @@ from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from passby.node.api.message_types import MessageJson
 
 _FILLER_WORDS: Final = frozenset({"offer", "bid", "with", "at", "for", "on", "to", "mit"})
 """Words that name nothing, as in "counter offer 25" and "counter Bo with 25"."""
@@ -99,7 +102,7 @@ def counter_command(
         send_price(session, "bids", {**body, "currency": typed.currency})
 
 
-def _message_to_answer(session: Session, words: Sequence[str]) -> dict[str, Any]:
+def _message_to_answer(session: Session, words: Sequence[str]) -> MessageJson:
     """Return the received bid or quote that `words` name by id, listing or sender.
 
     Raises:
@@ -108,7 +111,7 @@ def _message_to_answer(session: Session, words: Sequence[str]) -> dict[str, Any]
     """
     from passby.node.api.fuzzy_name_matching import Candidate, known, named_by, telling_words
 
-    response = session.get("/v1/quotes")
+    response = api.list_quotes(session)
     received = sorted([*response["bids"], *response["quotes"]], key=lambda price: price["at_ms"])
     # Only each person's latest price for a listing is still current.
     messages = list({(price["other"], _lot_id(price)): price for price in received}.values())
@@ -142,7 +145,7 @@ def _message_to_answer(session: Session, words: Sequence[str]) -> dict[str, Any]
         raise RefusedError(
             _("Nothing here is called “{text}”.", text=clean(" ".join(words))), known(candidates)
         )
-    unanswered: dict[str, dict[str, Any]] = {
+    unanswered: dict[str, MessageJson] = {
         price["id"]: price for price in messages if not price.get("answered")
     } or {price["id"]: price for price in messages}
     if len(unanswered) == 1 and not is_guess:
@@ -154,9 +157,9 @@ def _message_to_answer(session: Session, words: Sequence[str]) -> dict[str, Any]
     return unanswered[chosen(session, prompt, words)["id"]]
 
 
-def _lot_id(message: dict[str, Any]) -> str:
+def _lot_id(message: MessageJson) -> str:
     return str(message["about"] if message["kind"] == "bid" else message["lot"])
 
 
-def _sender(message: dict[str, Any]) -> str:
+def _sender(message: MessageJson) -> str:
     return formatting.who(message["other_name"], message["other"])

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 from passby.node.cli.framework import Session, clean
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.listing_types import LotJson
+    from passby.node.api.trade_types import LegJson, TradeJson
 
 _WORD: Final = r"\b(?:deposit|kaution|pfand|borg|caution|fianza)\b"
 _NUMBER: Final = r"[0-9]+(?:[.,][0-9]+){0,3}"
@@ -18,13 +22,13 @@ _DEPOSIT: Final = re.compile(
 )
 
 
-def deposit_of(lot: dict[str, Any]) -> str:
+def deposit_of(lot: LotJson) -> str:
     """Return the deposit as the lender wrote it, such as "20.00 EUR", or "" if there is none."""
     match = _DEPOSIT.search(lot["text"] or "") if lot["lent_s"] else None
     return clean(match[1] or match[2]) if match else ""
 
 
-def deposit_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
+def deposit_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     """Return a labelled line for each loan in a trade that has a deposit, saying when it is due."""
     facts = []
     for leg in trade["legs"]:
@@ -40,7 +44,7 @@ def deposit_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, st
     return facts
 
 
-def _due_text(leg: dict[str, Any], money: str) -> str:
+def _due_text(leg: LegJson, money: str) -> str:
     if leg["returned"]:
         return _("{money}, to be paid back now that the item is returned", money=money)
     if leg["handed_over"]:

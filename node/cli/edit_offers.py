@@ -11,10 +11,11 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import ALIASES, no_command
 from passby.node.cli.file_arguments import photo_option, taken_photos
@@ -55,6 +56,10 @@ from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from passby.node.api.listing_types import LotJson, OwnLotStatus
+    from passby.node.parsing.listing_types import ListingJson
 
 
 @command(
@@ -120,7 +125,7 @@ def edit_command(
         offer_as_said(session, lot)
         return
     target = thing_in(session, "own", lot)
-    listing = session.get(f"/v1/lots/{target.id}")
+    listing = api.get_lot(session, target.id)
     new_price = {}
     if percent is not None or is_increase(target.rest):
         if given["price"] or given["unit_price"] or given["price_by"]:
@@ -141,10 +146,10 @@ def edit_command(
         )
     response: dict[str, Any] = {}
     if changes:
-        response = session.post(f"/v1/lots/{target.id}/edit", {"changes": changes})
+        response = api.edit_lot(session, target.id, changes=changes)
     if update.every_s:
-        response = session.post(f"/v1/lots/{target.id}/repeat", {"every_s": update.every_s})
-    session.out(response, lambda: [changed_line(listing, session.get(f"/v1/lots/{target.id}"))])
+        response = api.repeat_lot(session, target.id, every_s=update.every_s)
+    session.out(response, lambda: [changed_line(listing, api.get_lot(session, target.id))])
 
 
 _MODAL_CAN = re.compile(r"(?i)\b(?:i|we|you) can\b")
@@ -273,7 +278,7 @@ def _pause_or_resume(
             _("Say which offer, or {step} --all.", step=step), "`passby book --own` lists them."
         )
     if step == "resume" and not lot and not every:
-        paused = session.get("/v1/book", own=1, limit=1000)["paused"]
+        paused = api.search(session, own=True, limit=1000)["paused"]
         # Several offers with the same pause end were probably paused together, so resume them all.
         every = len(paused) > 1 and len({offer["paused_until_ms"] for offer in paused}) == 1
     if not every:
@@ -283,7 +288,7 @@ def _pause_or_resume(
     if session.is_unseen:
         agree(f"{of_all_offers(step, body)}?", default=True)
     results = [result for hook in command_hooks(step) for result in hook(session, body)]
-    own_book = session.get("/v1/book", own=1, limit=1000)
+    own_book = api.search(session, own=True, limit=1000)
     if step == "pause":
         # Also extend existing pauses that would end earlier than this one.
         ends_ms = body.get("until_ms", 0)
@@ -317,7 +322,7 @@ def repeat_command(
             "Say how often it comes again.", 'For instance --every "1 week"; or --stop'
         )
     every_s = None if every is None else interval_option(every)
-    response = session.post(f"/v1/lots/{which(session, 'offer', lot)}/repeat", {"every_s": every_s})
+    response = api.repeat_lot(session, which(session, "offer", lot), every_s=every_s)
     schedule = (
         _("Comes again by itself every {span}", span=formatting.every(every_s))
         if every_s
@@ -326,9 +331,9 @@ def repeat_command(
     session.out(response, lambda: [f"{schedule}. {_shown(session, response)}"])
 
 
-def _shown(session: Session, response: dict[str, Any]) -> str:
+def _shown(session: Session, response: OwnLotStatus) -> str:
     """Return a one-line summary of a listing after a pause, resume or repeat request."""
-    lot = session.get(f"/v1/lots/{response['id']}")
+    lot = api.get_lot(session, response["id"])
     ends = _(", ends {until}", until=formatting.until(lot["until_ms"])) if lot["until_ms"] else ""
     from_ms, until_ms = response["paused_from_ms"], response["paused_until_ms"]
     omit_amount = response["paused"] or is_single(lot)
@@ -352,7 +357,7 @@ def _pause_label(from_ms: int | None, until_ms: int | None) -> str:
     return _("Paused until {end}", end=formatting.hour(until_ms)) if until_ms else _("Paused")
 
 
-def _changes(session: Session, lot: dict[str, Any], options: dict[str, Any]) -> dict[str, Any]:
+def _changes(session: Session, lot: LotJson, options: dict[str, Any]) -> dict[str, Any]:
     """Convert the options of `passby edit` into the `changes` object of the API's edit request."""
     remaining = TypedAmount(lot["remaining"] or 1, Unit(lot["unit"]))
     changes = typed_fields(session, options, remaining)
@@ -371,7 +376,7 @@ def _changes(session: Session, lot: dict[str, Any], options: dict[str, Any]) -> 
     return changes
 
 
-def _price(session: Session, lot: dict[str, Any], amount: TypedAmount, text: str) -> dict[str, Any]:
+def _price(session: Session, lot: LotJson, amount: TypedAmount, text: str) -> dict[str, Any]:
     zone, currency = local_zone(), lot["currency"]
     terms = parse_terms(
         text, amount, formatting.now_ms(), zone, currency, measure_of(session, None)
@@ -412,14 +417,14 @@ def offer_again(session: Session, words: tuple[str, ...]) -> bool:
             _("To free it first: {line}", line=session.line(f"cancel {formatting.short(trade)}")),
         )
     if can_be_done(session, "offer", words):
-        lot = session.get(f"/v1/lots/{which(session, 'offer', words)}")
+        lot = api.get_lot(session, which(session, "offer", words))
         session.out(lot, lambda: [_("That is on offer already: {what}.", what=_told(lot))])
         return True
     previous_offer = _before(session, " ".join(words))
     if previous_offer is None:
         return False
-    (result,) = session.post("/v1/lots", {"lots": [previous_offer]})["results"]
-    lot = session.get(f"/v1/lots/{result['id']}")
+    (result,) = api.publish(session, {"lots": [previous_offer]})["results"]
+    lot = api.get_lot(session, result["id"])
     example_change = _("10% cheaper") if lot["total_minor"] else _("one week longer")
     line = session.line(f"edit {formatting.short(lot['id'])} {example_change}")
     session.out(
@@ -432,7 +437,7 @@ def offer_again(session: Session, words: tuple[str, ...]) -> bool:
     return True
 
 
-def _before(session: Session, text: str) -> dict[str, Any] | None:
+def _before(session: Session, text: str) -> ListingJson | None:
     """Return the user's latest offer named `text`, in the format of `POST /v1/lots`.
 
     Returns None unless one of the last `_PAGE` ledger entries is an offer that clearly matches.
@@ -467,7 +472,7 @@ _OPENED: Final = 3
 """Index of the offer's initial quantity in the `stock` array of a ledger entry."""
 
 
-def _told(lot: dict[str, Any]) -> str:
+def _told(lot: ListingJson) -> str:
     quantity = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
     return f"{clean(named(lot))}{quantity}, {price_of(lot)}"
 
@@ -574,7 +579,7 @@ def is_ad(session: Session, words: Sequence[str]) -> bool:
     request fails.
     """
     try:
-        response = session.post("/v1/understand", {"words": " ".join(words)})
+        response = api.parse_listing(session, {"words": " ".join(words)})
     except LocalError:
         return False
     return response.get("known") is not False  # None means ambiguous: the user is asked later

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
@@ -18,6 +18,9 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from datetime import datetime
+
+    from passby.node.api.listing_types import WayJson
+    from passby.node.parsing.listing_types import PriceJson
 
 PREFIX_MIN: Final = 6
 """Minimum number of hex digits that the user must type to abbreviate an id."""
@@ -80,7 +83,7 @@ def typed_money(minor: int, currency: str) -> str:
         return money(minor, currency)
 
 
-def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
+def price(terms: PriceJson, unit: str, *, is_single: bool = False) -> str:
     """Format a listing's price terms, such as "4.00 EUR per 946 ml", "2.00 EUR each" or "free".
 
     A price that changes over time is shown at its current value, followed by its final value if
@@ -114,7 +117,7 @@ def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
     ) + final_price
 
 
-def _priced_amount(terms: dict[str, Any], unit: str) -> str:
+def _priced_amount(terms: PriceJson, unit: str) -> str:
     from passby.node.parsing.amounts import TypedAmount
     from passby.protocol.units import Unit
 
@@ -239,7 +242,7 @@ def place(cell: str) -> str:
     return place_near(parse_cell(cell)) or f"{latitude:.3f},{longitude:.3f}"
 
 
-def way(told: dict[str, Any] | None) -> str:
+def way(told: WayJson | None) -> str:
     """Format a ride's route and departure time as a suffix for a listing's name.
 
     An example is ": Haarlem to Utrecht, from 08:00". `told` is the route, from the `way` field of a

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli.edit_offers import pause_command, resume_command
 from passby.node.cli.framework import Session, command, run_instead
 from passby.node.cli.peers import block_command, unblock_command
@@ -15,6 +16,8 @@ from passby.protocol.text_folding import folded
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from passby.node.api.parsing_types import NameMatch
 
 
 @command("hide", "passby hide Cem", "passby hide ladder")
@@ -74,12 +77,12 @@ def _is_person(session: Session, words: Sequence[str], step: str) -> bool:
     )
 
 
-def _found(session: Session, purpose: str, words: Sequence[str]) -> dict[str, Any] | None:
+def _found(session: Session, purpose: str, words: Sequence[str]) -> NameMatch | None:
     try:
-        response = session.get("/v1/which", **{"for": purpose}, words=" ".join(words))
+        response = api.resolve_name(session, **{"for_": purpose}, words=" ".join(words))
     except LocalError as error:
         if error.exit_code == Exit.REFUSED:
             return None
         raise
-    candidate: dict[str, Any] = response["found"][0]
+    candidate: NameMatch = response["found"][0]
     return candidate

@@ -43,6 +43,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from passby.node.api.listing_types import LotJson
     from passby.node.cli.framework import Session
     from passby.node.market.expiry_price import Goods
     from passby.node.parsing.amounts import Measure, TypedAmount
@@ -604,7 +605,7 @@ class NewFacts(NamedTuple):
     every_s: int | None = None
 
 
-def read_news(session: Session, thing: NamedThing, lot: dict[str, Any]) -> NewFacts | None:
+def read_news(session: Session, thing: NamedThing, lot: LotJson) -> NewFacts | None:
     """Parse the words after a listing's name, `thing.rest`, into edits to the listing `lot`.
 
     Returns None if the words say that no stock is left.
@@ -631,7 +632,7 @@ def read_news(session: Session, thing: NamedThing, lot: dict[str, Any]) -> NewFa
     return NewFacts(changed_fields(change, place), change.every_s)
 
 
-def changed_line(before: dict[str, Any], now: dict[str, Any]) -> str:
+def changed_line(before: LotJson, now: LotJson) -> str:
     """Return a one-line summary of an edit to a listing, such as "jam, 4 pc instead of 6 pc"."""
     quantity = max(before["remaining"], now["remaining"]) or 1
     name, *new_fields = _told(now, quantity)
@@ -647,7 +648,7 @@ def changed_line(before: dict[str, Any], now: dict[str, Any]) -> str:
     return _("Now: {what}. ({id})", what=summary, id=formatting.short(now["id"]))
 
 
-def _told(lot: dict[str, Any], quantity: int) -> list[str]:
+def _told(lot: LotJson, quantity: int) -> list[str]:
     """Return the display strings of the listing fields that an edit summary compares, name first.
 
     The price is formatted as if `quantity` remained, so that both versions of the listing agree on

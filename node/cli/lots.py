@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import words_end
 from passby.node.cli.file_arguments import photo_option, taken_photos
@@ -39,6 +40,10 @@ from passby.node.home.shell_quoting import shell_text
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
+
+if TYPE_CHECKING:
+    from passby.node.api.listing_types import ClosedLot, MatchJson, PublishResult
+    from passby.node.api.trade_types import LegJson
 
 SHOWN_AT_ONCE = 3
 """Maximum number of matches shown after publishing a request. `passby matches` shows more."""
@@ -322,7 +327,7 @@ def close_if_sure(session: Session, lot: str) -> None:
         UsageError: the session is not interactive.
         Abort: the user declines.
     """
-    name = clean(session.get(f"/v1/lots/{lot}")["name"] or "?")
+    name = clean(api.get_lot(session, lot)["name"] or "?")
     question = _("Take “{name}” off the market for good?", name=name)
     if not has_yes():
         if not session.can_ask:
@@ -332,11 +337,11 @@ def close_if_sure(session: Session, lot: str) -> None:
 
 
 def _close(session: Session, lot: str) -> None:
-    response = session.post(f"/v1/lots/{lot}/close")
+    response = api.close_lot(session, lot)
     session.out(response, lambda: [_closed_message(response)])
 
 
-def _closed_message(response: dict[str, Any]) -> str:
+def _closed_message(response: ClosedLot) -> str:
     name = clean(response.get("name") or formatting.short(response["id"]))
     if response.get("side") == "request":
         return _("You no longer ask for “{name}”.", name=name)
@@ -381,7 +386,7 @@ def _post_each(session: Session, sentences: list[str], option_values: dict[str, 
     for sentence in listings:
         _ask_if_recalled(session, sentence.lot, option_values)
     confirm_listings(session, [(listing.lot, listing.every_s) for listing in listings])
-    results = session.post("/v1/lots", {"lots": [listing.lot for listing in listings]})["results"]
+    results = api.publish(session, {"lots": [listing.lot for listing in listings]})["results"]
     published = []
     for sentence, result in zip(listings, results, strict=True):
         if "error" in result:
@@ -389,9 +394,7 @@ def _post_each(session: Session, sentences: list[str], option_values: dict[str, 
         notes = {"notes": sentence.notes} if sentence.notes else {}
         published.append({**result, "lot": sentence.lot, **notes})
         if sentence.every_s:
-            published[-1] |= session.post(
-                f"/v1/lots/{result['id']}/repeat", {"every_s": sentence.every_s}
-            )
+            published[-1] |= api.repeat_lot(session, result["id"], every_s=sentence.every_s)
     session.out_each(
         published,
         lambda: [
@@ -466,20 +469,20 @@ def post_lot(
     confirm_listings(session, [(lot, every_s)])
     if more is not None:
         lot = {**more(), **lot}
-    (result,) = session.post("/v1/lots", {"lots": [lot]})["results"]
+    (result,) = api.publish(session, {"lots": [lot]})["results"]
     if "error" in result:
         error = result["error"]
         raise RefusedError(error["message"], error.get("hint") or "")
-    matches: list[dict[str, Any]] = []
+    matches: list[MatchJson] = []
     if side == "request":
-        matches = session.get("/v1/matches", lot=result["id"], limit=LOOKED_AT)["matches"]
+        matches = api.list_matches(session, lot=result["id"], limit=LOOKED_AT)["matches"]
     if matches and parsed.is_lent:
         for_sale = [match for match in matches if not match["offer"]["lent_s"]]
         matches = [match for match in matches if match["offer"]["lent_s"]]
         notes = (*notes, *([_for_sale_hint(session, for_sale)] if for_sale and not matches else ()))
     output = {**result, "lot": lot, **({"notes": notes} if notes else {})}
     if every_s:
-        output |= session.post(f"/v1/lots/{result['id']}/repeat", {"every_s": every_s})
+        output |= api.repeat_lot(session, result["id"], every_s=every_s)
     if side == "request":
         output["matches"] = matches[:SHOWN_AT_ONCE]
     session.out(output, lambda: _published_lines(session, lot, output))
@@ -492,7 +495,7 @@ def _ask_if_recalled(session: Session, lot: dict[str, Any], options: dict[str, A
             hook(session, lot)
 
 
-def _for_sale_hint(session: Session, matches: list[dict[str, Any]]) -> str:
+def _for_sale_hint(session: Session, matches: list[MatchJson]) -> str:
     """Return a hint to ask the seller for a loan, when all matching offers are for sale."""
     offer = matches[0]["offer"]
     return _(
@@ -511,7 +514,7 @@ def _example_edit(lot: dict[str, Any]) -> str:
     return _("10% cheaper") if has_price else _("one week longer")
 
 
-def _published_lines(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> list[str]:
+def _published_lines(session: Session, lot: dict[str, Any], result: PublishResult) -> list[str]:
     """Return lines that summarise a newly published listing, how to edit it, and its matches."""
     short_id, unit = formatting.short(result["id"]), lot["unit"]
     summary = said_of(lot, result.get("repeats_every_s"))
@@ -580,9 +583,9 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
         return
 
 
-def _borrowed_legs(session: Session) -> list[dict[str, Any]]:
+def _borrowed_legs(session: Session) -> list[LegJson]:
     """Return the items (legs) of open trades that the user has borrowed and not yet returned."""
-    trades = session.get("/v1/trades", state="open")["trades"]
+    trades = api.list_trades(session, state="open")["trades"]
     legs = [leg for trade in trades if trade["role"] == "taker" for leg in trade["legs"]]
     return [leg for leg in legs if leg["lent_s"] and leg["handed_over"] and not leg["returned"]]
 

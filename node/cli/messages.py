@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.option_parsers import price_in
@@ -23,6 +24,10 @@ from passby.node.parsing.ids import is_id
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
+
+if TYPE_CHECKING:
+    from passby.node.api.message_types import MessageJson, ThreadJson
+    from passby.node.api.trade_types import PaymentDetails
 
 _DELIVERY_LABELS: Final = {
     "waiting": " (on its way)",
@@ -47,7 +52,7 @@ def ask_command(session: Session, *, words: tuple[str, ...]) -> None:
     lot, text = spoken_of(session, "ask", words)
     if not text:
         raise UsageError(_("What do you want to know?"), "passby ask ladder how wide is it?")
-    thread = session.post("/v1/questions", {"lot": lot, "text": text})
+    thread = api.ask_question(session, lot=lot, text=text)
     session.out(thread, lambda: _thread_lines(thread))
 
 
@@ -59,13 +64,13 @@ def messages_command(session: Session, *, about: tuple[str, ...]) -> None:
     ABOUT is a person or a thing: then all that was said there is shown, and counts as read.
     """
     if not about:
-        response = session.get("/v1/threads")
+        response = api.list_threads(session)
         session.out(response, lambda: _list_lines(session, response["threads"]))
         return
-    thread = session.get(f"/v1/threads/{thread_named(session, about)}")
+    thread = api.get_thread(session, thread_named(session, about))
     session.out(thread, lambda: _thread_lines(thread))
     if thread["unread"]:
-        session.post(f"/v1/threads/{thread['id']}/read")
+        api.mark_read(session, thread["id"])
 
 
 @command(
@@ -86,9 +91,9 @@ def say_command(session: Session, *, words: tuple[str, ...], about: str | None =
     recipient, text = addressed(session, words)
     if len(recipient) == 1 and is_id(recipient[0]):
         id_prefix = session.identity(recipient[0])
-        threads = session.get("/v1/threads", text=id_prefix)["threads"]
+        threads = api.list_threads(session, text=id_prefix)["threads"]
         if not threads or (threads[0]["trade"] or "").startswith(id_prefix):
-            trade = session.post(f"/v1/trades/{id_prefix}/say", {"text": text})
+            trade = api.trade_step(session, id_prefix, "say", {"text": text})
             session.out(trade, lambda: talk_lines(trade["talk"]))
             return
     say_in(session, thread_named(session, recipient, text), text)
@@ -105,7 +110,7 @@ def say_about_listing(session: Session, words: tuple[str, ...], about: str | Non
     first, *rest = " ".join(words).split() or [""]
     person = folded(first.rstrip(",:"))
     if about is not None:
-        lot = session.get(f"/v1/lots/{which(session, 'ask', about)}")
+        lot = api.get_lot(session, which(session, "ask", about))
         lot_id, is_addressed = lot["id"], rest and folded(lot["author_name"] or "") == person
         text = " ".join(rest if is_addressed else words)
     else:
@@ -114,7 +119,7 @@ def say_about_listing(session: Session, words: tuple[str, ...], about: str | Non
             return False
         listings = [
             Candidate(lot["id"], "listing", lot["name"])
-            for lot in session.get("/v1/which", **{"for": "ask"}, words="")["found"]
+            for lot in api.resolve_name(session, **{"for_": "ask"}, words="")["found"]
             if folded(lot["who"]) == person
             # The last word of a name says what the item is: "grill" in "raclette grill".
             and mentioned(text, [Candidate("", "", " ".join(telling_words(lot["name"])[-1:]))])
@@ -123,14 +128,14 @@ def say_about_listing(session: Session, words: tuple[str, ...], about: str | Non
             return False
         threads = [
             Candidate(thread["id"], "thread", thread["name"] or "")
-            for thread in session.get("/v1/threads", text=" ")["threads"]
+            for thread in api.list_threads(session, text=" ")["threads"]
             if folded(thread["other_name"] or "") == person
         ]
         mentions = mentioned(text, [*listings, *threads])
         if len(mentions) != 1 or mentions[0].kind != "listing":
             return False
         lot_id = mentions[0].id
-    thread = session.post("/v1/questions", {"lot": lot_id, "text": text})
+    thread = api.ask_question(session, lot=lot_id, text=text)
     session.out(thread, lambda: _thread_lines(thread))
     return True
 
@@ -146,14 +151,14 @@ def _try_send_as_bid(session: Session, words: tuple[str, ...]) -> bool:
     parsed = price_in(session, rest)
     if parsed.price is None or parsed.rest or is_id(recipient):
         return False
-    threads = session.get("/v1/threads", text=recipient)["threads"]
+    threads = api.list_threads(session, text=recipient)["threads"]
     latest = max(threads, key=lambda thread: thread["last"]["at_ms"], default=None)
     if latest is not None and (latest["own"] or latest["trade"]):
         return False
     if latest is None and not can_be_done(session, "take", [recipient]):
         return False
     lot = latest["lot"] if latest else which(session, "take", [recipient])
-    if parsed.price.minor > (session.get(f"/v1/lots/{lot}")["total_minor"] or 0):
+    if parsed.price.minor > (api.get_lot(session, lot)["total_minor"] or 0):
         return False
     offer_price(session, lot, parsed.price.minor, parsed.price.currency, None, None)
     return True
@@ -173,7 +178,7 @@ def addressed(session: Session, words: tuple[str, ...]) -> tuple[tuple[str, ...]
     if tokens[1:] and is_id(tokens[0]):
         return (tokens[0],), " ".join(tokens[1:])
     # a blank query also finds threads without messages
-    threads = session.get("/v1/threads", text=" ")["threads"]
+    threads = api.list_threads(session, text=" ")["threads"]
     from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
     candidates = [
@@ -200,9 +205,9 @@ _LINKING_VERBS: Final = frozenset(
 
 def say_in(session: Session, thread: str, text: str) -> None:
     """Send a message in the chat thread with the id `thread`, mark it as read and print it."""
-    updated = session.post(f"/v1/threads/{thread}/say", {"text": text})
+    updated = api.send_message(session, thread, text=text)
     if updated["unread"]:  # replying marks the thread as read
-        updated = session.post(f"/v1/threads/{thread}/read")
+        updated = api.mark_read(session, thread)
     session.out(updated, lambda: _thread_lines(updated))
 
 
@@ -215,7 +220,7 @@ def thread_named(session: Session, words: tuple[str, ...], said: str = "") -> st
         UsageError: no thread matches, or the user must choose in a non-interactive session.
     """
     text = " ".join(words)
-    threads = session.get("/v1/threads", text=text or None)["threads"]
+    threads = api.list_threads(session, text=text or None)["threads"]
     if not threads:
         raise UsageError(
             (
@@ -231,7 +236,7 @@ def thread_named(session: Session, words: tuple[str, ...], said: str = "") -> st
 def chosen_thread(
     session: Session,
     question: str,
-    threads: list[dict[str, Any]],
+    threads: list[ThreadJson],
     words: tuple[str, ...],
     text: str = "",
 ) -> str:
@@ -274,7 +279,7 @@ def chosen_thread(
     return str(choices[0]["id"])
 
 
-def _list_lines(session: Session, threads: list[dict[str, Any]]) -> list[str]:
+def _list_lines(session: Session, threads: list[ThreadJson]) -> list[str]:
     if not threads:
         return [
             _(
@@ -298,7 +303,7 @@ def _list_lines(session: Session, threads: list[dict[str, Any]]) -> list[str]:
     ]
 
 
-def _thread_lines(thread: dict[str, Any]) -> list[str]:
+def _thread_lines(thread: ThreadJson) -> list[str]:
     other_name, subject = (
         formatting.who(thread["other_name"], thread["other"]),
         clean(thread["name"] or ""),
@@ -320,7 +325,7 @@ def _thread_lines(thread: dict[str, Any]) -> list[str]:
     return lines
 
 
-def talk_lines(talk: list[dict[str, Any]]) -> list[str]:
+def talk_lines(talk: list[MessageJson]) -> list[str]:
     """Format the messages of a thread or trade with their time, author and delivery state."""
     lines = []
     for message in talk:
@@ -335,7 +340,7 @@ def talk_lines(talk: list[dict[str, Any]]) -> list[str]:
     return lines
 
 
-def payment_lines(payments: list[dict[str, Any]]) -> list[str]:
+def payment_lines(payments: list[PaymentDetails]) -> list[str]:
     """Format payment instructions, on a terminal with any EPC QR code for banking apps."""
     lines = []
     for payment in payments:
@@ -368,7 +373,7 @@ def _qr_code(text: str) -> list[str]:
     return buffer.getvalue().splitlines()
 
 
-def _text(message: dict[str, Any]) -> str:
+def _text(message: MessageJson) -> str:
     match message["kind"]:
         case "place":
             return _("come to {text}", text=message["text"])

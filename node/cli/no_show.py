@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean
 from passby.node.cli.trade_state_text import seen
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.trade_types import LegJson, TradeJson
 
 _NOBODY_CAME: Final = re.compile(
     r"(?:because )?(?:nobody|no one|noone|they|he|she|niemand|keiner|er|sie)"
@@ -44,7 +48,7 @@ def tell_nobody_came(
     Raises:
         RefusedError: the trade has no pending handover.
     """
-    trade = session.get(f"/v1/trades/{trade_id}")
+    trade = api.get_trade(session, trade_id)
     (leg, *__), other = seen(trade)
     name = clean(leg["name"] or "?")
     if trade["state"] == "NO_SHOW":
@@ -61,7 +65,7 @@ def tell_nobody_came(
         _cancel_now(session, trade, yes=yes)
         return
     text = _("Nobody came for “{thing}”. Shall we find another day?", thing=name)
-    updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+    updated = api.trade_step(session, trade_id, "say", {"text": text})
     until = formatting.hour(trade["put_off_until_ms"] or leg["handover_until_ms"])
     short_id = formatting.short(trade_id)
     session.out(
@@ -83,7 +87,7 @@ def tell_nobody_came(
     )
 
 
-def _cancel_now(session: Session, trade: dict[str, Any], *, yes: bool) -> None:
+def _cancel_now(session: Session, trade: TradeJson, *, yes: bool) -> None:
     """Cancel a trade before its handover deadline, giving the no-show as the reason."""
     (leg, *__), other = seen(trade)
     name, reason = clean(leg["name"] or "?"), _("Nobody came to the handover.")
@@ -92,14 +96,14 @@ def _cancel_now(session: Session, trade: dict[str, Any], *, yes: bool) -> None:
         fields = [(_("listing"), name), ("with", formatting.who(*other)), (_("reason"), reason)]
         click.echo("\n".join([*formatting.facts(fields), warning]))
         agree(_("Cancel this trade?"))
-    updated = session.post(f"/v1/trades/{trade['id']}/cancel", {"reason": reason})
+    updated = api.trade_step(session, trade["id"], "cancel", {"reason": reason})
     if leg["own"]:
         _relist_if_expired(session, leg["lot"])
     result = _("Cancelled. “{thing}” is on offer again.", thing=name)
     session.out(updated, lambda: [result, warning])
 
 
-def _told(leg: dict[str, Any], name: str) -> str:
+def _told(leg: LegJson, name: str) -> str:
     if leg["own"]:
         return _("Nobody came, and nobody is blamed. “{thing}” is on offer again.", thing=name)
     return _("Nobody came, and nobody is blamed. You can ask for “{thing}” again.", thing=name)
@@ -107,7 +111,7 @@ def _told(leg: dict[str, Any], name: str) -> str:
 
 def _relist_if_expired(session: Session, lot_id: str) -> None:
     """Extend an offer to end `OFFERED_FOR_MS` from now, if it has expired."""
-    lot = session.get(f"/v1/lots/{lot_id}")
+    lot = api.get_lot(session, lot_id)
     if lot["until_ms"] and lot["until_ms"] <= formatting.now_ms():
         until_ms = formatting.now_ms() + OFFERED_FOR_MS
-        session.post(f"/v1/lots/{lot['id']}/edit", {"changes": {"until_ms": until_ms}})
+        api.edit_lot(session, lot["id"], changes={"until_ms": until_ms})

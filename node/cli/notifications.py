@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean, command
 from passby.node.cli.option_parsers import change
@@ -14,6 +15,10 @@ from passby.node.cli.render_lots import listed_by, named, price_of
 from passby.node.cli.resolve_names import which
 from passby.protocol.errors import Exit, RefusedError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.message_types import MessageJson
+    from passby.node.api.trade_types import LegJson, PartyJson, TradeJson
 
 
 @command("news", "passby news")
@@ -56,11 +61,11 @@ def _lines(session: Session, news: dict[str, Any]) -> list[str]:
     return lines
 
 
-def _open_prices(session: Session) -> dict[str, dict[str, Any]]:
+def _open_prices(session: Session) -> dict[str, MessageJson]:
     """Return the bids and quotes that the user can still answer, by notification id."""
     from passby.node.notifications.notice_store import notice_id  # imports trio
 
-    response = session.get("/v1/quotes")
+    response = api.list_quotes(session)
     return {
         notice_id(bytes.fromhex(message["id"])): message
         for message in (*response["bids"], *response["quotes"])
@@ -72,7 +77,7 @@ def _pickup_code_lines(session: Session) -> list[str]:
     lines = [
         f"  {clean(leg['name'] or '?')}, {formatting.who(leg['lister_name'], leg['lister'])}:"
         f" {click.style(clean(leg['code']), bold=True)}"
-        for trade in session.get("/v1/trades", state="open")["trades"]
+        for trade in api.list_trades(session, state="open")["trades"]
         if trade["state"] == "CONFIRMED"
         for leg in trade["legs"]
         if leg["code"]
@@ -86,7 +91,7 @@ _OFFERS_SHOWN = 5
 
 def _offer_lines(session: Session, seen_ms: int | None) -> list[str]:
     """Return lines listing other people's newest offers since `seen_ms`, or no lines if none."""
-    lots = session.get("/v1/book", side="offer", own=0, limit=1000)["lots"]
+    lots = api.search(session, side="offer", own=False, limit=1000)["lots"]
     recent = sorted(
         (lot for lot in lots if lot["at_ms"] > (seen_ms or 0)), key=lambda lot: -lot["at_ms"]
     )
@@ -159,7 +164,7 @@ _REMINDER_INTERVAL_MS: Final = 86_400_000
 @click.argument("words", nargs=-1, metavar="[NAME|THING]")
 def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
     """Remind somebody, in friendly words, of what you wait for from them."""
-    trade = session.get(f"/v1/trades/{which(session, 'remind', words)}")
+    trade = api.get_trade(session, which(session, "remind", words))
     recipient, text = reminder_for(trade)
     if (
         last_ms := _last_sent_ms(trade, text)
@@ -175,18 +180,18 @@ def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
     if session.can_ask:
         click.echo(_("To {name}: {text}", name=recipient, text=text))
         agree(_("Send it?"), default=True)
-    response = session.post(f"/v1/trades/{trade['id']}/say", {"text": text})
+    response = api.trade_step(session, trade["id"], "say", {"text": text})
     session.out(response, lambda: [_("Sent to {name}: {text}", name=recipient, text=text)])
 
 
-def _last_sent_ms(trade: dict[str, Any], text: str) -> int:
+def _last_sent_ms(trade: TradeJson, text: str) -> int:
     """Return when a message with exactly `text` was last sent in a trade (Unix ms), or 0."""
     return max(
         (message["at_ms"] for message in trade["talk"] if message.get("text") == text), default=0
     )
 
 
-def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
+def reminder_for(trade: TradeJson) -> tuple[str, str]:
     """Return the name of the party that a trade is waiting for, and a reminder to send them.
 
     Raises:
@@ -242,15 +247,15 @@ def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
     return recipient, text
 
 
-def is_owed(leg: dict[str, Any]) -> bool:
+def is_owed(leg: LegJson) -> bool:
     """Return whether the buyer owes the user money for a handed-over item (leg) of a trade."""
     return bool(leg["own"] and leg["handed_over"] and leg["total_minor"] and not leg["paid"])
 
 
-def _leg(trade: dict[str, Any], number: int) -> dict[str, Any]:
-    legs: list[dict[str, Any]] = trade["legs"]
+def _leg(trade: TradeJson, number: int) -> LegJson:
+    legs: list[LegJson] = trade["legs"]
     return next((leg for leg in legs if leg["number"] == number), legs[0])
 
 
-def _name(party: dict[str, Any]) -> str:
+def _name(party: PartyJson) -> str:
     return formatting.who(party["name"], party["party"])

@@ -5,10 +5,11 @@ passby does not transfer money. It shows the buyer how to pay, and the seller co
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.messages import payment_lines
@@ -24,6 +25,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from passby.node.api.trade_types import TradeJson
     from passby.node.parsing.prices import TypedPrice
 
 
@@ -53,11 +55,11 @@ def pay_command(
         return
     if every:
         raise UsageError(_("Give either a sum or --all."))
-    trade = session.get(f"/v1/trades/{which(session, 'pay', name_words)}")
+    trade = api.get_trade(session, which(session, "pay", name_words))
     session.out(trade, lambda: how_to_pay(session, trade))
 
 
-def how_to_pay(session: Session, trade: dict[str, Any]) -> list[str]:
+def how_to_pay(session: Session, trade: TradeJson) -> list[str]:
     """Return lines that show what the user owes in a trade, how to pay, and who confirms it."""
     lines = []
     instructions = payment_lines(trade.get("payments", []))
@@ -87,9 +89,9 @@ def tell_paid(session: Session, trade_id: str, text: str) -> None:
 
     If the user has an open debt in the trade, the debt is also marked as reported paid.
     """
-    debts = session.get(f"/v1/trades/{trade_id}")["debts"]
+    debts = api.get_trade(session, trade_id)["debts"]
     step = "pay" if any(not (debt["to_you"] or debt["refund"]) for debt in debts) else "say"
-    trade = session.post(f"/v1/trades/{trade_id}/{step}", {"text": text})
+    trade = api.trade_step(session, trade_id, step, {"text": text})
     seller = formatting.who(*seen(trade)[1])
     lines = [
         _("Sent to {name}: {text}", name=seller, text=text),
@@ -115,18 +117,18 @@ def paid_trade(
     if price is not None and (priced_trade := _trade_with_price(session, words, price)):
         return priced_trade, True
     trade_id = which(session, "paid", words)
-    legs = session.get(f"/v1/trades/{trade_id}")["legs"]
+    legs = api.get_trade(session, trade_id)["legs"]
     return trade_id, any(leg["own"] for leg in legs)
 
 
 def _trade_with_price(session: Session, words: Sequence[str], price: TypedPrice) -> str | None:
     """Return the id of the only matching trade with `price` owed to the user, or else None."""
-    candidates = session.get("/v1/which", **{"for": "paid"}, words=" ".join(words))["found"]
+    candidates = api.resolve_name(session, **{"for_": "paid"}, words=" ".join(words))["found"]
     owed = (price.minor, price.currency)
     trade_ids = [
         str(candidate["id"])
         for candidate in candidates
-        for leg in session.get(f"/v1/trades/{candidate['id']}")["legs"]
+        for leg in api.get_trade(session, candidate["id"])["legs"]
         if leg["own"] and not leg["paid"] and (leg["total_minor"], leg["currency"]) == owed
     ]
     return trade_ids[0] if len(trade_ids) == 1 else None
@@ -153,7 +155,7 @@ def refund_command(
     parsed = price_in(session, words, bare=amount is None)
     trade_id, typed_reason = _resolve_refund(session, parsed.rest)
     reason = reason or typed_reason
-    trade = session.get(f"/v1/trades/{trade_id}")
+    trade = api.get_trade(session, trade_id)
     paid_legs = [leg for leg in trade["legs"] if leg["own"] and leg["paid_minor"]]
     if not paid_legs:
         raise UsageError(_("Nobody has paid you anything here."))
@@ -178,7 +180,7 @@ def refund_command(
     if reason:
         text = f"{text} ({reason})"
     body = {"text": text, "amount_minor": price.minor}
-    updated = session.post(f"/v1/trades/{trade['id']}/refund", body)
+    updated = api.trade_step(session, trade["id"], "refund", body)
     session.out(updated, lambda: [_("You told {who}: {text}", who=buyer, text=text)])
 
 
@@ -197,15 +199,15 @@ def _resolve_refund(session: Session, words: Sequence[str]) -> tuple[str, str]:
         from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
         text = " ".join(words)
-        refundable = session.get("/v1/which", **{"for": "refund"}, words="")["found"]
+        refundable = api.resolve_name(session, **{"for_": "refund"}, words="")["found"]
         buyer_trades = mentioned(
             text,
             [Candidate(candidate["id"], "trade", "", candidate["who"]) for candidate in refundable],
         )
         if len(buyer_trades) != 1:
             raise
-        traded = [leg for trade in session.get("/v1/trades")["trades"] for leg in trade["legs"]]
-        offered = session.get("/v1/which", **{"for": "own"}, words="")["found"]
+        traded = [leg for trade in api.list_trades(session)["trades"] for leg in trade["legs"]]
+        offered = api.resolve_name(session, **{"for_": "own"}, words="")["found"]
         item_name = next(
             candidate["name"] for candidate in refundable if candidate["id"] == buyer_trades[0].id
         )

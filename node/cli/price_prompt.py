@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import words_end
 from passby.node.cli.framework import TYPED, F, clean
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 
     from passby.node.cli.framework import Session
     from passby.node.market.expiry_price import Goods
+    from passby.node.market.expiry_price_text import SuggestedPrice
 
 _YES: Final = frozenset({"", "y", "yes", "ok", "j", "ja"})
 _NO: Final = frozenset({"n", "no", "nein"})
@@ -139,11 +141,11 @@ def _describe(goods: Goods) -> str:
     return f"{clean(goods.name)}, {amount}, {date}"
 
 
-def _request(session: Session, goods: Goods) -> dict[str, Any]:
+def _request(session: Session, goods: Goods) -> SuggestedPrice:
     body = {**goods._asdict(), "unit": goods.unit.value}
     if goods.original_amount is None:
         del body["original_amount"]  # older nodes reject the field
-    response: dict[str, Any] = session.post("/v1/suggest-price", body)
+    response: SuggestedPrice = api.suggest_price(session, body)
     return response
 
 

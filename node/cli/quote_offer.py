@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import shlex
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import TYPED, Session, agree, clean, command_hooks
 from passby.node.cli.option_parsers import moment_option
@@ -14,13 +15,16 @@ from passby.node.cli.resolve_names import chosen, is_named
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
+if TYPE_CHECKING:
+    from passby.node.api.listing_types import LotJson
+
 _MATCHES_MAX: Final = 100
 """Number of a request's best matches that are searched for the user's offers."""
 
 
 def offer_for_request(
     session: Session,
-    request: dict[str, Any],
+    request: LotJson,
     price: tuple[int, str],
     amount: int | None,
     *,
@@ -84,7 +88,7 @@ def offer_for_request(
         click.echo("\n".join(formatting.facts(fields)))
         click.echo(_('To lend it instead, add --new-offer --lend "7 days".'))
         agree(_("Publish this offer to all neighbours and send the quote?"))
-    (result,) = session.post("/v1/lots", {"lots": [lot]})["results"]
+    (result,) = api.publish(session, {"lots": [lot]})["results"]
     if "error" in result:
         raise RefusedError(result["error"]["message"], result["error"].get("hint") or "")
     session.note(_("On offer: {what}.", what=name))
@@ -93,19 +97,19 @@ def offer_for_request(
 
 def is_only_offer(session: Session) -> bool:
     """Return whether the user has exactly one open offer."""
-    return len(session.get("/v1/book", own=1, side="offer", limit=2)["lots"]) == 1
+    return len(api.search(session, own=True, side="offer", limit=2)["lots"]) == 1
 
 
-def _matching_offers(session: Session, request: dict[str, Any]) -> list[dict[str, Any]]:
+def _matching_offers(session: Session, request: LotJson) -> list[LotJson]:
     """Return the user's offers that have the request's name or match it, as name candidates."""
     name = (request["name"] or "").split()
     if name and is_named(session, "offer", name):
-        response = session.get(
-            "/v1/which", **{"for": "offer"}, words=" ".join(name), name_max=len(name)
+        response = api.resolve_name(
+            session, **{"for_": "offer"}, words=" ".join(name), name_max=len(name)
         )
         if not response["rest"]:
             return list(response["found"])
-    matches = session.get("/v1/matches", lot=request["id"], limit=_MATCHES_MAX)["matches"]
+    matches = api.list_matches(session, lot=request["id"], limit=_MATCHES_MAX)["matches"]
     return [
         {"id": offer["id"], "name": offer["name"], "who": "", "detail": ""}
         for match in matches

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean, command, run_instead
@@ -39,6 +40,8 @@ from passby.protocol.units import Unit
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from passby.node.api.message_types import MessageJson
+    from passby.node.api.trade_types import TradeJson
     from passby.node.parsing.prices import TypedPrice
 
 _DELIVERY_NOTE = "If their node is off, it arrives when their node is back."
@@ -106,7 +109,7 @@ def quote_command(
         fields["window"] = span_option(window)
     if lot is not None:
         fields["lot"] = which(session, "offer", lot)
-    elif (listing := session.get(f"/v1/lots/{about}"))["own"]:
+    elif (listing := api.get_lot(session, about))["own"]:
         fields["lot"] = about
     elif not new_offer and (not request or is_id(request[0])) and is_only_offer(session):
         fields["lot"] = which(session, "offer", None)
@@ -137,7 +140,7 @@ def _current_demand_line(session: Session, about: str, to: str | None) -> str:
     from `to` if given. For another person's request, it is the current quantity if the request was
     edited. Returns "" if there is no such bid or edit.
     """
-    lot = session.get(f"/v1/lots/{about}")
+    lot = api.get_lot(session, about)
     if not lot["own"]:
         placeholders = {
             "amount": formatting.amount(lot["amount"], lot["unit"]),
@@ -147,7 +150,7 @@ def _current_demand_line(session: Session, about: str, to: str | None) -> str:
         return _("They want {amount} of {what} now.", **placeholders) if is_changed else ""
     bids = [
         bid
-        for bid in session.get("/v1/quotes")["bids"]
+        for bid in api.list_quotes(session)["bids"]
         if bid["about"] == lot["entry"]
         and (to is None or bid["other"].startswith(to) or bid["other_name"] == to)
     ]
@@ -177,7 +180,7 @@ def bid_command(
     terms = _priced(session, price, amount, measure)
     deal = deal_in(session, lot)
     lot_id = which(session, "take", deal.words)
-    if (listing := session.get(f"/v1/lots/{lot_id}"))["own"]:
+    if (listing := api.get_lot(session, lot_id))["own"]:
         if amount is None and deal.amount is not None:
             amount = formatting.amount(*deal.amount[:2])
         options = {"price": price, "amount": amount, "text": text, "measure": measure}
@@ -185,12 +188,12 @@ def bid_command(
         return
     quantity = terms.get("amount")
     if quantity is None and deal.amount is not None:
-        quantity = in_unit(deal.amount, session.get(f"/v1/lots/{lot_id}")["unit"])
+        quantity = in_unit(deal.amount, api.get_lot(session, lot_id)["unit"])
     total = terms["total_minor"]
     if (unit_price := _unit_price(session, price)) is not None:
         from passby.node.parsing.amounts import TypedAmount
 
-        offer = session.get(f"/v1/lots/{lot_id}")
+        offer = api.get_lot(session, lot_id)
         typed_amount = TypedAmount(
             offer["remaining"] if quantity is None else quantity, Unit(offer["unit"])
         )
@@ -215,7 +218,7 @@ def offer_price(
     confirmation if the bid exceeds the current asking price.
     """
     if session.can_ask:
-        offer = session.get(f"/v1/lots/{lot}")
+        offer = api.get_lot(session, lot)
         (asking_terms,) = seen_in_lot(offer, much or offer["remaining"], formatting.now_ms())
         if total_minor > asking_terms["total_minor"] and currency == asking_terms["currency"]:
             placeholders = {
@@ -247,7 +250,7 @@ def take_bid(session: Session, words: Sequence[str]) -> bool:
 
 def take_bid_by_id(session: Session, prefix: str) -> bool:
     """Accept the bid whose id starts with `prefix`, and return whether there is one."""
-    bids = session.get("/v1/quotes")["bids"]
+    bids = api.list_quotes(session)["bids"]
     bid = next((bid for bid in bids if bid["id"].startswith(prefix)), None)
     if bid is None:
         return False
@@ -260,7 +263,7 @@ def take_bid_by_id(session: Session, prefix: str) -> bool:
         "to": bid["other"],
         "seen": [{"total_minor": bid["total_minor"], "amount": bid["amount"]}],
     }
-    response = session.post("/v1/quotes", body)
+    response = api.send_quote(session, body)
     bidder = formatting.who(bid["other_name"], bid["other"])
     next_step = _("Accepted. `passby news` shows when the trade with {who} is agreed.", who=bidder)
     if response.get("recalls"):
@@ -270,20 +273,20 @@ def take_bid_by_id(session: Session, prefix: str) -> bool:
     return True
 
 
-def take_quote(session: Session, words: Sequence[str]) -> dict[str, Any]:
+def take_quote(session: Session, words: Sequence[str]) -> TradeJson:
     """Resolve a seller's quote by name and return the `POST /v1/trades` body that accepts it.
 
     An interactive session asks the user to confirm the price first.
     """
     quote_id = which(session, "quote", words)
-    quotes = session.get("/v1/quotes")["quotes"]
+    quotes = api.list_quotes(session)["quotes"]
     for quote in quotes:
         if quote["id"].startswith(quote_id):
             check_price(session, quote)
     return {"quote": quote_id}
 
 
-def check_price(session: Session, said: dict[str, Any]) -> None:
+def check_price(session: Session, said: MessageJson) -> None:
     """In an interactive session, show the bid or quote `said` and ask the user to confirm it.
 
     A newer price may have replaced the one that the user last saw.
@@ -309,7 +312,7 @@ def refuse_bid(
     tokens = " ".join(words).split()
     if {plain(word) for word in tokens} <= BIDDEN:
         tokens = []
-    bids = [bid for bid in session.get("/v1/quotes")["bids"] if not bid["answered"]]
+    bids = [bid for bid in api.list_quotes(session)["bids"] if not bid["answered"]]
     if tokens and is_id(tokens[0]):
         bid = next((bid for bid in bids if bid["id"].startswith(tokens[0].rstrip("…"))), None)
         rest = tokens[1:]
@@ -321,7 +324,7 @@ def refuse_bid(
     if bid is None:
         return False
     text = reason or " ".join(rest).strip(" ,.;:-")
-    response = session.post(f"/v1/bids/{bid['id']}/refuse", {"text": text} if text else {})
+    response = api.refuse_bid(session, bid["id"], **({"text": text} if text else {}))
     placeholders = {
         "who": formatting.who(bid["other_name"], bid["other"]),
         "price": formatting.money(bid["total_minor"], bid["currency"]),
@@ -344,7 +347,7 @@ def refuse_bid(
 @command("quotes", "passby quotes")
 def quotes_command(session: Session) -> None:
     """List the prices that others ask from you, and what they offer for your things."""
-    response = session.get("/v1/quotes")
+    response = api.list_quotes(session)
 
     def lines() -> list[str]:
         bids = [bid for bid in response["bids"] if not bid["answered"]]
@@ -387,7 +390,7 @@ def quotes_command(session: Session) -> None:
     session.out(response, lines)
 
 
-def answer_lines(session: Session, message: dict[str, Any]) -> list[str]:
+def answer_lines(session: Session, message: MessageJson) -> list[str]:
     """Return the command that accepts a received bid or quote, followed by the alternatives."""
     short_id = formatting.short(message["id"])
     counter = _("or make a counter-offer: {command}", command=session.line(f"counter {short_id}"))
@@ -397,19 +400,19 @@ def answer_lines(session: Session, message: dict[str, Any]) -> list[str]:
     return [session.line(f"accept {short_id}"), counter, decline]
 
 
-def command_to_take(session: Session, quote: dict[str, Any]) -> str:
+def command_to_take(session: Session, quote: MessageJson) -> str:
     """Return the `passby propose` command line that accepts a seller's price quote."""
     return session.line(
         f"propose {formatting.short(quote['lot'])} --quote {formatting.short(quote['id'])}"
     )
 
 
-def _price_lines(message: dict[str, Any]) -> list[str]:
+def _price_lines(message: MessageJson) -> list[str]:
     """Format a bid or quote, followed by the recalls of its offer."""
     return [price_line(message), *recall_lines(message.get("recalls", ()))]
 
 
-def price_line(message: dict[str, Any]) -> str:
+def price_line(message: MessageJson) -> str:
     """Format a buyer's bid or seller's quote, such as "Bo offers 3.00 EUR for jam, 2 pc"."""
     placeholders = {
         "who": formatting.who(message.get("other_name"), message["other"]),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -11,6 +11,9 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.protocol.errors import Recall, UsageError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.trade_types import TradeJson
 
 
 def recall_lines(recalls: Iterable[Recall]) -> list[str]:
@@ -39,7 +42,7 @@ def confirm_recalls(session: Session, recalls: Sequence[Recall], *, anyway: bool
     return [recall["id"] for recall in recalls]
 
 
-def trade_recall_lines(session: Session, trade: dict[str, Any]) -> list[str]:
+def trade_recall_lines(session: Session, trade: TradeJson) -> list[str]:
     """Return a trade's recall warnings, with the commands to cancel it or to go ahead."""
     if not (lines := recall_lines(trade.get("recalls", ()))):
         return []

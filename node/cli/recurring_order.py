@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, run_instead
 from passby.node.cli.option_parsers import amount_option, deal_in, in_unit, price_in
@@ -66,7 +67,7 @@ def order_regularly(
     price = price or price_in(session, tokens).text or None
     options: dict[str, Any] = {"amount": quantity and formatting.amount(*quantity[:2])}
     if is_named(session, "take", name):
-        lot = session.get(f"/v1/lots/{which(session, 'take', name)}")
+        lot = api.get_lot(session, which(session, "take", name))
         name = [lot["name"]]  # with a category, the name is not parsed again
         default = lot["minimum"] if lot["unit"] == Unit.PIECE else lot["remaining"]
         count = default if quantity is None else in_unit(quantity, lot["unit"])

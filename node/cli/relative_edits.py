@@ -14,8 +14,10 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
+    from passby.node.api.listing_types import LotJson
     from passby.node.cli.framework import F, Session
     from passby.node.parsing.json_value import Json
+    from passby.node.parsing.listing_types import PriceJson
 
 _ALTERNATIVES: Final = [
     ["price", "unit_price", "price_by"],
@@ -37,7 +39,7 @@ def relative_options(function: F) -> F:
     return function
 
 
-def relative_changes(session: Session, lot: Json, options: dict[str, Any]) -> Json:
+def relative_changes(session: Session, lot: LotJson, options: dict[str, Any]) -> Json:
     """Return the changes to `lot` in the API's format. The amount may be zero or less.
 
     Raises:
@@ -62,7 +64,7 @@ def relative_changes(session: Session, lot: Json, options: dict[str, Any]) -> Js
     return changes
 
 
-def _price(session: Session, current: Json, options: dict[str, Any]) -> Json:
+def _price(session: Session, current: PriceJson, options: dict[str, Any]) -> Json:
     sign, text = (
         (0, options["unit_price"]) if options.get("unit_price") else _signed(options["price_by"])
     )

@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 import shlex
-from typing import Any, Final
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.protocol.i18n import gettext as _
 
+if TYPE_CHECKING:
+    from passby.node.api.listing_types import LotJson, MatchJson
+    from passby.node.parsing.listing_types import SwapGoods
+
 _SHOWN_REASONS: Final = frozenset({"surplus", "expiry", "trust"})
 """Match reasons that get a line of their own, because a match's summary line omits them."""
 
 
-def named(lot: dict[str, Any]) -> str:
+def named(lot: LotJson) -> str:
     """Return a listing's display name, with any warning, loan period and ride route added."""
     loan_terms = f", {loan(lot)}" if lot.get("lent_s") else ""
     route = (
@@ -27,7 +33,7 @@ def named(lot: dict[str, Any]) -> str:
     return warning + clean(lot["name"] or "?") + loan_terms + clean(route)
 
 
-def said_of(lot: dict[str, Any], every_s: int | None = None) -> str:
+def said_of(lot: Mapping[str, Any], every_s: int | None = None) -> str:
     """Summarise a listing in one line: name, quantity, price, times and description.
 
     `every_s` is the repeat interval to mention, in seconds.
@@ -52,7 +58,7 @@ def said_of(lot: dict[str, Any], every_s: int | None = None) -> str:
     return ", ".join(part for part in [*parts, clean(lot.get("text") or "")] if part)
 
 
-def loan(lot: dict[str, Any]) -> str:
+def loan(lot: Mapping[str, Any]) -> str:
     """Format a loan's terms as "to borrow until" a fixed time, or "to borrow for" a duration."""
     from passby.node.parsing.sentence_to_lot import lent_until_ms
 
@@ -62,20 +68,20 @@ def loan(lot: dict[str, Any]) -> str:
     return _("to borrow for {span}", span=formatting.span(lot["lent_s"]))
 
 
-def listed_by(lot: dict[str, Any]) -> str:
+def listed_by(lot: LotJson) -> str:
     """Return a label for a listing's author: "you", "your other device ...", or their name."""
     if lot.get("other_device"):
         return _("your other device {author}", author=formatting.short(lot["author"]))
     return _("you") if lot["own"] else formatting.who(lot.get("author_name"), lot["author"])
 
 
-def is_single(lot: dict[str, Any]) -> bool:
+def is_single(lot: LotJson) -> bool:
     """Return whether a listing has exactly one piece left, so that its quantity can be omitted."""
     quantity = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
     return bool(lot["unit"] == "H87" and quantity == 1)
 
 
-def price_of(lot: dict[str, Any]) -> str:
+def price_of(lot: LotJson) -> str:
     """Format a listing's price, including any goods that its author accepts in a swap."""
     money = formatting.price(lot["price"], lot["unit"], is_single=is_single(lot))
     goods = _(" or ").join(
@@ -95,9 +101,7 @@ def price_of(lot: dict[str, Any]) -> str:
     )
 
 
-def taking(
-    session: Session, lot: dict[str, Any], options: str = "", amount: int | None = None
-) -> str:
+def taking(session: Session, lot: LotJson, options: str = "", amount: int | None = None) -> str:
     """Return the `passby propose` command line to buy an offer for at most its current price.
 
     `amount` is the quantity used to compute the `--most` price cap, by default the remaining stock.
@@ -115,13 +119,13 @@ def taking(
     return session.line(line)
 
 
-def _give_argument(session: Session, swap: list[dict[str, Any]]) -> str:
+def _give_argument(session: Session, swap: list[SwapGoods]) -> str:
     """Return a `--give` value, "ID=AMOUNT", for an offer of the user's that satisfies a swap.
 
     The id is the placeholder "YOURS" if this device has no suitable offer.
     """
     for wanted in swap:
-        own = session.get("/v1/book", side="offer", own=1, category=wanted["category"])["lots"]
+        own = api.search(session, side="offer", own=True, category=wanted["category"])["lots"]
         for lot in own:
             is_this_device = not lot.get("other_device")
             fits = is_this_device and lot["minimum"] <= wanted["amount"] <= lot["remaining"]
@@ -131,7 +135,7 @@ def _give_argument(session: Session, swap: list[dict[str, Any]]) -> str:
     return f"YOURS={formatting.typed_amount(swap[0]['amount'], swap[0]['unit'])}"
 
 
-def match_lines(session: Session, match: dict[str, Any]) -> list[str]:
+def match_lines(session: Session, match: MatchJson) -> list[str]:
     """Format a match between an offer and a request, with its price, distance and reasons.
 
     If the request is the user's, the lines include the command to buy the offer.
@@ -185,7 +189,7 @@ def match_lines(session: Session, match: dict[str, Any]) -> list[str]:
     return lines
 
 
-def together_lines(session: Session, matches: list[dict[str, Any]]) -> list[str]:
+def together_lines(session: Session, matches: list[MatchJson]) -> list[str]:
     """Return a hint for each request of the user's that several offers can fulfil in one trade."""
     shares: dict[str, list[str]] = {}
     for match in matches:

@@ -6,7 +6,8 @@ A "leg" is the part of a trade that concerns one listing. A "fact" is a `(label,
 
 from __future__ import annotations
 
-from typing import Any, Final
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -34,13 +35,24 @@ from passby.node.i18n.catalogue import ENGLISH
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
+if TYPE_CHECKING:
+    from passby.node.api.trade_types import (
+        AwaitedStep,
+        LegJson,
+        OwnStep,
+        StepJson,
+        TradeEntry,
+        TradeJson,
+        TradeWitnesses,
+    )
+
 _QUEUED: Final = "your node accepts it as soon as enough is free"
 
 
 # --- the next step -------------------------------------------------------------------------
 
 
-def whose_turn(trade: dict[str, Any]) -> str:
+def whose_turn(trade: TradeJson) -> str:
     """Return a hint that says what a trade is waiting for, with a command to run."""
     if (requested_ms := day_to_agree(trade)) is not None:
         line = f"`passby {agreeing(trade, requested_ms)}`"
@@ -58,12 +70,12 @@ def whose_turn(trade: dict[str, Any]) -> str:
     return _("See where it stands: {look}", look=show_hint)
 
 
-def _awaited(trade: dict[str, Any]) -> list[dict[str, Any]]:
+def _awaited(trade: TradeJson) -> list[OwnStep]:
     """Return the steps that the user needs to take in a trade, excluding optional ones."""
     return [step for step in trade["your_turn"] if not _is_optional(step)]
 
 
-def _is_optional(step: dict[str, Any]) -> bool:
+def _is_optional(step: OwnStep) -> bool:
     """Return whether an action in a trade is optional, meaning that no other party awaits it.
 
     Relisting returned goods (`adjust`) is not treated as optional, although only the user needs it.
@@ -71,26 +83,26 @@ def _is_optional(step: dict[str, Any]) -> bool:
     return not step["awaited"] and step["step"] != "adjust"
 
 
-def _describe_awaited_step(trade: dict[str, Any], step: dict[str, Any]) -> str:
+def _describe_awaited_step(trade: TradeJson, step: AwaitedStep) -> str:
     is_own = step["party"] == trade.get("other_device")
     party = _other_device(trade) if is_own else formatting.who(step.get("name"), step["party"])
     return _("{who} {to_do}", who=party, to_do=clean(step["words"]))
 
 
-def _other_device(trade: dict[str, Any]) -> str:
+def _other_device(trade: TradeJson) -> str:
     return _(
         "your other device {other_device}", other_device=formatting.short(trade["other_device"])
     )
 
 
-def _deadline(step: dict[str, Any]) -> str:
+def _deadline(step: StepJson) -> str:
     return _(" (by {moment})", moment=formatting.moment(step["by_ms"])) if step.get("by_ms") else ""
 
 
 # --- a row in the trade list ---------------------------------------------------------------
 
 
-def trade_row(session: Session, trade: dict[str, Any]) -> list[str]:
+def trade_row(session: Session, trade: TradeJson) -> list[str]:
     """Return a trade's table row: id, state, item, quantity, price, other party and next step."""
     legs, other = seen(trade)
     first = legs[0]
@@ -110,12 +122,12 @@ def trade_row(session: Session, trade: dict[str, Any]) -> list[str]:
     ]
 
 
-def _is_swap_leg(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
+def _is_swap_leg(trade: TradeJson, leg: LegJson) -> bool:
     """Return whether a leg (one offer in a trade) is what the buyer gives in exchange in a swap."""
     return bool(leg["lister"] == trade["taker"])
 
 
-def _next_step(session: Session, trade: dict[str, Any]) -> str:
+def _next_step(session: Session, trade: TradeJson) -> str:
     if trade.get("queued"):
         return _("queued: {queued}", queued=_(_QUEUED))
     if (requested_ms := day_to_agree(trade)) is not None:
@@ -146,7 +158,7 @@ def _next_step(session: Session, trade: dict[str, Any]) -> str:
 # --- the detail view of a trade ------------------------------------------------------------
 
 
-def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
+def trade_lines(session: Session, trade: TradeJson) -> list[str]:
     """Return the detail view of a trade: terms, state, next steps, history and messages."""
     is_swap = any(_is_swap_leg(trade, leg) for leg in trade["legs"])
     return [
@@ -179,7 +191,7 @@ def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
     ]
 
 
-def kept_lines(trade: dict[str, Any]) -> list[str]:
+def kept_lines(trade: TradeJson) -> list[str]:
     """Return a note that the user's rating is held until the trade ends, or no lines if none is."""
     if not (rating := trade.get("kept_rating")):
         return []
@@ -191,7 +203,7 @@ def kept_lines(trade: dict[str, Any]) -> list[str]:
     return [note]
 
 
-def rating_lines(ratings: list[dict[str, Any]]) -> list[str]:
+def rating_lines(ratings: Sequence[Mapping[str, Any]]) -> list[str]:
     """Format a trade's ratings, one per line."""
     lines = []
     for rating in ratings:
@@ -208,7 +220,7 @@ def rating_lines(ratings: list[dict[str, Any]]) -> list[str]:
     return lines
 
 
-def _title(trade: dict[str, Any]) -> str:
+def _title(trade: TradeJson) -> str:
     """Return a trade's headline, such as "You get ladder from Anna: agreed"."""
     legs, other = seen(trade)
     extra_count = f" +{len(legs) - 1}" if legs[1:] else ""
@@ -230,7 +242,7 @@ def _title(trade: dict[str, Any]) -> str:
     return f"{title} ({_other_device(trade)})" if trade.get("other_device") else title
 
 
-def _leg_line(leg: dict[str, Any], *, is_swap: bool) -> str:
+def _leg_line(leg: LegJson, *, is_swap: bool) -> str:
     seller = formatting.who(leg.get("lister_name"), leg["lister"])
     preposition = _("carried by") if leg.get("carries") else _("from")
     amount = formatting.amount(leg["amount"], leg["unit"])
@@ -247,7 +259,7 @@ def _leg_line(leg: dict[str, Any], *, is_swap: bool) -> str:
     )
 
 
-def _done(leg: dict[str, Any]) -> list[str]:
+def _done(leg: LegJson) -> list[str]:
     """Return progress labels, such as "handed over" and "paid", for one offer (leg) in a trade.
 
     The quantity received or sum paid is included if it differs from the agreed one.
@@ -286,14 +298,14 @@ def _done(leg: dict[str, Any]) -> list[str]:
     return labels
 
 
-def _pickup_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
+def _pickup_facts(trade: TradeJson) -> list[tuple[str, str]]:
     """Return a labelled line for when the buyer expects to pass by, until the handover."""
     if not trade.get("pickup_ms") or trade["state"] not in {"PROPOSED", "RESERVED", "CONFIRMED"}:
         return []
     return [(_("pickup"), _("{when} (estimated)", when=day(trade["pickup_ms"])))]
 
 
-def _goods_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
+def _goods_facts(trade: TradeJson) -> list[tuple[str, str]]:
     """Return labelled lines for who has the goods after a handover, and any request they fulfil."""
     if not any(leg["handed_over"] or leg["received"] for leg in trade["legs"]):
         return _request_facts(trade)
@@ -308,7 +320,7 @@ def _goods_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
     return list(dict.fromkeys(facts)) + _request_facts(trade)
 
 
-def _request_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
+def _request_facts(trade: TradeJson) -> list[tuple[str, str]]:
     request = trade["request"]
     return (
         [("fulfils", _("your request {request}", request=formatting.short(request)))]
@@ -317,7 +329,7 @@ def _request_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
     )
 
 
-def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
+def _step_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     """Return labelled lines for what the user can do next in a trade, and what others must do."""
     facts = []
     for step in trade["your_turn"]:
@@ -345,7 +357,7 @@ def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]
     return facts
 
 
-def _code_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
+def _code_facts(trade: TradeJson) -> list[tuple[str, str]]:
     """Return labelled lines with the user's handover and return codes, and when to reveal them."""
     facts = []
     codes = {leg["code"]: leg for leg in trade["legs"] if leg["code"]}
@@ -361,7 +373,7 @@ def _code_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
     return facts
 
 
-def _future_code_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
+def _future_code_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     """Return a line that tells a buyer where the pickup code appears once the seller accepts."""
     is_pending = trade["role"] == "taker" and trade["state"] in {"PROPOSED", "RESERVED"}
     if not is_pending or any(leg["code"] for leg in trade["legs"]):
@@ -370,7 +382,7 @@ def _future_code_facts(session: Session, trade: dict[str, Any]) -> list[tuple[st
     return [(_("pickup code"), hint)]
 
 
-def _code_advice(leg: dict[str, Any]) -> str:
+def _code_advice(leg: LegJson) -> str:
     """Return advice on when to reveal the handover code, worded for a ride, a service or goods."""
     if leg.get("way") and leg["unit"] == "IE":
         return _("say it when you get in, not before")
@@ -379,7 +391,7 @@ def _code_advice(leg: dict[str, Any]) -> str:
     return _("say it when you have the goods in your hands, not before")
 
 
-def _warning_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
+def _warning_facts(trade: TradeJson) -> list[tuple[str, str]]:
     """Return labelled lines for proven misbehaviour by a party, in this trade or elsewhere."""
     facts = []
     for warning in trade["warnings"]:
@@ -405,7 +417,7 @@ def _warning_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
     ]
 
 
-def _entry_line(entry: dict[str, Any]) -> str:
+def _entry_line(entry: TradeEntry) -> str:
     return (
         f"  {formatting.moment(entry['at_ms'])}  {clean(entry['words'])}"
         + (_(" (after two histories began)") if entry["after_fork"] else "")
@@ -413,7 +425,7 @@ def _entry_line(entry: dict[str, Any]) -> str:
     )
 
 
-def _witness_summary(witnesses: dict[str, Any]) -> str:
+def _witness_summary(witnesses: TradeWitnesses) -> str:
     """Describe how many witnesses have cosigned the seller's reservation, and which have not."""
     cosigned, lacking = witnesses["cosigned"], witnesses["lacking"]
     text = _(
@@ -429,7 +441,7 @@ def _witness_summary(witnesses: dict[str, Any]) -> str:
 # --- goods and money -----------------------------------------------------------------------
 
 
-def _swap_goods(legs: list[dict[str, Any]]) -> str:
+def _swap_goods(legs: list[LegJson]) -> str:
     return " + ".join(
         _(
             "{amount} of {thing}",
@@ -440,13 +452,13 @@ def _swap_goods(legs: list[dict[str, Any]]) -> str:
     )
 
 
-def _cost(leg: dict[str, Any]) -> str:
+def _cost(leg: LegJson) -> str:
     if leg["total_minor"] is None:
         return _("a price not known here yet")
     return formatting.money(leg["total_minor"], leg["currency"])
 
 
-def _total_cost(legs: list[dict[str, Any]]) -> str:
+def _total_cost(legs: list[LegJson]) -> str:
     """Format the total price of a trade's legs (one per offer), with one sum per currency."""
     sums: dict[str, int] = {}
     for leg in legs:

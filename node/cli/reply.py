@@ -6,6 +6,7 @@ from typing import Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli.framework import Session, command, run_instead
 from passby.node.cli.messages import (
     about_option,
@@ -47,7 +48,7 @@ def answer_command(session: Session, *, words: tuple[str, ...], about: str | Non
         return
     unanswered = [
         thread
-        for thread in session.get("/v1/threads")["threads"]
+        for thread in api.list_threads(session)["threads"]
         if thread["last"]["state"] == "in" and thread["last"]["kind"] == "say"
     ]
     if not unanswered:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import math
 import re
 from fractions import Fraction
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean
 from passby.node.cli.render_lots import price_of
@@ -19,6 +20,9 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from passby.node.api.listing_types import LotJson
+    from passby.node.parsing.listing_types import PriceJson
 
 _PERCENT: Final = re.compile(
     r"(?<![\w.,])([+-]?)([0-9]{1,4}(?:[.,][0-9]{1,2})?) ?(?:%|(?:percent|prozent)\b)", re.IGNORECASE
@@ -88,7 +92,7 @@ def percent_of(words: Sequence[str], option: str | None) -> Fraction:
     return percent
 
 
-def scaled_price(price: dict[str, Any], percent: Fraction) -> dict[str, Any]:
+def scaled_price(price: PriceJson, percent: Fraction) -> PriceJson:
     """Return a price in API format with every point of its schedule changed by `percent`.
 
     Rounds half up to the minor unit. A price above zero never becomes free.
@@ -128,7 +132,7 @@ def reprice_all(session: Session, percent: Fraction, *, yes: bool) -> None:
     try:
         for lot, price in changes:
             body = {"changes": {"price": price}}
-            results.append(session.post(f"/v1/lots/{lot['id']}/edit", body))
+            results.append(api.edit_lot(session, lot["id"], **(body)))
     finally:
         # Repeating the command would change these prices twice.
         if 0 < len(results) < len(changes):
@@ -138,12 +142,12 @@ def reprice_all(session: Session, percent: Fraction, *, yes: bool) -> None:
     session.out({"lots": results}, lambda: [*(() if is_previewed else table), done])
 
 
-def _own_offers(session: Session) -> list[dict[str, Any]]:
-    lots: list[dict[str, Any]] = []
+def _own_offers(session: Session) -> list[LotJson]:
+    lots: list[LotJson] = []
     while True:
-        page = session.get("/v1/book", own=1, side="offer", limit=_PAGE, skip=len(lots))
+        page = api.search(session, own=True, side="offer", limit=_PAGE, skip=len(lots))
         lots += page["lots"]
         if len(page["lots"]) < _PAGE:
             break
-    lots += [session.get(f"/v1/lots/{paused['id']}") for paused in page["paused"]]
+    lots += [api.get_lot(session, paused["id"]) for paused in page["paused"]]
     return list({lot["id"]: lot for lot in lots}.values())

@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from datetime import datetime, timedelta, tzinfo
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.node.cli.option_parsers import moment_option
@@ -15,6 +16,9 @@ from passby.node.parsing.datetime_grammar import Now, read_when
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.times import local_zone
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.trade_types import TradeJson
 
 _FILLER: Final = re.compile(
     r"\b(?:can|could|shall|may) (?:we|i) (?:do|make|meet|find|come|have)\b(?: it)?(?: on)?"
@@ -59,7 +63,7 @@ def meant_in(session: Session, why: str) -> str | None:
     """
     from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
-    response = session.get("/v1/which", **{"for": "later"}, words="")
+    response = api.resolve_name(session, **{"for_": "later"}, words="")
     candidates = [
         Candidate(trade["id"], "trade", trade["name"], trade["who"]) for trade in response["found"]
     ]
@@ -67,7 +71,7 @@ def meant_in(session: Session, why: str) -> str | None:
     return mentions[0].id if len(mentions) == 1 else None
 
 
-def moment_of(trade: dict[str, Any], when: str) -> int:
+def moment_of(trade: TradeJson, when: str) -> int:
     """Parse the new handover time `when` for a trade into Unix milliseconds.
 
     A time of day without a date refers to the day already requested or planned for the trade,
@@ -97,11 +101,11 @@ _HOUR_DIGITS_MAX: Final = 2
 
 def ask_another_day(session: Session, trade_id: str, why: str) -> None:
     """Send the other party of a trade a message that asks for another day, without naming one."""
-    trade = session.get(f"/v1/trades/{trade_id}")
+    trade = api.get_trade(session, trade_id)
     legs, other = seen(trade)
     other_name, name = formatting.who(*other), clean(legs[0]["name"] or "?")
     text = _("Can we find another day for “{thing}”? {why}", thing=name, why=why).strip()
-    updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+    updated = api.trade_step(session, trade_id, "say", {"text": text})
     line = session.line(f"later {formatting.short(trade_id)} friday 18:00")
     session.out(
         updated,

@@ -10,16 +10,20 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli.framework import TYPED, Session, clean
 from passby.node.home.shell_quoting import shell_line, shell_text
 from passby.node.nlu.phrase_commands import is_question
 from passby.node.parsing.ids import SHOWN_DIGITS, is_id, is_surely_id
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.parsing_types import NameMatch, NameMatches
 
 _HIDDEN_OPTIONS: Final = frozenset({"--ask", "--said", "--moved", "--lent"})
 """Hidden options that are added by sentence routing, and omitted from suggested command lines."""
@@ -47,8 +51,8 @@ def which(session: Session, purpose: str, typed: Sequence[str] | str | None) -> 
         return session.identity(text)
     if are_several_ids(words):
         raise UsageError(_("This command takes one id at a time."))
-    response = session.get("/v1/which", **{"for": purpose}, words=text)
-    candidates: list[dict[str, Any]] = response["found"]
+    response = api.resolve_name(session, **{"for_": purpose}, words=text)
+    candidates: list[NameMatch] = response["found"]
     candidate = candidates[0] if response["question"] is None else chosen(session, response, words)
     return str(candidate["id"])
 
@@ -85,8 +89,8 @@ def thing_in(
     words = " ".join(typed).split()
     if words and is_id(words[0]):
         return NamedThing(session.identity(words[0]), words[:1], words[1:])
-    response = session.get(
-        "/v1/which", **{"for": purpose}, words=" ".join(words), name_max=name_max
+    response = api.resolve_name(
+        session, **{"for_": purpose}, words=" ".join(words), name_max=name_max
     )
     rest = response["rest"].split()
     name = words[: len(words) - len(rest)]
@@ -103,8 +107,8 @@ def is_named(session: Session, purpose: str, typed: Sequence[str]) -> bool:
     or any error from the node, counts as no match.
     """
     try:
-        response = session.get(
-            "/v1/which", **{"for": purpose}, words=" ".join(typed), name_max=len(typed)
+        response = api.resolve_name(
+            session, **{"for_": purpose}, words=" ".join(typed), name_max=len(typed)
         )
     except LocalError:
         return False
@@ -119,7 +123,7 @@ def can_be_done(session: Session, purpose: str, typed: Sequence[str]) -> bool:
     if len(typed) == 1 and is_id(typed[0]):
         return True
     try:
-        response = session.get("/v1/which", **{"for": purpose}, words=" ".join(typed))
+        response = api.resolve_name(session, **{"for_": purpose}, words=" ".join(typed))
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise
@@ -144,7 +148,7 @@ def which_person(session: Session, typed: Sequence[str] | str) -> str:
         return text  # the API accepts other forms, or explains the error
 
 
-def chosen(session: Session, answer: dict[str, Any], words: Sequence[str]) -> dict[str, Any]:
+def chosen(session: Session, answer: NameMatches, words: Sequence[str]) -> dict[str, Any]:
     """Ask the user which listing, trade or other object they meant, and return that candidate.
 
     `answer` is the `GET /v1/which` response with the candidates, and `words` are the typed words
@@ -156,7 +160,7 @@ def chosen(session: Session, answer: dict[str, Any], words: Sequence[str]) -> di
             candidate.
         Abort: the user chooses none.
     """
-    candidates: list[dict[str, Any]] = answer["found"][:_SHOWN_MAX]
+    candidates: list[NameMatch] = answer["found"][:_SHOWN_MAX]
     question = clean(answer["question"])
     if not session.can_ask:
         lines = [retyped(session, words, [candidate["id"][:8]]) for candidate in candidates]
@@ -223,7 +227,7 @@ def choice_lines(session: Session, found: Iterable[tuple[str, list[str]]]) -> li
     ]
 
 
-def _said(candidate: dict[str, Any]) -> str:
+def _said(candidate: NameMatch) -> str:
     party = (
         f"{_('for' if candidate['gives'] else 'from')} {candidate['who']}"
         if candidate["who"]
@@ -348,10 +352,8 @@ _SHORT_WORD_MAX: Final = 3
 """Maximum length of words such as "the" that are skipped when finding a question's subject."""
 
 
-def _all(session: Session, purpose: str) -> list[dict[str, Any]]:
-    candidates: list[dict[str, Any]] = session.get("/v1/which", **{"for": purpose}, words="")[
-        "found"
-    ]
+def _all(session: Session, purpose: str) -> list[NameMatch]:
+    candidates: list[NameMatch] = api.resolve_name(session, **{"for_": purpose}, words="")["found"]
     return candidates
 
 

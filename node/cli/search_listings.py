@@ -5,10 +5,11 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.empty_market import why_empty
 from passby.node.cli.framework import Session, clean, command, command_hooks
@@ -30,6 +31,9 @@ from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from passby.node.api.listing_types import LotJson, OwnLotStatus, RestingOffer, SwapJson
 
 _PAGE_MAX: Final = 1000
 """Maximum number of listings that `book` requests, which is the API's limit."""
@@ -82,7 +86,7 @@ def book_command(
     if words and is_id(words[0]):
         if words[1:] or wanted or any((category, text, gtin, own, radius, fits)):
             raise click.UsageError("Give an id, or words and options to search with, not both.")
-        listing = session.get(f"/v1/lots/{session.identity(words[0])}")
+        listing = api.get_lot(session, session.identity(words[0]))
         session.out(listing, lambda: _lot_lines(session, listing))
         return
     if category:
@@ -101,14 +105,14 @@ def book_command(
         # One more than is shown reveals whether the list is cut off.
         "limit": _PAGE_MAX if fits or of else min(limit + 1, _PAGE_MAX),
     }
-    response = session.get("/v1/book", text=phrase or None, looks=1, **query)
+    response = api.search(session, text=phrase or None, looks=True, **query)
     if (
         not response["lots"]
         and words
         and not text
         and (name := _name_in(session, phrase)) != phrase
     ):
-        response = session.get("/v1/book", text=name, **query)
+        response = api.search(session, text=name, **query)
     if not response["lots"] and words and not text:
         response["lots"] = found_otherwise(session, phrase, query)
     if fits:
@@ -159,7 +163,7 @@ def _limit_note(limit: int) -> str:
     return _("Showing the first {limit:,} listings. Narrow the search to see others.", limit=limit)
 
 
-def _partial_chain_notes(session: Session, lots: list[dict[str, Any]]) -> list[str]:
+def _partial_chain_notes(session: Session, lots: list[LotJson]) -> list[str]:
     """Return a warning if listings may be missing because chains are only partly stored."""
     chains = session.get("/v1/ledger/partial")["chains"]
     chains = [chain for chain in chains if chain["remedy"] != "unblock"]
@@ -187,7 +191,7 @@ def _partial_chain_notes(session: Session, lots: list[dict[str, Any]]) -> list[s
 def is_offered(session: Session, words: tuple[str, ...]) -> bool:
     """Return whether a search for the item named by `words` finds another person's offer."""
     query = {"side": "offer", "own": 0, "limit": 1}
-    return bool(session.get("/v1/book", text=_name_in(session, " ".join(words)), **query)["lots"])
+    return bool(api.search(session, text=_name_in(session, " ".join(words)), **query)["lots"])
 
 
 def _name_in(session: Session, phrase: str) -> str:
@@ -208,7 +212,7 @@ def _name_in(session: Session, phrase: str) -> str:
 
 def _book_lines(
     session: Session,
-    lots: list[dict[str, Any]],
+    lots: list[LotJson],
     *,
     wanted: bool,
     is_search: bool,
@@ -261,7 +265,7 @@ def _search_hints(session: Session, words: tuple[str, ...], *, is_there: bool) -
 
 
 def _others_paused_lines(
-    session: Session, resting: list[dict[str, Any]], words: tuple[str, ...]
+    session: Session, resting: list[RestingOffer], words: tuple[str, ...]
 ) -> list[str]:
     """Return lines that list neighbours' paused offers, for a search with no other results."""
     by_name: dict[str, list[str]] = {}
@@ -276,7 +280,7 @@ def _others_paused_lines(
     return [*lines, *(_search_hints(session, words, is_there=False) if words else ())]
 
 
-def _paused_lines(session: Session, paused: list[dict[str, Any]]) -> list[str]:
+def _paused_lines(session: Session, paused: list[OwnLotStatus]) -> list[str]:
     """Return one line per paused offer of the user, with the command to resume it."""
     return [
         _(
@@ -293,12 +297,12 @@ def _paused_lines(session: Session, paused: list[dict[str, Any]]) -> list[str]:
 
 def _wanted_lines(session: Session) -> list[str]:
     """Return a hint to run `book --wanted` if other people have open requests, or else no lines."""
-    if not session.get("/v1/book", side="request", own=0, limit=1)["lots"]:
+    if not api.search(session, side="request", own=False, limit=1)["lots"]:
         return []
     return [_("What neighbours look for: {command}", command=session.line("book --wanted"))]
 
 
-def _scheduled_pause_lines(session: Session, ahead: list[dict[str, Any]]) -> list[str]:
+def _scheduled_pause_lines(session: Session, ahead: list[OwnLotStatus]) -> list[str]:
     """Return one line per offer with a scheduled pause, with the command to cancel the pause."""
     return [
         _(
@@ -311,7 +315,7 @@ def _scheduled_pause_lines(session: Session, ahead: list[dict[str, Any]]) -> lis
     ]
 
 
-def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
+def _lot_lines(session: Session, lot: LotJson) -> list[str]:
     """Return the detail view of a listing, with a command to buy it or to see its matches."""
     is_request = lot["side"] == "request"
     author = listed_by(lot)
@@ -350,7 +354,7 @@ def _ask_hint(session: Session, short_id: str) -> str:
     return session.line(shlex.join(["ask", short_id, _("When will this be available again?")]))
 
 
-def _said(lot: dict[str, Any]) -> Iterator[tuple[str, str]]:
+def _said(lot: LotJson) -> Iterator[tuple[str, str]]:
     """Yield a display label and a formatted value for each labelled listing field that is set."""
     for field in FIELDS:
         value = lot.get(field.name)
@@ -374,14 +378,14 @@ _FIELD_FORMATTERS: Final[dict[Kind, Callable[[Any], str]]] = {
 }
 
 
-def _name_and_fit(lot: dict[str, Any]) -> str:
+def _name_and_fit(lot: LotJson) -> str:
     yours = lot.get("fits_yours")
     return named(lot) + (
         _(" (fits your {things})", things=clean(", ".join(yours))) if yours else ""
     )
 
 
-def left(lot: dict[str, Any]) -> str:
+def left(lot: LotJson) -> str:
     """Format a listing's available quantity, followed by its reserved quantity if there is any."""
     value = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
     reserved = lot.get("reserved") or 0
@@ -405,8 +409,8 @@ def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> No
         session, "request", lot
     )  # prefer the user's own requests
     lot_id = which(session, "request" if is_request else "look", lot) if lot else None
-    response = session.get("/v1/matches", lot=lot_id, limit=limit)
-    response["swaps"] = swaps = session.get("/v1/swaps", limit=limit)["swaps"] if not lot else []
+    response = api.list_matches(session, lot=lot_id, limit=limit)
+    response["swaps"] = swaps = api.list_swaps(session, limit=limit)["swaps"] if not lot else []
     response.setdefault("wishes", [])
 
     def lines() -> list[str]:
@@ -429,14 +433,14 @@ def _too_expensive_lines(session: Session, lot_id: str | None) -> list[str]:
     Checks the request `lot_id`, or up to `_NEAR_MISSES_MAX` of the user's requests if it is None.
     Each offer comes with a command to bid on it.
     """
-    requests = [session.get(f"/v1/lots/{lot_id}")] if lot_id else []
+    requests = [api.get_lot(session, lot_id)] if lot_id else []
     requests = (
-        requests or session.get("/v1/book", side="request", own=1, limit=_NEAR_MISSES_MAX)["lots"]
+        requests or api.search(session, side="request", own=True, limit=_NEAR_MISSES_MAX)["lots"]
     )
     lines = []
     for request in (lot for lot in requests if lot["side"] == "request" and lot["name"]):
         query = {"side": "offer", "own": 0, "text": request["name"], "limit": _NEAR_MISSES_MAX}
-        for offer in session.get("/v1/book", **query)["lots"]:
+        for offer in api.search(session, **query)["lots"]:
             offer_price, limit = offer["price"], request["price"]
             is_comparable = (
                 offer["unit"] == request["unit"] and offer["currency"] == request["currency"]
@@ -460,7 +464,7 @@ def _too_expensive_lines(session: Session, lot_id: str | None) -> list[str]:
 _NEAR_MISSES_MAX: Final = 3
 
 
-def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
+def _swap_lines(session: Session, swap: SwapJson) -> list[str]:
     own, other = swap["own"], swap["other"]
     gives, gets = (
         formatting.amount(swap["gives"], own["unit"]),
@@ -493,7 +497,7 @@ def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
 _FALLBACK_SEARCH_LIMIT = 1000
 
 
-def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list[dict[str, Any]]:
+def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list[LotJson]:
     """Search by price or destination, as a fallback when a text search finds nothing.
 
     A phrase such as "free" finds listings without a price, and a phrase such as "a ride to Utrecht"
@@ -511,9 +515,9 @@ def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list
     is_free = " ".join(words) in GIFTS
     if not is_free and not set(words) & RIDES:
         return []
-    listings: list[dict[str, Any]] = session.get(
-        "/v1/book", **{**asked, "limit": _FALLBACK_SEARCH_LIMIT}
-    )["lots"]
+    listings: list[LotJson] = api.search(session, **{**asked, "limit": _FALLBACK_SEARCH_LIMIT})[
+        "lots"
+    ]
     if is_free:
         return [lot for lot in listings if not lot["total_minor"]][: asked["limit"]]
     rides = [lot for lot in listings if lot.get("way")]
@@ -530,14 +534,14 @@ def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list
 @click.argument("lot", nargs=-1, required=True, metavar="WHAT")
 def carriers_command(session: Session, *, lot: tuple[str, ...]) -> None:
     """See who could bring you what somebody offers."""
-    goods = session.get(f"/v1/lots/{which(session, 'take', lot)}")
+    goods = api.get_lot(session, which(session, "take", lot))
     query = {"side": "offer", "own": 0, "category": "carriage", "limit": 5}
-    carriers = session.get("/v1/book", **query)["lots"]
+    carriers = api.search(session, **query)["lots"]
     carriers = [offer for offer in carriers if offer["unit"] != Unit.SEAT]
     session.out({"lot": goods, "carriers": carriers}, lambda: _lines(session, goods, carriers))
 
 
-def _lines(session: Session, goods: dict[str, Any], carriers: list[dict[str, Any]]) -> list[str]:
+def _lines(session: Session, goods: LotJson, carriers: list[LotJson]) -> list[str]:
     short_id, owner = formatting.short(goods["id"]), listed_by(goods)
     ask_line = session.line(f"ask {short_id} {shell_text(_('can you bring it to me?'))}")
     return [

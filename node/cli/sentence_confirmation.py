@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import re
 import shlex
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.framework import TYPED, UNSEEN, agree, clean
@@ -24,6 +26,8 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from passby.node.api.listing_types import LotJson
+    from passby.node.api.trade_types import LegJson, TradeJson
     from passby.node.cli.framework import Command, Session
     from passby.node.parsing.json_value import Json
 
@@ -127,7 +131,7 @@ def preview_of(session: Session, path: str, body: Json) -> Preview | None:
         case "lots", "":
             return listings_preview([(lot, None) for lot in body["lots"]])
         case "lots", "edit" | "close" | "pause" | "resume" | "repeat":
-            return _listing_change(session.get(f"/v1/lots/{object_id}"), step, body)
+            return _listing_change(api.get_lot(session, object_id), step, body)
         case ("blocked" | "vouches" | "rules", "") | ("things", "publish"):
             ctx = click.get_current_context()
             line = shlex.join([*ctx.command_path.split(), *ctx.meta[TYPED]])
@@ -137,9 +141,9 @@ def preview_of(session: Session, path: str, body: Json) -> Preview | None:
         case "trades", "":
             return _proposal(session, body)
         case "trades", _:
-            return _trade_step(session.get(f"/v1/trades/{object_id}"), step, body)
+            return _trade_step(api.get_trade(session, object_id), step, body)
         case "threads", "say":
-            thread = session.get(f"/v1/threads/{object_id}")
+            thread = api.get_thread(session, object_id)
             recipient = formatting.who(thread["other_name"], thread["other"])
             return _message(recipient, thread["name"], body)
         case "questions" | "bids" | "quotes", "":
@@ -162,14 +166,14 @@ def _maker_notice(body: Json) -> Preview:
 
 
 def _proposal(session: Session, body: Json) -> Preview:
-    quotes = session.get("/v1/quotes")["quotes"] if "quote" in body else []
+    quotes = api.list_quotes(session)["quotes"] if "quote" in body else []
     quote = next((one for one in quotes if one["id"].startswith(body["quote"])), None)
     parts = [(_("item"), part) for part in (quote or body, *body.get("more", ()))]
     fields = []
     for label, part in (*parts, *((_("in exchange for"), one) for one in body.get("given", ()))):
         if "lot" not in part:
             continue  # an expired quote, which the node will report
-        lot = session.get(f"/v1/lots/{part['lot']}")
+        lot = api.get_lot(session, part["lot"])
         (terms,) = seen_in_lot(lot, part.get("amount", lot["remaining"]), formatting.now_ms())
         total = formatting.money(part.get("total_minor", terms["total_minor"]), terms["currency"])
         fields += [
@@ -181,7 +185,7 @@ def _proposal(session: Session, body: Json) -> Preview:
 
 
 def _refusal(session: Session, bid_id: str) -> Preview | None:
-    bids = session.get("/v1/quotes")["bids"]
+    bids = api.list_quotes(session)["bids"]
     bid = next((candidate for candidate in bids if candidate["id"].startswith(bid_id)), None)
     if bid is None:
         return None  # the bid no longer exists, which the node will report
@@ -193,7 +197,7 @@ def _refusal(session: Session, bid_id: str) -> Preview | None:
     return Preview(_("Decline this bid?"), fields)
 
 
-def _listing_change(lot: Json, step: str, body: Json) -> Preview:
+def _listing_change(lot: LotJson, step: str, body: Json) -> Preview:
     title = (_("title"), named(lot))
     if step == "close":
         return Preview(_("Remove this listing permanently?"), [title])
@@ -235,7 +239,7 @@ def _pause_period(body: Json) -> str:
     return " ".join(phrases)
 
 
-def _trade_step(trade: Json, step: str, body: Json) -> Preview | None:
+def _trade_step(trade: TradeJson, step: str, body: Json) -> Preview | None:
     legs, other = seen(trade)
     other_name = formatting.who(*other)
     if step == "say":
@@ -258,13 +262,13 @@ def _trade_step(trade: Json, step: str, body: Json) -> Preview | None:
     return Preview(question, fields)
 
 
-def _price_if_accepted(leg: Json) -> int:
+def _price_if_accepted(leg: LegJson) -> int:
     """Return the total for one item of a proposal, allowing for a later reduction of its price."""
     proposed: int = leg["total_minor"] or 0
     return proposed if leg["now_minor"] is None else min(proposed, int(leg["now_minor"]))
 
 
-def _step_question(trade: Json, step: str, body: Json) -> str:
+def _step_question(trade: TradeJson, step: str, body: Json) -> str:
     match step:
         case "accept" | "queue":
             return _("Accept this request?")
@@ -290,7 +294,7 @@ def _step_question(trade: Json, step: str, body: Json) -> str:
             return ""  # for example a handover, whose code is valid for only one trade
 
 
-def much_of(one: Json, *, is_named: bool) -> str:
+def much_of(one: Mapping[str, Any], *, is_named: bool) -> str:
     """Format the `amount` and `unit` of a listing or of one item in a trade, such as "500 ml".
 
     The name of the goods is appended if `is_named` is true. A single piece is shown by its name
@@ -312,7 +316,7 @@ def _message(recipient: str, subject: str | None, body: Json) -> Preview:
 
 
 def _negotiation(session: Session, resource: str, body: Json) -> Preview:
-    lot = session.get(f"/v1/lots/{body.get('about') or body['lot']}")
+    lot = api.get_lot(session, body.get("about") or body["lot"])
     other_name = formatting.who(lot["author_name"], lot["author"])
     if resource == "questions" or "total_minor" not in body:
         return _message(other_name, lot["name"], {"text": body.get("text") or ""})
@@ -330,12 +334,12 @@ def _negotiation(session: Session, resource: str, body: Json) -> Preview:
     return Preview(_("Send this bid?") if resource == "bids" else _("Send this quote?"), fields)
 
 
-def _bidder(session: Session, lot: Json, recipient: str) -> tuple[str, int | None]:
+def _bidder(session: Session, lot: LotJson, recipient: str) -> tuple[str, int | None]:
     """Return the name and the bid's amount of a quote's recipient, by default the latest bidder."""
-    for bid in session.get("/v1/quotes")["bids"]:
+    for bid in api.list_quotes(session)["bids"]:
         is_recipient = bid["other"].startswith(recipient) or bid["other_name"] == recipient
         if bid["about"] == lot["entry"] and is_recipient:
             return formatting.who(bid["other_name"], bid["other"]), bid["amount"]
-    people = session.get("/v1/which", **{"for": "person"}, words="")["found"]
+    people = api.resolve_name(session, **{"for_": "person"}, words="")["found"]
     names = (one["name"] for one in people if recipient and one["id"].startswith(recipient))
     return next(names, recipient or "?"), None

@@ -12,12 +12,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli.option_parsers import measure_of
 from passby.protocol.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
+    from passby.node.api.parsing_types import Reading, SentenceListing, SentenceStep
     from passby.node.cli.framework import Session
     from passby.node.nlu.parser import KnownHere
     from passby.node.parsing.datetime_grammar import Now
@@ -71,13 +73,13 @@ _PARSED: Final = "passby.parsed"
 """Key in click's `Context.meta` for the listing that the node has parsed during routing."""
 
 
-def remember_listings(parsed: dict[str, Any]) -> None:
+def remember_listings(parsed: Reading) -> None:
     """Save the listings of a parsed sentence for the command in its `line` to publish."""
     if "lot" in parsed and "line" in parsed and (ctx := click.get_current_context(silent=True)):
         ctx.meta[_PARSED] = parsed
 
 
-def parsed_listings(command: str, words: Sequence[str]) -> list[dict[str, Any]]:
+def parsed_listings(command: str, words: Sequence[str]) -> list[SentenceListing]:
     """Return the listings that routing has already parsed for this command line, if any.
 
     Each has the keys of `Listing.as_json`. They are returned only if all of them have a price.
@@ -110,7 +112,7 @@ def heard(
         body: dict[str, Any] = {"words": " ".join(words), "commands": sorted(commands)}
         body |= {"steps": True} if steps else {}
         try:
-            response: dict[str, Any] = session.post("/v1/read", body)
+            response: Reading = api.parse_sentence(session, **(body))
         except LocalError:
             pass  # the node is shutting down or is an older version, so parse locally
         else:
@@ -131,7 +133,7 @@ def _cell(session: Session, place: str) -> str:
     return OwnPlaces.of(session.home).find(place).cell
 
 
-def choices_of(part: dict[str, Any]) -> list[tuple[str, list[str]]]:
+def choices_of(part: SentenceStep) -> list[tuple[str, list[str]]]:
     """Return `(description, command line)` for each meaning of one action in a typed sentence.
 
     `part` is that action: an element of `steps` in the response of `POST /v1/read`. A meaning

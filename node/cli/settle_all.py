@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean
 from passby.node.cli.messages import payment_lines
@@ -38,7 +39,7 @@ def without_all(words: Sequence[str]) -> tuple[tuple[str, ...], bool]:
 def names_person(session: Session, words: Sequence[str]) -> bool:
     """Return whether `words` are empty or name a person, as opposed to an item."""
     try:
-        response = session.get("/v1/which", **{"for": "person"}, words=" ".join(words))
+        response = api.resolve_name(session, **{"for_": "person"}, words=" ".join(words))
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise
@@ -66,7 +67,7 @@ def _due_debts(session: Session, person: Sequence[str]) -> _Debts:
     else:
         key = ""
     # A person's devices have different keys but the same displayed name.
-    known = session.get("/v1/which", **{"for": "person"}, words="")["found"]
+    known = api.resolve_name(session, **{"for_": "person"}, words="")["found"]
     namesakes = Counter(entry["name"] for entry in known)
     names = {entry["name"] for entry in known if entry["id"].startswith(key)}
     debts = [
@@ -140,7 +141,7 @@ def pay_all(session: Session, person: Sequence[str], *, yes: bool) -> None:
     if yes:
         _report(session, outgoing, yes=True)
         return
-    trades = [session.get(f"/v1/trades/{trade_id}") for trade_id in _trade_ids(outgoing)]
+    trades = [api.get_trade(session, trade_id) for trade_id in _trade_ids(outgoing)]
     instructions = payment_lines([payment for trade in trades for payment in trade["payments"]])
     if session.can_ask:
         _report(session, outgoing, yes=False, instructions=instructions)
@@ -153,7 +154,7 @@ def pay_all(session: Session, person: Sequence[str], *, yes: bool) -> None:
 def _confirm(session: Session, debts: _Debts, *, yes: bool) -> None:
     fields = {"who": _other(debts[0]), "price": _total(debts)}
     _preview(session, debts, _("Confirm that {who} has paid you {price}?", **fields), yes=yes)
-    trades = [session.post(f"/v1/trades/{trade_id}/paid") for trade_id in _trade_ids(debts)]
+    trades = [api.trade_step(session, trade_id, "paid", {}) for trade_id in _trade_ids(debts)]
     result = _("Confirmed: {who} has paid you {price} for {items}.", **fields, items=_items(debts))
     session.out({"trades": trades}, lambda: [result])
 
@@ -171,7 +172,7 @@ def _report(
     for trade_id in _trade_ids(unreported):
         price = _total([debt for debt in debts if debt["trade"] == trade_id])
         text = _("I have paid {price}.", price=price)
-        trades.append(session.post(f"/v1/trades/{trade_id}/pay", {"text": text}))
+        trades.append(api.trade_step(session, trade_id, "pay", {"text": text}))
     result = _(
         "You told {who} that you have paid {price} for {items}. It is settled once they confirm.",
         who=name,

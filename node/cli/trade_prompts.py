@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean, command_hooks
@@ -18,15 +19,19 @@ from passby.node.parsing.unavailable_goods_detection import tells_no_longer_good
 from passby.protocol.errors import ChangedError, RecalledError, UsageError
 from passby.protocol.i18n import gettext as _
 
+if TYPE_CHECKING:
+    from passby.node.api.trade_types import LegJson, StepFields, TradeJson
+    from passby.node.trade.json_types import SeenTerms
 
-def open_leg(trade: dict[str, Any]) -> dict[str, Any]:
+
+def open_leg(trade: TradeJson) -> LegJson:
     """Return the first leg (offer in the trade) that the user can act on now, or else the first."""
     numbers = {turn["number"] for turn in trade["your_turn"]}
-    legs: list[dict[str, Any]] = trade["legs"]
+    legs: list[LegJson] = trade["legs"]
     return next((leg for leg in legs if leg["number"] in numbers), legs[0])
 
 
-def asked_at_door(session: Session, trade: dict[str, Any]) -> str:
+def asked_at_door(session: Session, trade: TradeJson) -> str:
     """Prompt for the four-word return code that the owner reads out when goods are returned.
 
     Raises:
@@ -50,7 +55,7 @@ def asked_at_door(session: Session, trade: dict[str, Any]) -> str:
     return code
 
 
-def said_at_return(trade: dict[str, Any]) -> str:
+def said_at_return(trade: TradeJson) -> str:
     """Return instructions with the code that the seller reads out once goods are returned.
 
     If the trade has no return code, the text says that nothing can be returned.
@@ -70,7 +75,7 @@ def said_at_return(trade: dict[str, Any]) -> str:
     )
 
 
-def check_call_off(session: Session, trade: dict[str, Any], *, heard: bool = False) -> None:
+def check_call_off(session: Session, trade: TradeJson, *, heard: bool = False) -> None:
     """Ask for confirmation before cancelling a trade that the user did not name explicitly.
 
     Args:
@@ -131,7 +136,7 @@ def post_as_seen(session: Session, path: str, body: dict[str, Any], *, anyway: b
             body = {**body, "seen": changed.now}
 
 
-def question(seen: list[dict[str, Any]], when: str | None = None, *, given: int = 0) -> str:
+def question(seen: list[SeenTerms], when: str | None = None, *, given: int = 0) -> str:
     """Return the confirmation prompt for a proposal, such as "Ask for 2 pc, 4.00 EUR?".
 
     Args:
@@ -163,14 +168,14 @@ def is_known(session: Session, body: dict[str, Any]) -> bool:
     if body.get("carriers") or not body.get("lot"):
         return False
     parts = [body, *body.get("more", ()), *body.get("given", ())]
-    lots = [session.get(f"/v1/lots/{part['lot']}") for part in parts]
+    lots = [api.get_lot(session, part["lot"]) for part in parts]
     return all(
         lot["entry"] == lot["id"] and ("amount" in part or lot["remaining"] == lot["listed"])
         for lot, part in zip(lots, parts, strict=True)
     )
 
 
-def at_most(session: Session, typed: str) -> list[dict[str, Any]]:
+def at_most(session: Session, typed: str) -> list[SeenTerms]:
     """Parse a `--most` price into the `seen` field of a proposal, to cap its total price.
 
     `seen` lists the terms that the user has agreed to.
@@ -181,14 +186,14 @@ def at_most(session: Session, typed: str) -> list[dict[str, Any]]:
     return [{"total_minor": price.minor, "currency": price.currency}]
 
 
-def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> dict[str, Any]:
+def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> StepFields:
     """Ask the user, as seller, to confirm a proposal if needed, and return the `accept` body.
 
     An interactive session asks if the offer now costs more than the buyer proposed. It also asks if
     the trade was chosen by name (`is_named`) and the buyer has cancelled an earlier proposal for
     the same offer, which the user may have in mind. With `--json`, the body is empty.
     """
-    trade = session.get(f"/v1/trades/{trade_id}")
+    trade = api.get_trade(session, trade_id)
     if session.as_json:
         return {}
     if session.can_ask and trade["state"] == "PROPOSED":
@@ -215,7 +220,7 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> dict[str
     return _seen_field(trade, seen_in_trade(trade))
 
 
-def _show_buyer_messages(session: Session, trade: dict[str, Any]) -> None:
+def _show_buyer_messages(session: Session, trade: TradeJson) -> None:
     """Print the buyer's messages and, if there are any, the period of each loan in the trade.
 
     The loan period is shown because a message that asks for other dates does not change it.
@@ -231,21 +236,21 @@ def _show_buyer_messages(session: Session, trade: dict[str, Any]) -> None:
         click.echo(_("{who} writes: “{text}”", who=buyer, text=clean(text)))
     for leg in trade["legs"] if texts else ():
         if leg["own"] and leg["lent_s"]:
-            loan_terms = loan(session.get(f"/v1/lots/{leg['lot']}"))
+            loan_terms = loan(api.get_lot(session, leg["lot"]))
             click.echo(with_weekdays(f"{clean(leg['name'] or '?')}: {loan_terms}"))
 
 
-def _has_cancelled_before(session: Session, trade: dict[str, Any]) -> bool:
+def _has_cancelled_before(session: Session, trade: TradeJson) -> bool:
     """Return whether the buyer has a cancelled or withdrawn trade for one of the same listings."""
     lot_ids = {leg["first"] for leg in trade["legs"]}
     return any(
         earlier["taker"] == trade["taker"] and lot_ids & {leg["first"] for leg in earlier["legs"]}
-        for earlier in session.get("/v1/trades")["trades"]
+        for earlier in api.list_trades(session)["trades"]
         if earlier["state"] in {"WITHDRAWN", "CANCELLED"}
     )
 
 
-def yes_to_day(session: Session, trade: dict[str, Any]) -> dict[str, Any]:
+def yes_to_day(session: Session, trade: TradeJson) -> StepFields:
     """Return the request body that accepts the new handover date proposed by another party.
 
     An interactive session asks the user to confirm the date first.
@@ -262,7 +267,7 @@ def yes_to_day(session: Session, trade: dict[str, Any]) -> dict[str, Any]:
     return {"until_ms": until_ms} | _seen_field(trade, [{"until_ms": until_ms}])
 
 
-def _seen_field(trade: dict[str, Any], seen: list[dict[str, Any]]) -> dict[str, Any]:
+def _seen_field(trade: TradeJson, seen: list[SeenTerms]) -> StepFields:
     """Return the `seen` field (the terms shown to the user) for a request to act on a trade.
 
     Returns `{}` if another device handles the trade, because it may run an older version that does
@@ -271,7 +276,7 @@ def _seen_field(trade: dict[str, Any], seen: list[dict[str, Any]]) -> dict[str, 
     return {} if trade["other_device"] else {"seen": seen}
 
 
-def note_left_off(session: Session, trade: dict[str, Any], reason: str) -> None:
+def note_left_off(session: Session, trade: TradeJson, reason: str) -> None:
     """Print a note for each offer that stays paused after a cancellation with this `reason`.
 
     This applies to the user's offers if the reason says that the goods are broken, sold or lost.

@@ -5,7 +5,8 @@ A "fact" is a `(label, value)` pair for `formatting.facts`.
 
 from __future__ import annotations
 
-from typing import Any, Final
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -14,13 +15,16 @@ from passby.node.cli.framework import Session, clean
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 
+if TYPE_CHECKING:
+    from passby.node.api.trade_types import IncidentJson, OpenPostponement, TradeJson
+
 _TABLES: Final = tables(__file__)
 
 STATES: Final = lines_of(_TABLES["states"])
 _NOT_AGREED: Final = frozenset({"PROPOSED", "RESERVED"})
 
 
-def seen(trade: dict[str, Any]) -> tuple[list[dict[str, Any]], tuple[str | None, str]]:
+def seen(trade: TradeJson) -> tuple[list[dict[str, Any]], tuple[str | None, str]]:
     """Return the legs (one per offer) of a trade to display, and the other party's `(name, key)`.
 
     A buyer gets the legs that they receive, and anyone else gets the legs that they provide. If
@@ -34,7 +38,7 @@ def seen(trade: dict[str, Any]) -> tuple[list[dict[str, Any]], tuple[str | None,
     return legs, (trade.get("taker_name"), trade["taker"])
 
 
-def state_words(trade: dict[str, Any]) -> str:
+def state_words(trade: TradeJson) -> str:
     """Return a translated label for a trade's state, such as "agreed" or "handed over"."""
     state = trade["state"]
     if state == "SETTLED" and _is_lent_out(trade):
@@ -51,7 +55,7 @@ def state_words(trade: dict[str, Any]) -> str:
 # --- cancellations ---------------------------------------------------------------------------
 
 
-def called_off(trade: dict[str, Any]) -> list[str]:
+def called_off(trade: TradeJson) -> list[str]:
     """Return a phrase for each party who cancelled after agreeing, saying who did and how early."""
     return [
         _(
@@ -63,7 +67,7 @@ def called_off(trade: dict[str, Any]) -> list[str]:
     ]
 
 
-def how_early(mark: dict[str, Any]) -> str:
+def how_early(mark: Mapping[str, Any]) -> str:
     """Format how long before or after the handover deadline a trade was cancelled."""
     return _(
         "{span} before it was due" if mark["before_ms"] >= 0 else "{span} after it was due",
@@ -74,17 +78,17 @@ def how_early(mark: dict[str, Any]) -> str:
 # --- postponements ---------------------------------------------------------------------------
 
 
-def is_put_off(trade: dict[str, Any]) -> bool:
+def is_put_off(trade: TradeJson) -> bool:
     """Return whether all parties have agreed to a new deadline that is still in the future."""
     return (trade["put_off_until_ms"] or 0) > formatting.now_ms()
 
 
-def _is_lent_out(trade: dict[str, Any]) -> bool:
+def _is_lent_out(trade: TradeJson) -> bool:
     """Return whether any goods of the trade are currently out on loan."""
     return any(leg["back_by_ms"] for leg in trade["legs"])
 
 
-def asked_day(trade: dict[str, Any]) -> dict[str, Any] | None:
+def asked_day(trade: TradeJson) -> OpenPostponement | None:
     """Return a trade's pending request for a new date, or None if there is none.
 
     Also returns None while the trade itself is not agreed yet, because a "yes" then refers to the
@@ -93,13 +97,13 @@ def asked_day(trade: dict[str, Any]) -> dict[str, Any] | None:
     return None if trade["state"] in _NOT_AGREED else trade["day_asked"]
 
 
-def has_said(trade: dict[str, Any], until_ms: int) -> bool:
+def has_said(trade: TradeJson, until_ms: int) -> bool:
     """Return whether the user has proposed or accepted the pending reschedule to `until_ms`."""
     request = trade["day_asked"]
     return bool(request and request["said"] and request["until_ms"] == until_ms)
 
 
-def day_to_agree(trade: dict[str, Any]) -> int | None:
+def day_to_agree(trade: TradeJson) -> int | None:
     """Return the new date (Unix ms) that awaits the user's agreement, or None if there is none."""
     request = asked_day(trade)
     return request["until_ms"] if request and not has_said(trade, request["until_ms"]) else None
@@ -112,12 +116,12 @@ def day(until_ms: int) -> str:
     return show_until(until_ms, local_zone())
 
 
-def agreeing(trade: dict[str, Any], until_ms: int) -> str:
+def agreeing(trade: TradeJson, until_ms: int) -> str:
     """Return the `passby later` command, minus "passby", to agree to postpone to `until_ms`."""
     return f"later {formatting.short(trade['id'])} {day(until_ms)}"
 
 
-def other_day_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
+def other_day_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     """Return labelled lines about postponing a trade: agreed and requested dates, and commands."""
     if not trade["can_ask_later"] or trade["state"] in _NOT_AGREED:
         return []
@@ -165,7 +169,7 @@ _MARK_COUNT_LABELS: Final = {
 """Labels for counting each kind of trade incident: singular, plural and "resolved since"."""
 
 
-def mark_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
+def mark_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     """Return labelled lines for a trade's incidents, like late returns, with any command to run."""
     facts = []
     next_commands = [turn["command"] for turn in trade["your_turn"]]
@@ -177,7 +181,7 @@ def mark_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]
     return facts
 
 
-def _command_label(mark: dict[str, Any]) -> str:
+def _command_label(mark: IncidentJson) -> str:
     return _(
         "to remind"
         if mark["kind"] == "late"
@@ -187,7 +191,7 @@ def _command_label(mark: dict[str, Any]) -> str:
     )
 
 
-def lateness(trade: dict[str, Any]) -> str:
+def lateness(trade: TradeJson) -> str:
     """Return how overdue a trade's loan is, such as "3 days late", or "" if none is overdue."""
     late = _overdue_mark(trade)
     return (
@@ -197,7 +201,7 @@ def lateness(trade: dict[str, Any]) -> str:
     )
 
 
-def reminder(session: Session, trade: dict[str, Any]) -> str:
+def reminder(session: Session, trade: TradeJson) -> str:
     """Return the user's next command for a late loan, or to relist goods after a missed handover.
 
     The command is styled for the trade list. Returns "" if there is none.
@@ -209,8 +213,8 @@ def reminder(session: Session, trade: dict[str, Any]) -> str:
     return ""
 
 
-def _overdue_mark(trade: dict[str, Any]) -> dict[str, Any] | None:
-    marks: list[dict[str, Any]] = trade.get("marks", [])
+def _overdue_mark(trade: TradeJson) -> IncidentJson | None:
+    marks: list[IncidentJson] = trade.get("marks", [])
     late = (mark for mark in marks if mark["kind"] == "late" and not mark["put_right"])
     return next(late, None)
 
@@ -236,12 +240,12 @@ def counted_marks(answer: dict[str, Any]) -> list[str]:
     return [_("Not as agreed, which is no fault and lowers no trust:"), *lines] if lines else []
 
 
-def step_line(session: Session, mark: dict[str, Any]) -> str:
+def step_line(session: Session, mark: Mapping[str, Any]) -> str:
     """Return the CLI `command` of a trade action or incident, adapted to this data directory."""
     return session.line(clean(mark["command"]).removeprefix("passby "))
 
 
-def keep_facts(session: Session, told: dict[str, Any]) -> list[tuple[str, str]]:
+def keep_facts(session: Session, told: Mapping[str, Any]) -> list[tuple[str, str]]:
     """Return a labelled command to view or start the item history of recently received goods.
 
     `told` is a trade or the node's status. The result is empty if its `keep` field is not set.

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any, TextIO
+from typing import TYPE_CHECKING, Any, TextIO
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.cancel_listing import cancel_listing
 from passby.node.cli.deposit import deposit_facts
@@ -58,6 +59,9 @@ from passby.node.cli.trades import tell
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RecalledError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.trade_types import TradeJson
 
 CODE_FILE_MAX = 256
 """Maximum number of characters read from a `--code-file`, which holds a four-word code."""
@@ -166,7 +170,7 @@ def propose_command(
         body["handover_until_ms"] = moment_option(by)
     if quote is not None:
         body["quote"] = which(session, "quote", quote)
-        quotes = session.get("/v1/quotes")["quotes"]
+        quotes = api.list_quotes(session)["quotes"]
         lot_id = lot_id or next(
             (candidate["lot"] for candidate in quotes if candidate["id"].startswith(body["quote"])),
             None,
@@ -208,7 +212,7 @@ def ask_for(
         _note_offline_sellers(session, trade)
 
 
-def _note_offline_sellers(session: Session, trade: dict[str, Any]) -> None:
+def _note_offline_sellers(session: Session, trade: TradeJson) -> None:
     """Print a note if a seller's node is not a connected peer, as they may not respond in time."""
     connected = {peer["author"] for peer in session.get("/v1/peers")["peers"]}
     offline_names = {
@@ -271,7 +275,7 @@ def accept_command(
     if not queue and not can_be_done(session, "accept", trade):
         if can_be_done(session, "quote", trade):
             quote_id = which(session, "quote", trade)
-            quotes = session.get("/v1/quotes")["quotes"]
+            quotes = api.list_quotes(session)["quotes"]
             lots = [quote["lot"] for quote in quotes if quote["id"].startswith(quote_id)]
             acknowledged = tell_known(session, *lots, anyway=anyway)
             ask_for(session, take_quote(session, [quote_id]), acknowledged, anyway=anyway)
@@ -280,7 +284,7 @@ def accept_command(
             return
     trade_id = which(session, "accept", trade)
     if not queue and not is_id("".join(trade)):
-        current = session.get(f"/v1/trades/{trade_id}")
+        current = api.get_trade(session, trade_id)
         if day_to_agree(current) is not None:
             _take_step(session, trade_id, "later", yes_to_day(session, current))
             return
@@ -293,7 +297,7 @@ def accept_command(
     if not updated["id"].startswith(trade_id):
         session.note(_("  You have made it cheaper since they asked, and they pay that."))
     if text:
-        session.post(f"/v1/trades/{updated['id']}/say", {"text": text})
+        api.trade_step(session, updated["id"], "say", {"text": text})
     own_leg = next((leg for leg in updated["legs"] if leg["own"]), None)
     if own_leg and updated["state"] in {"PROPOSED", "RESERVED", "CONFIRMED"}:
         ask_pickup_address(session, own_leg["unit"])
@@ -371,7 +375,7 @@ def return_command(session: Session, *, words: tuple[str, ...], code: str | None
         code = " ".join(code_words)
     trade = thing_in(session, "return", name_words).id
     if code is None:
-        current = session.get(f"/v1/trades/{trade}")
+        current = api.get_trade(session, trade)
         if current["role"] == "lister":
             deposits = formatting.facts(deposit_facts(session, current))
             session.out(current, lambda: [*deposits, session.addressed(said_at_return(current))])
@@ -438,7 +442,7 @@ def receive_command(
         parsed = price_in(session, trade, bare=True)
         trade_id, is_payee = paid_trade(session, parsed.rest, parsed.price)
         if not is_payee:
-            owed_trade = session.get(f"/v1/trades/{trade_id}")
+            owed_trade = api.get_trade(session, trade_id)
             session.out(owed_trade, lambda: how_to_pay(session, owed_trade))
             return
         paid = paid or parsed.text or None
@@ -446,7 +450,7 @@ def receive_command(
         if paid is not None:
             from passby.node.parsing.prices import parse_price
 
-            leg = open_leg(session.get(f"/v1/trades/{trade_id}"))
+            leg = open_leg(api.get_trade(session, trade_id))
             price = parse_price(paid, leg["currency"])
             if price.currency != leg["currency"]:
                 raise RefusedError(
@@ -529,7 +533,7 @@ def later_command(
         ask_another_day(session, target.id, why or text or "")
         return
     body: dict[str, Any] = {"text": text} if text else {}
-    trade = session.get(f"/v1/trades/{target.id}")
+    trade = api.get_trade(session, target.id)
     pending_request = trade["day_asked"]
     if pending_request and not when and not pending_request["said"]:
         body |= yes_to_day(session, trade)
@@ -600,7 +604,7 @@ def cancel_command(
         tell_nobody_came(session, target.id)
         return
     if heard or (not trade and not session.as_json):
-        check_call_off(session, session.get(f"/v1/trades/{target.id}"), heard=heard)
+        check_call_off(session, api.get_trade(session, target.id), heard=heard)
     body = {"reason": reason or typed_reason} if reason or typed_reason else {}
     updated = _take_step(session, target.id, "cancel", body)
     note_left_off(session, updated, body.get("reason", ""))
@@ -615,13 +619,13 @@ def _hand_over_by_code(
     """
     if name_words and is_id(name_words[0]):
         return None
-    candidates = session.get("/v1/which", **{"for": "handover"}, words=" ".join(name_words))[
+    candidates = api.resolve_name(session, **{"for_": "handover"}, words=" ".join(name_words))[
         "found"
     ]
     for candidate in candidates if len(candidates) > 1 else ():
         with suppress(LocalError):
             path = f"/v1/trades/{candidate['id']}/handover"
-            updated: dict[str, Any] = session.post(path, {"code": " ".join(code.lower().split())})
+            updated: TradeJson = session.post(path, {"code": " ".join(code.lower().split())})
             return updated
     return None
 
@@ -706,10 +710,10 @@ def _take_step(
     error's hint is set to the trade's next action.
     """
     try:
-        updated: dict[str, Any] = session.post(f"/v1/trades/{trade}/{step}", body)
+        updated: TradeJson = api.trade_step(session, trade, step, body)
     except LocalError as error:
         if error.exit_code == Exit.REFUSED and (step == "accept" or not error.hint):
-            current = session.get(f"/v1/trades/{trade}")
+            current = api.get_trade(session, trade)
             # Goods reserved for another buyer may become available again.
             if not error.hint or any("--queue" in turn["command"] for turn in current["your_turn"]):
                 error.hint = whose_turn(current)
@@ -723,7 +727,7 @@ def _goods_amount(session: Session, trade: str, amount: str, measure: str | None
 
     If the user is acting on the transport of goods, the unit is that of the goods carried.
     """
-    current = session.get(f"/v1/trades/{trade}")
+    current = api.get_trade(session, trade)
     by_number = {leg["number"]: leg for leg in current["legs"]}
     leg = open_leg(current)
     while leg["carries"]:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 import textwrap
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.option_parsers import amount_option, in_unit, measure_option
@@ -18,6 +19,9 @@ from passby.node.manifest import manifests
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
+if TYPE_CHECKING:
+    from passby.node.api.trade_types import LegJson, TradeJson
+
 trade_command = CommandGroup("trade", help="See your trades: what was agreed, and what is next.")
 trade_command.examples = ("passby trade list", "passby trade show 5c77aa01")
 
@@ -26,7 +30,7 @@ trade_command.examples = ("passby trade list", "passby trade show 5c77aa01")
 @click.option("--all", "finished", is_flag=True, help="Finished ones too.")
 def trade_list(session: Session, *, finished: bool) -> None:
     """List your trades, and whose turn it is in each."""
-    response = session.get("/v1/trades", state="all" if finished else "open")
+    response = api.list_trades(session, state="all" if finished else "open")
 
     def lines() -> list[str]:
         if not response["trades"]:
@@ -52,7 +56,7 @@ def trade_list(session: Session, *, finished: bool) -> None:
 @click.option("--evidence", is_flag=True, help="What each side has signed and said, side by side.")
 def trade_show(session: Session, *, trade: tuple[str, ...], owed: bool, evidence: bool) -> None:
     """Show one trade: all steps so far, and the next."""
-    details = session.get(f"/v1/trades/{which(session, 'pay' if owed else 'trade', trade)}")
+    details = api.get_trade(session, which(session, "pay" if owed else "trade", trade))
     if evidence:
         session.out(details, lambda: evidence_lines(details))
         return
@@ -66,7 +70,7 @@ def trade_check(session: Session, *, trade: tuple[str, ...]) -> None:
 
     The exit code is 3 if too few of them have signed.
     """
-    updated = session.post(f"/v1/trades/{which(session, 'trade', trade)}/check")
+    updated = api.trade_step(session, which(session, "trade", trade), "check", {})
     session.out(
         updated,
         lambda: [
@@ -81,7 +85,7 @@ for _manifest in manifests():
         trade_command.add_command(_command)
 
 
-def tell(session: Session, trade: dict[str, Any]) -> None:
+def tell(session: Session, trade: TradeJson) -> None:
     """Print a trade in its detail view, or as JSON with `--json`."""
     session.out(trade, lambda: trade_lines(session, trade))
 
@@ -127,7 +131,7 @@ def dispute_command(
         trade_id = which(session, "dispute", trade)
     if not text:
         raise UsageError(_("What is wrong with it?"), "passby dispute chest a leg is broken")
-    details = session.get(f"/v1/trades/{trade_id}")
+    details = api.get_trade(session, trade_id)
     legs = [leg for leg in details["legs"] if leg["to"] == 0]
     if details["role"] != "taker" or not legs:
         raise UsageError(
@@ -136,14 +140,14 @@ def dispute_command(
         )
     leg = legs[0]
     if is_inline_text and amount is None and not leg["handed_over"]:
-        updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+        updated = api.trade_step(session, trade_id, "say", {"text": text})
         seller = formatting.who(leg["lister_name"], leg["lister"])
         confirmation = _("You told {who}: {text}", who=seller, text=clean(text))
         advice = _("Tell {who} your four words only if you keep it.", who=seller)
         session.out(updated, lambda: [confirmation, advice])
         return
     if amount is None and (is_inline_text or (leg["received"] and not leg["disputed"])):
-        updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+        updated = api.trade_step(session, trade_id, "say", {"text": text})
         session.out(updated, lambda: _remedy_lines(session, updated, leg, text))
         return
     if leg["carries"]:
@@ -162,16 +166,14 @@ def dispute_command(
             "That is as much as was handed over, so nothing is in dispute.",
             _("Say that it came: {command}", command=session.line(f"receive {trade_id}")),
         )
-    session.post(f"/v1/trades/{trade_id}/receive", {"amount": received_amount})
-    updated = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+    api.trade_step(session, trade_id, "receive", {"amount": received_amount})
+    updated = api.trade_step(session, trade_id, "say", {"text": text})
     session.out(
         updated, lambda: [*evidence_lines(updated), *_remedy_lines(session, updated, leg, text)]
     )
 
 
-def _remedy_lines(
-    session: Session, trade: dict[str, Any], leg: dict[str, Any], text: str
-) -> list[str]:
+def _remedy_lines(session: Session, trade: TradeJson, leg: LegJson, text: str) -> list[str]:
     """Return lines that confirm a complaint and suggest remedies: a return, or a lower price."""
     seller, short_id = (
         formatting.who(leg["lister_name"], leg["lister"]),
@@ -191,7 +193,7 @@ def _remedy_lines(
     ]
 
 
-def evidence_lines(trade: dict[str, Any]) -> list[str]:
+def evidence_lines(trade: TradeJson) -> list[str]:
     """Format a trade's evidence, with each party's signed entries and messages in a column."""
     sides: dict[str, list[str]] = {}
     for entry in trade.get("entries", []):
@@ -239,7 +241,7 @@ def evidence_lines(trade: dict[str, Any]) -> list[str]:
     return lines
 
 
-def _amounts(leg: dict[str, Any]) -> str:
+def _amounts(leg: LegJson) -> str:
     agreed = _amount(leg["amount"], leg["unit"])
     steps = ("handed over", "handed_amount"), ("received", "received_amount")
     actual_amounts = [f"{_(label)} {_amount(leg[key], leg['goods_unit'])}" for label, key in steps]
@@ -256,7 +258,7 @@ def _column(name: str | None, key: str, lines: list[str]) -> list[str]:
     return rows
 
 
-def _party_names(trade: dict[str, Any]) -> dict[str, str | None]:
+def _party_names(trade: TradeJson) -> dict[str, str | None]:
     names = {trade["taker"]: trade.get("taker_name")}
     return names | {leg["lister"]: leg.get("lister_name") for leg in trade["legs"]}
 
@@ -283,7 +285,7 @@ def rate_command(session: Session, *, words: tuple[str, ...]) -> None:
         raise UsageError("How many stars, from 1 to 5?", "Like this: `passby rate 5`")
     text = " ".join(words[stars_index + 1 :])
     body = {"stars": int(words[stars_index]), **({"text": text} if text else {})}
-    response = session.post(f"/v1/trades/{which(session, 'rate', words[:stars_index])}/rate", body)
+    response = api.trade_step(session, which(session, "rate", words[:stars_index]), "rate", body)
     session.out(response, lambda: [*rating_lines(response["ratings"]), *kept_lines(response)])
 
 

@@ -12,6 +12,7 @@ from datetime import datetime, timedelta, tzinfo
 from typing import Any, Final
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.api.listing_types import LotJson
 from passby.node.parsing import display_formatting as formats
 from passby.node.parsing.amounts import TypedAmount, show_amount
 from passby.node.parsing.region import conventions
@@ -98,7 +99,7 @@ def number(value: float, digits: int = 1) -> str:
     return formats.number(value, digits)
 
 
-def price_tag(lot: dict[str, Any], now_ms: int) -> str:
+def price_tag(lot: LotJson, now_ms: int) -> str:
     """Return the current price label of an offer: "free", "€ 4", "€ 2 each" or "€ 4 ↓".
 
     The arrow means that the price will fall. Returns "" if the listing accepts any price.

@@ -12,9 +12,13 @@ from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.api.common_types import Problem
+from passby.node.api.listing_types import LotJson
+from passby.node.api.parsing_types import Interpretation, ParsedListing
 from passby.node.market.limits import LISTED_FOR_S
 from passby.node.market.listing import UNSAID, default_until_ms
 from passby.node.parsing.amounts import parse_amount
+from passby.node.parsing.listing_types import ListingDraft, ListingJson
 from passby.node.parsing.sentence_to_lot import joined_text
 from passby.node.web import formatting
 from passby.node.web.lot_view import ListingCard, facts_of, thing_view
@@ -54,7 +58,7 @@ class FormPreview(NamedTuple):
         best_before: the best-before date as display text, or "".
     """
 
-    lot: dict[str, Any] | None = None
+    lot: ListingDraft | None = None
     view: ListingCard | None = None
     said: str = ""
     much: str = ""
@@ -63,8 +67,8 @@ class FormPreview(NamedTuple):
     meeting: str = ""
     every_s: int | None = None
     notes: tuple[str, ...] = ()
-    readings: tuple[dict[str, Any], ...] = ()
-    faults: Mapping[str, dict[str, Any]] = {}
+    readings: tuple[Interpretation, ...] = ()
+    faults: Mapping[str, Problem] = {}
     suggestion: SuggestionView | None = None
     best_before: str = ""
 
@@ -102,7 +106,7 @@ async def preview_form(
     return preview._replace(suggestion=suggestion)
 
 
-def _apply_limits(lot: dict[str, Any], fields: Mapping[str, str]) -> dict[str, dict[str, Any]]:
+def _apply_limits(lot: ListingDraft, fields: Mapping[str, str]) -> dict[str, dict[str, Any]]:
     """Set an offer's per-person limit and loan period from the form. Return errors by field."""
     errors = {}
     if share := fields.get("share", "").strip():
@@ -124,9 +128,9 @@ def _apply_limits(lot: dict[str, Any], fields: Mapping[str, str]) -> dict[str, d
 def _build_preview(
     visit: RequestContext,
     fields: Mapping[str, str],
-    lot: dict[str, Any],
-    parsed: dict[str, Any],
-    errors: Mapping[str, dict[str, Any]],
+    lot: ListingDraft,
+    parsed: ParsedListing,
+    errors: Mapping[str, Problem],
 ) -> FormPreview:
     now_ms, zone = visit.now_ms, visit.zone
     preview_lot = seen_by_others(lot, now_ms) | {"category": parsed["category"]}
@@ -184,7 +188,7 @@ def _hint(field: str) -> str:
     return hints.get(field, "")
 
 
-def seen_by_others(lot: dict[str, Any], now_ms: int) -> dict[str, Any]:
+def seen_by_others(lot: ListingDraft | ListingJson, now_ms: int) -> LotJson:
     """Add defaults to an unpublished listing, so that it looks like a neighbour's in the API."""
     zero_price = {"minor": 0, "per_amount": lot["amount"] or 1, "currency": "EUR"}
     knots = lot.get("price", {}).get("knots", ())

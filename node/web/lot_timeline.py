@@ -6,6 +6,8 @@ from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 from typing import Any, Final, NamedTuple
 
+from passby.node.api.listing_types import LotJson
+from passby.node.api.trade_types import LegJson, TradeJson
 from passby.node.parsing.display_formatting import integer
 from passby.node.web import formatting
 from passby.node.web.request_context import RequestContext
@@ -43,7 +45,7 @@ class Tally(NamedTuple):
     wrong: str
 
 
-async def tally_of(visit: RequestContext, lot: dict[str, Any]) -> Tally | None:
+async def tally_of(visit: RequestContext, lot: LotJson) -> Tally | None:
     """Recount an offer's stock if the query string has `count=again`.
 
     Returns None without that parameter, or if the listing is a request.
@@ -148,12 +150,12 @@ class Stage(NamedTuple):
 
 
 class _TradeLeg(NamedTuple):
-    trade: dict[str, Any]
-    leg: dict[str, Any]
+    trade: TradeJson
+    leg: LegJson
 
 
 def _legs_in_states(
-    trades: Sequence[dict[str, Any]], lot: str, states: frozenset[str]
+    trades: Sequence[TradeJson], lot: str, states: frozenset[str]
 ) -> list[_TradeLeg]:
     """Return the parts (legs) of the user's trades that concern the listing `lot`.
 
@@ -168,13 +170,13 @@ def _legs_in_states(
     return sorted(legs, key=lambda trade_leg: int(trade_leg.trade["at_ms"]))
 
 
-def asking(trades: Sequence[dict[str, Any]], lot: str) -> list[dict[str, Any]]:
+def asking(trades: Sequence[TradeJson], lot: str) -> list[TradeJson]:
     """Return the open trades for one of the user's listings, given its ID as `lot`."""
     open_states = frozenset({"PROPOSED", "IN_CUSTODY", "DELIVERED"}) | _RESERVED_STATES
     return [trade_leg.trade for trade_leg in _legs_in_states(trades, lot, open_states)]
 
 
-def shares_of(lot: dict[str, Any], trades: Sequence[dict[str, Any]]) -> tuple[Share, ...]:
+def shares_of(lot: LotJson, trades: Sequence[TradeJson]) -> tuple[Share, ...]:
     """Return the bar segments that show who received or reserved an offer's stock.
 
     The result is empty for loans, and if all the stock is still available.
@@ -204,8 +206,8 @@ def shares_of(lot: dict[str, Any], trades: Sequence[dict[str, Any]]) -> tuple[Sh
 
 
 def stages_of(
-    lot: dict[str, Any],
-    trades: Sequence[dict[str, Any]],
+    lot: LotJson,
+    trades: Sequence[TradeJson],
     listed_ms: int,
     now_ms: int,
     zone: tzinfo,

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import tzinfo
 from decimal import Decimal
 from functools import cache
 from typing import Any, Final, NamedTuple
 
+from passby.node.api.listing_types import LotJson, OfferTerms
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.name_classifier import listed_names
 from passby.node.parsing.amounts import TypedAmount
@@ -103,7 +104,7 @@ class HowMuch(NamedTuple):
         return f"{Decimal(amount) / 1000:f}" if self.in_thousands else str(amount)
 
 
-def bars_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
+def bars_of(lot: LotJson, now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
     """Return the chart bars for an offer whose price will fall, or () for any other offer.
 
     The result is also empty if the price changes over too long a period to chart (12 weeks or
@@ -135,12 +136,12 @@ def bars_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
     )
 
 
-def total_at(lot: dict[str, Any], amount: int, at_ms: int) -> int:
+def total_at(lot: OfferTerms, amount: int, at_ms: int) -> int:
     """Return the total price of `amount` of an offer at the time `at_ms`, in minor units."""
     return price_from(lot["price"]).total_minor(amount, at_ms)
 
 
-def can_stay(lot: dict[str, Any], *, is_paused: bool) -> bool:
+def can_stay(lot: LotJson, *, is_paused: bool) -> bool:
     """Return whether one of the user's listings can be extended.
 
     It cannot if it already runs until its best-before date, or if no stock is available. A paused
@@ -151,7 +152,7 @@ def can_stay(lot: dict[str, Any], *, is_paused: bool) -> bool:
     return bool(has_stock and is_before_expiry)
 
 
-def left_of(lot: dict[str, Any]) -> Left | None:
+def left_of(lot: LotJson) -> Left | None:
     """Return the remaining stock of an offer for display, or None if it is a single item."""
     left, listed, is_counted = lot["remaining"], lot["listed"] or 0, lot["unit"] == Unit.PIECE.value
     if is_counted and max(left, listed) == 1:
@@ -165,12 +166,12 @@ def left_of(lot: dict[str, Any]) -> Left | None:
     return Left(text, tuple(index < left for index in range(listed)) if _is_few(lot) else ())
 
 
-def _is_few(lot: dict[str, Any]) -> bool:
+def _is_few(lot: LotJson) -> bool:
     quantity: int = max(lot["remaining"], lot["listed"] or 0)
     return lot["unit"] == Unit.PIECE.value and quantity <= _PIECES_DRAWN_MAX
 
 
-def how_much(lot: dict[str, Any]) -> HowMuch | None:
+def how_much(lot: LotJson) -> HowMuch | None:
     """Return the settings for an offer's quantity input, or None if there is no choice."""
     maximum = min(lot["remaining"], lot["per_person"] or lot["remaining"])
     minimum, step = min(lot["minimum"] or 1, maximum), lot["step"] or 1
@@ -191,7 +192,7 @@ def how_much(lot: dict[str, Any]) -> HowMuch | None:
     return HowMuch(minimum, maximum, step, unit, default)
 
 
-def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
+def facts_of(lot: LotJson, now_ms: int, zone: tzinfo) -> Iterator[Fact]:
     """Yield the detail lines of a listing, such as condition and pickup time, by importance."""
     if lot["fits_yours"]:
         yield Fact("check", _("Fits your {things}", things=", ".join(lot["fits_yours"])))
@@ -230,7 +231,7 @@ def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
         yield Fact("gift", _("For {things} in return", things=_(" or ").join(wanted)))
 
 
-def where_of(lot: dict[str, Any]) -> str:
+def where_of(lot: LotJson) -> str:
     """Return a listing's approximate location as text: "In Amsterdam, 5 minutes' walk"."""
     if way := lot["way"]:
         ends = (way["from"] or _("here"), way["to"] or _("there"))
@@ -262,7 +263,7 @@ def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
     return (you, *path, target._replace(joined=link_label))
 
 
-async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> list[ListingCard]:
+async def with_stars(visit: RequestContext, lots: Sequence[LotJson]) -> list[ListingCard]:
     """Return list views of `lots`, each with its author's star rating."""
     authors = {lot["author"] for lot in lots}
     summaries = await collect_when_idle(
@@ -324,7 +325,7 @@ class ShownPhoto(NamedTuple):
     sketch: tuple[str, ...]
 
 
-def photos_of(lot: dict[str, Any]) -> tuple[ShownPhoto, ...]:
+def photos_of(lot: Mapping[str, Any]) -> tuple[ShownPhoto, ...]:
     """Return the URL paths and placeholder colours of each photo of a listing."""
     return tuple(
         ShownPhoto(photo_path(picture), photo_path(picture, is_small=False), _colours(picture))
@@ -332,7 +333,7 @@ def photos_of(lot: dict[str, Any]) -> tuple[ShownPhoto, ...]:
     )
 
 
-def picture_of(lot: dict[str, Any]) -> str:
+def picture_of(lot: Mapping[str, Any]) -> str:
     """Return the URL path of a listing's first photo in the small size, or else of a drawing."""
     pictures = lot.get("pictures")
     return photo_path(pictures[0]) if pictures else f"/static/art/{drawing_of(lot)}.svg"
@@ -343,7 +344,7 @@ def photo_path(picture: str, *, is_small: bool = True) -> str:
     return f"/pictures/{picture}.jpg{'?small' if is_small else ''}"
 
 
-def sketch_of(lot: dict[str, Any]) -> tuple[str, ...]:
+def sketch_of(lot: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the four placeholder colours of a listing's first photo, row by row, or ()."""
     pictures = lot.get("pictures")
     return _colours(pictures[0]) if pictures else ()
@@ -354,7 +355,7 @@ def _colours(picture: str) -> tuple[str, ...]:
     return tuple(f"#{colours[offset : offset + 6]}" for offset in range(0, len(colours), 6))
 
 
-def drawing_of(lot: dict[str, Any]) -> str:
+def drawing_of(lot: Mapping[str, Any]) -> str:
     """Return the name of the drawing for a listing's product type, in any listing language."""
     if (lot.get("category") or "").partition("/")[0] in {"rides", "carriage"}:
         return "ride"
@@ -400,7 +401,7 @@ class ListingCard(NamedTuple):
     stars: str = ""
 
 
-def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ListingCard:
+def thing_view(lot: LotJson, now_ms: int, zone: tzinfo) -> ListingCard:
     """Build the card view of a listing from its API JSON."""
     is_wanted = lot["side"] == "request"
     tag = _("wanted") if is_wanted else formatting.price_tag(lot, now_ms)
@@ -419,7 +420,7 @@ def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ListingCard:
     )
 
 
-def _subtitle(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
+def _subtitle(lot: LotJson, now_ms: int, zone: tzinfo) -> str:
     """Return a card's subtitle: author and distance, or the end time of the user's listing."""
     if lot["own"] or lot["other_device"]:
         return formatting.until(lot["until_ms"], now_ms, zone)

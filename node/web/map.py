@@ -25,6 +25,7 @@ from passby.geo.cells import (
 )
 from passby.geo.map_cells import map_around, map_cell
 from passby.geo.places.reverse_geocode import known_around
+from passby.node.api.listing_types import CellCount, LotJson
 from passby.node.home.named_places import LANDMARKS_MAX
 from passby.node.web.request_context import RequestContext
 from passby.protocol.errors import LocalError
@@ -114,7 +115,7 @@ def _count_label(number: int) -> str:
 async def map_view(
     visit: RequestContext,
     cell: str | None = None,
-    lots: Sequence[dict[str, Any]] | None = None,
+    lots: Sequence[LotJson] | None = None,
     counted_as: Callable[[int], str] = _count_label,
 ) -> MapView:
     """Build the map of listings around the user's home cell.
@@ -165,7 +166,7 @@ _SCALE_NOTES: Final = {
 
 
 def _count_by_cell(
-    lots: Iterable[dict[str, Any]], resolution: int, cells: Iterable[int]
+    lots: Iterable[LotJson], resolution: int, cells: Iterable[int]
 ) -> list[dict[str, Any]]:
     """Count `lots` per map cell, in the format in which the API counts all listings."""
     visible, totals, rough = set(cells), Counter[int](), Counter[int]()
@@ -217,7 +218,7 @@ def _wrap_label(name: str) -> str:
 
 def _build_patch(
     projection: _Projection,
-    cell_count: dict[str, Any],
+    cell_count: CellCount,
     own_names: dict[int, str],
     max_count: int,
     counted_as: Callable[[int], str],

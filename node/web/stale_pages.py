@@ -14,9 +14,11 @@ from typing import Any, Final
 
 import msgspec
 
+from passby.node.api.listing_types import LotJson, OfferTerms
 from passby.node.api.terms_snapshot import seen_in_lot, seen_in_trade
+from passby.node.api.trade_types import TradeJson
 from passby.node.market.listing import ListingPrice, ListingWindow
-from passby.node.parsing.json_value import Json
+from passby.node.trade.json_types import SeenTerms
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -44,11 +46,10 @@ class ShownLot(msgspec.Struct, frozen=True):
     carry_to: str | None
     at_ms: int
 
-    def lot(self) -> Json:
-        lot_json: Json = msgspec.to_builtins(self)
-        return lot_json
+    def lot(self) -> OfferTerms:
+        return msgspec.convert(msgspec.to_builtins(self), OfferTerms)
 
-    def seen(self, typed: str) -> list[Json]:
+    def seen(self, typed: str) -> list[SeenTerms]:
         """Return the terms that the page displayed, for the quantity that the user `typed`.
 
         The result is the API's `seen` argument. If `typed` is not a number, the whole remaining
@@ -58,7 +59,7 @@ class ShownLot(msgspec.Struct, frozen=True):
         return seen_in_lot(self.lot(), int(typed) if is_number else self.remaining, self.at_ms)
 
 
-def shown_lot(lot: Json, now_ms: int) -> str:
+def shown_lot(lot: LotJson, now_ms: int) -> str:
     """Serialise an offer's displayed terms for the hidden `seen` field of its proposal form."""
     return msgspec.json.encode(msgspec.convert({**lot, "at_ms": now_ms}, ShownLot)).decode()
 
@@ -68,7 +69,7 @@ def lot_in(form: Mapping[str, str]) -> ShownLot | None:
     return _decode_seen(form, ShownLot) if form.get("seen") else None
 
 
-def shown_trade(trade: Json) -> dict[str, str]:
+def shown_trade(trade: TradeJson) -> dict[str, str]:
     """Serialise a trade's displayed terms for the hidden `seen` field of each of its forms.
 
     The result is keyed by the API's name for the form's action.

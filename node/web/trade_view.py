@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import tzinfo
-from typing import Any, Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
+from passby.node.api.trade_types import DebtJson, LegJson, TradeJson
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.web import formatting
 from passby.node.web.lot_view import picture_of
@@ -64,7 +65,7 @@ class Party(NamedTuple):
     name: str
 
 
-def hops_of(trade: dict[str, Any]) -> list[dict[str, Any]]:
+def hops_of(trade: TradeJson) -> list[LegJson]:
     """Return the trade's legs (seller's and carriers' offers) in the order the goods travel.
 
     There is only one leg if the trade has no carrier.
@@ -76,26 +77,26 @@ def hops_of(trade: dict[str, Any]) -> list[dict[str, Any]]:
     return hops
 
 
-def is_carried(trade: dict[str, Any]) -> bool:
+def is_carried(trade: TradeJson) -> bool:
     """Return whether a carrier transports the goods from the seller to the buyer."""
     return any(leg["carries"] for leg in trade["legs"])
 
 
-def parties_of(trade: dict[str, Any]) -> list[Party]:
+def parties_of(trade: TradeJson) -> list[Party]:
     """Return the parties who handle the goods in order: the seller, any carriers, and the buyer."""
     listers = [Party(leg["lister"] or "", leg["lister_name"]) for leg in hops_of(trade)]
     parties = [*listers, Party(trade["taker"], trade["taker_name"])]
     return [party._replace(name=party.name or _("a neighbour")) for party in parties]
 
 
-def holder_at(trade: dict[str, Any]) -> int:
+def holder_at(trade: TradeJson) -> int:
     """Return the index in `parties_of(trade)` of the party who currently has the goods."""
     holder = trade["custody"][0]["holder"] if trade["custody"] else None
     keys = [party.author for party in parties_of(trade)]
     return keys.index(holder) if holder in keys else 0
 
 
-def partner_in(trade: dict[str, Any]) -> Party:
+def partner_in(trade: TradeJson) -> Party:
     """Return the party whom the user deals with next: to receive the goods or to pass them on."""
     parties, holder_index = parties_of(trade), holder_at(trade)
     if trade["role"] == "taker":
@@ -106,7 +107,7 @@ def partner_in(trade: dict[str, Any]) -> Party:
     return parties[own_index + 1] if holder_index == own_index else parties[-1]
 
 
-def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> CustodyDiagram | None:
+def hands_of(trade: TradeJson, now_ms: int, zone: tzinfo) -> CustodyDiagram | None:
     """Build the custody diagram of a trade, or return None if the trade has no carrier."""
     if not is_carried(trade):
         return None
@@ -287,7 +288,7 @@ class TradeView(NamedTuple):
     needs_acknowledgement: bool = False
 
 
-def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
+def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
     """Build the view of a trade from its API JSON."""
     leg = trade["legs"][0]
     is_giver = trade["role"] in {"lister", "carrier"}
@@ -345,18 +346,18 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
     )
 
 
-def _debts(trade: dict[str, Any], *, to_you: bool) -> list[dict[str, Any]]:
+def _debts(trade: TradeJson, *, to_you: bool) -> list[DebtJson]:
     """Return the trade's debts that are owed to the user, or by the user, excluding refunds."""
     return [debt for debt in trade["debts"] if debt["to_you"] == to_you and not debt["refund"]]
 
 
-def _own_key(trade: dict[str, Any]) -> str:
+def _own_key(trade: TradeJson) -> str:
     """Return the key of the user's device in a trade."""
     own = next((leg["lister"] for leg in trade["legs"] if leg["own"]), trade["taker"])
     return str(own)
 
 
-def _carried_title(trade: dict[str, Any], name: str) -> str:
+def _carried_title(trade: TradeJson, name: str) -> str:
     """Return the title of a trade with a carrier, given the listing's `name`."""
     parties = parties_of(trade)
     if trade["role"] == "taker":
@@ -366,12 +367,12 @@ def _carried_title(trade: dict[str, Any], name: str) -> str:
     return _("{thing}, for {who}", thing=name, who=parties[-1].name)
 
 
-def _is_short_delivery(leg: dict[str, Any]) -> bool:
+def _is_short_delivery(leg: LegJson) -> bool:
     """Return whether the seller and the buyer disagree about the quantity delivered."""
     return bool(leg["disputed"] and leg["handed_amount"] and leg["received_amount"] is not None)
 
 
-def _sums(leg: dict[str, Any]) -> tuple[Settling, ...]:
+def _sums(leg: LegJson) -> tuple[Settling, ...]:
     """Return the pro rata and the full price of a short delivery, or () if no payment is due."""
     total = leg["total_minor"] or 0
     if not total or leg["paid"]:
@@ -381,13 +382,13 @@ def _sums(leg: dict[str, Any]) -> tuple[Settling, ...]:
     return tuple(Settling(minor, formatting.money(minor, leg["currency"])) for minor in sums)
 
 
-def _is_on_loan(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
+def _is_on_loan(trade: TradeJson, leg: LegJson) -> bool:
     """Return whether the goods of one offer in a trade (`leg`) are currently on loan."""
     is_handed_over = trade["state"] in {"IN_CUSTODY", "DELIVERED", "SETTLED"}
     return is_handed_over and bool(leg["lent_s"]) and not leg["returned"]
 
 
-def _title(trade: dict[str, Any], name: str, other: str, *, is_giver: bool) -> str:
+def _title(trade: TradeJson, name: str, other: str, *, is_giver: bool) -> str:
     if is_carried(trade):
         return _carried_title(trade, name)
     is_loan = bool(trade["legs"][0]["lent_s"])
@@ -398,14 +399,14 @@ def _title(trade: dict[str, Any], name: str, other: str, *, is_giver: bool) -> s
     return _("{thing}, with {who}", thing=name, who=other)
 
 
-def pickup_text(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
+def pickup_text(trade: TradeJson, now_ms: int, zone: tzinfo) -> str:
     """Return when the buyer expects to pass by, or "" if that is unknown or no longer matters."""
     if not trade.get("pickup_ms") or trade["state"] not in {"PROPOSED", "RESERVED", "CONFIRMED"}:
         return ""
     return formatting.about(trade["pickup_ms"], now_ms, zone)
 
 
-def _terms_text(trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
+def _terms_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> str:
     minor = sum(
         trade_leg["total_minor"] or 0 for trade_leg in trade["legs"] if not trade_leg["own"]
     )
@@ -441,7 +442,7 @@ def _terms_text(trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: t
 
 
 def _progress_stages(
-    trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo
+    trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo
 ) -> tuple[ProgressStage, ...]:
     """Return the four stages of a trade's progress line: asked, agreed, handover and completion."""
     state = trade["state"]
@@ -490,8 +491,8 @@ def _progress_stages(
 
 
 def _next_action(
-    trade: dict[str, Any],
-    leg: dict[str, Any],
+    trade: TradeJson,
+    leg: LegJson,
     other: str,
     *,
     is_giver: bool,
@@ -562,7 +563,7 @@ def _next_action(
     return None
 
 
-def _waiting_text(trade: dict[str, Any], other: str) -> str:
+def _waiting_text(trade: TradeJson, other: str) -> str:
     waiting, owed = trade["waiting_for"], _debts(trade, to_you=False)
     if owed and all(debt["due"] and debt["said_paid_ms"] for debt in owed):
         return _("{paid}. You hear when it has come.", paid=formatting.owing(owed))

@@ -17,11 +17,12 @@ from markupsafe import Markup
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
+from passby.node.api.listing_types import LotJson
 from passby.node.api.service import Service
 from passby.node.features.public_offers.api import PublicOffersFeature
+from passby.node.features.public_offers.responses import PublicOffer
 from passby.node.home.browser_sessions import BrowserSession
 from passby.node.network.token_bucket import Bucket
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.web import formatting, qr_code
 from passby.node.web.http_base import FOLDER, SHARED_AT_ONCE, SHARED_PER_MINUTE, SHOWN_OWN
@@ -71,7 +72,7 @@ class SharedPages:
         }
 
     async def _handle(
-        self, request: Request, handler: Callable[[Json], Awaitable[Response]]
+        self, request: Request, handler: Callable[[PublicOffer], Awaitable[Response]]
     ) -> Response:
         if not self._rate.take(time.monotonic()):
             return self._error_page(429, _("That was too much at once. Try it again in a minute."))
@@ -84,7 +85,7 @@ class SharedPages:
         html = self._templates.get_template("scanned_nothing.html").render(message=message)
         return HTMLResponse(html, status, {"Cache-Control": "no-store"})
 
-    async def _page(self, found: Json) -> Response:
+    async def _page(self, found: PublicOffer) -> Response:
         lot, now_ms, zone = found["offer"], time.time_ns() // 1_000_000, local_zone()
         html = self._templates.get_template("shared.html").render(
             thing=thing_view(lot, now_ms, zone),
@@ -96,7 +97,7 @@ class SharedPages:
         )
         return HTMLResponse(html, 200, _CACHED_HEADERS)
 
-    async def _picture(self, found: Json) -> Response:
+    async def _picture(self, found: PublicOffer) -> Response:
         """Serve the offer's first photo, or else an illustration as a JPEG (chats show no SVG)."""
         lot = found["offer"]
         try:
@@ -108,7 +109,9 @@ class SharedPages:
         illustration = _ILLUSTRATIONS / f"{drawing_of(lot)}.jpg"
         return Response(illustration.read_bytes(), 200, _CACHED_HEADERS, "image/jpeg")
 
-    async def _request_page(self, shared: Json, browser_session: BrowserSession | None) -> Response:
+    async def _request_page(
+        self, shared: PublicOffer, browser_session: BrowserSession | None
+    ) -> Response:
         """Redirect a signed-in visitor to the offer, and show others how to join passby."""
         if browser_session is not None:
             return RedirectResponse(f"/thing/{shared['offer']['id']}", 303)
@@ -131,7 +134,7 @@ async def share(visit: RequestContext) -> Response:
     return visit.redirect(f"/thing/{visit.part('id')}?done={'shared' if is_on else 'unshared'}")
 
 
-async def _share_link_slot(visit: RequestContext, lot: Json, *, is_on_offer: bool) -> Markup:
+async def _share_link_slot(visit: RequestContext, lot: LotJson, *, is_on_offer: bool) -> Markup:
     shared = visit.node.feature(PublicOffersFeature).all()
     return visit.piece(
         "shared_link",
@@ -185,7 +188,7 @@ async def sheet(visit: RequestContext) -> Response:
     )
 
 
-def _line(visit: RequestContext, lot: dict[str, Any]) -> dict[str, Any]:
+def _line(visit: RequestContext, lot: LotJson) -> dict[str, Any]:
     """Return the template values, including the price label, for an offer on the printout."""
     view = thing_view(lot, visit.now_ms, visit.zone)
     loan_label = _("to borrow") if lot["lent_s"] else ""

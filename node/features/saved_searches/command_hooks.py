@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -13,8 +13,11 @@ from passby.node.cli.render_lots import is_single, named, price_of, taking
 from passby.node.manifest import CommandHook
 from passby.protocol.i18n import gettext as _
 
+if TYPE_CHECKING:
+    from passby.node.api.listing_types import Matches, SavedSearch
 
-def wish_lines(session: Session, wish: dict[str, Any], *, has_others: bool = False) -> list[str]:
+
+def wish_lines(session: Session, wish: SavedSearch, *, has_others: bool = False) -> list[str]:
     """Return the text lines that show a saved search and a table of its matching offers.
 
     `has_others` means that matches along routes are shown too, so "no match" is left out.
@@ -63,7 +66,7 @@ def _auto_buy_note(every_days: int | None) -> str:
     return _(", bought without asking you, again after {days} days", days=every_days)
 
 
-def _match_lines(session: Session, response: dict[str, Any]) -> list[str]:
+def _match_lines(session: Session, response: Matches) -> list[str]:
     """Return the text lines for the saved searches in a `passby matches` response."""
     wishes = response["wishes"]
     has_others = bool(wishes and matches_elsewhere(session))

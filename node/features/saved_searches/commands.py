@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import shlex
 from difflib import get_close_matches
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -24,6 +24,9 @@ from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
+
+if TYPE_CHECKING:
+    from passby.node.api.listing_types import SavedSearch
 
 _WISH_ALIASES: Final = (
     dict.fromkeys(["add", "create", "for"], "save")
@@ -144,7 +147,7 @@ _EXAMPLE_SEARCH = 'wish save "Ladder" --price 20EUR'
 _EXAMPLE_ITEM = "garage add VW Golf 2009"
 
 
-def _search_lines(session: Session, wishes: list[dict[str, Any]]) -> list[str]:
+def _search_lines(session: Session, wishes: list[SavedSearch]) -> list[str]:
     if not wishes:
         return [
             _(

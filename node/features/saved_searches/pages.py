@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from markupsafe import Markup
 from starlette.responses import Response
 
 from passby.node.features.saved_searches.api import SavedSearchesFeature
+from passby.node.parsing.listing_types import ListingDraft
 from passby.node.web.home_page_rows import HomeRow, HomeStep
 from passby.node.web.listing_form_preview import seen_by_others
 from passby.node.web.lot_view import thing_view
@@ -67,7 +68,7 @@ async def _private_option_slot(visit: RequestContext, typed: Mapping[str, str]) 
     return visit.piece("look_alone", typed=typed)
 
 
-async def _save_search(visit: RequestContext, lot: dict[str, Any]) -> str:
+async def _save_search(visit: RequestContext, lot: ListingDraft) -> str:
     """Save a private search, and return the path of the page that lists it."""
     await visit.do(visit.node.feature(SavedSearchesFeature).save, lot=lot)
     return "/things?done=wish"

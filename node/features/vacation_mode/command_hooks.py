@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session
 from passby.node.features.vacation_mode.api import VacationModeFeature
@@ -17,7 +18,7 @@ def _start_vacation(session: Session, times: dict[str, int]) -> Any:
         and session.call(VacationModeFeature.show)["away"]
     ):
         return []  # already away, so the command pauses each offer for the later dates
-    paused = session.get("/v1/book", own=1, limit=1)["paused"]
+    paused = api.search(session, own=True, limit=1)["paused"]
     already_paused = {(lot["id"], lot["paused_until_ms"]) for lot in paused}
     affected = session.call(VacationModeFeature.go, **times)["lots"]
     return [lot for lot in affected if (lot["id"], lot["paused_until_ms"]) not in already_paused]

@@ -5,12 +5,13 @@ from __future__ import annotations
 from contextlib import suppress
 from datetime import datetime, time
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from markupsafe import Markup
 from starlette.responses import Response
 
 from passby.node.features.vacation_mode.api import VacationModeFeature
+from passby.node.features.vacation_mode.responses import AbsenceJson
 from passby.node.parsing.times import parse_until, parse_window, to_ms
 from passby.node.web import formatting
 from passby.node.web.request_context import Path, RequestContext, Slots
@@ -69,7 +70,7 @@ def _parse_period(visit: RequestContext, text: str) -> dict[str, int]:
     return {"until_ms": to_ms(datetime.combine(day, time.max, visit.zone))}
 
 
-def _status_text(visit: RequestContext, days: dict[str, Any]) -> str:
+def _status_text(visit: RequestContext, days: AbsenceJson) -> str:
     """Return a sentence with the dates of the current or planned absence, or "" if none."""
     from_ms, until_ms, now_and_zone = days["from_ms"], days["until_ms"], (visit.now_ms, visit.zone)
     if from_ms is None:

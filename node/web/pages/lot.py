@@ -16,7 +16,9 @@ from starlette.responses import Response
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S
+from passby.node.api.listing_types import LotJson
 from passby.node.api.lots import OwnAnswer
+from passby.node.api.trade_types import TradeJson
 from passby.node.parsing.times import parse_until
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.web import formatting
@@ -168,7 +170,7 @@ def _answer_key(answer: OwnAnswer) -> str:
     return f"{answer.lot['entry']}-{answer.amount}"
 
 
-def _answer_views(visit: RequestContext, request: dict[str, Any]) -> list[dict[str, str]]:
+def _answer_views(visit: RequestContext, request: LotJson) -> list[dict[str, str]]:
     """Return the user's offers that can answer someone else's request, for display."""
     return [
         {
@@ -184,7 +186,7 @@ def _answer_views(visit: RequestContext, request: dict[str, Any]) -> list[dict[s
     ]
 
 
-def _validated_amount(visit: RequestContext, lot: dict[str, Any]) -> int:
+def _validated_amount(visit: RequestContext, lot: LotJson) -> int:
     if (limits := how_much(lot)) is None:
         return int(lot["remaining"])
     typed = _typed_amount(visit, str(limits.usual))
@@ -223,14 +225,14 @@ def _parse_deadline(visit: RequestContext, typed: str) -> int:
     return parse_until(typed, visit.now_ms, visit.zone)
 
 
-async def _same_cell_listings(visit: RequestContext, lot: dict[str, Any]) -> list[ListingCard]:
+async def _same_cell_listings(visit: RequestContext, lot: LotJson) -> list[ListingCard]:
     """Return a few other offers in the same cell, which a buyer could collect on one trip."""
     book = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
     others = [other for other in book["lots"] if other["id"] != lot["id"]]
     return await with_stars(visit, others[:SHOWN_NEW])
 
 
-def _is_buyer_of(trade: dict[str, Any], lot: dict[str, Any]) -> bool:
+def _is_buyer_of(trade: TradeJson, lot: LotJson) -> bool:
     """Return whether the user is the buyer of `lot` in `trade`."""
     return trade["role"] == "taker" and any(leg["first"] == lot["id"] for leg in trade["legs"])
 
@@ -242,7 +244,7 @@ def _without_shown_recall(text: str | None, warnings: Markup) -> str | None:
     return text
 
 
-async def _render_listing(visit: RequestContext, lot: dict[str, Any]) -> Response:
+async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
     view = thing_view(lot, visit.now_ms, visit.zone)
     reputation = visit.node.people.reputation(author=lot["author"])
     identity = visit.node.health.identity()

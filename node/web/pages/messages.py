@@ -6,6 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from starlette.responses import Response
 
+from passby.node.api.message_types import MessageJson, ThreadJson
 from passby.node.messages.delay_wording import delay_text, last_delayed
 from passby.node.web import formatting
 from passby.node.web.http_base import SHOWN_THREADS
@@ -48,7 +49,7 @@ class ChatLine(NamedTuple):
     is_note: bool = False
 
 
-async def talk_of(visit: RequestContext, found: dict[str, Any]) -> list[ChatLine]:
+async def talk_of(visit: RequestContext, found: ThreadJson) -> list[ChatLine]:
     """Return the display lines of a conversation, oldest first, given its API JSON as `found`."""
     shown_messages = [
         message for message in found["messages"] if message["kind"] not in _TRADE_PAGE_KINDS
@@ -79,7 +80,7 @@ async def talk_of(visit: RequestContext, found: dict[str, Any]) -> list[ChatLine
     return lines
 
 
-def _delivery_failure(message: dict[str, Any], trade: str | None, other: str) -> str:
+def _delivery_failure(message: MessageJson, trade: str | None, other: str) -> str:
     if message["state"] != "refused":
         return ""
     if trade is None and message["kind"] == "say":
@@ -91,7 +92,7 @@ def _delivery_failure(message: dict[str, Any], trade: str | None, other: str) ->
     return _("not delivered")
 
 
-def line_of(said: dict[str, Any], other: str, name: str) -> str:
+def line_of(said: MessageJson, other: str, name: str) -> str:
     """Return the display text of a message, including the price if it is a bid or a quote.
 
     `other` is the other party's name, and `name` is the name of the listing.
@@ -137,7 +138,7 @@ async def answer(visit: RequestContext) -> Response:
     return visit.redirect(f"/messages/{visit.part('id')}#say")
 
 
-async def _render_inbox(visit: RequestContext, opened: dict[str, Any] | None) -> Response:
+async def _render_inbox(visit: RequestContext, opened: ThreadJson | None) -> Response:
     text = visit.query.get("q", "").strip() or None
     inbox = visit.node.threads.all(text=text, limit=SHOWN_THREADS)
     blocked = (visit.node.people.vouches()["blocked"] or ()) if inbox["threads"] else ()
@@ -181,7 +182,7 @@ def _trade_awaiting_reply(visit: RequestContext, trade_id: str) -> TradeView | N
     )
 
 
-def _conversation_row(visit: RequestContext, conversation: dict[str, Any]) -> dict[str, Any]:
+def _conversation_row(visit: RequestContext, conversation: ThreadJson) -> dict[str, Any]:
     """Return the template values for one row in the list of conversations."""
     last, name = conversation["last"], conversation["name"] or _("Something")
     other = conversation["other_name"] or _("a neighbour")

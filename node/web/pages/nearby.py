@@ -10,6 +10,7 @@ from urllib.parse import urlencode
 from starlette.responses import Response
 
 from passby.geo.lexicon.name_index import KIND
+from passby.node.api.listing_types import LotJson
 from passby.node.home.named_places import LANDMARK_NAME_MAX
 from passby.node.market.name_classifier import listed_names
 from passby.node.parsing.journey_phrases import take_on_the_way
@@ -96,7 +97,7 @@ async def near(visit: RequestContext) -> Response:
     filters = [kind for kind in _FILTERS if kind in visit.request.query_params.getlist("only")]
     categories: list[str | None] = [kind for kind in filters if kind in _CATEGORIES]
     cell = visit.query.get("cell") or None
-    matches: dict[str, dict[str, Any]] = {}
+    matches: dict[str, LotJson] = {}
     for index, (side, category) in enumerate(product(("offer", "request"), categories or [None])):
         book = await visit.node.lots.book(
             side=side,
@@ -158,7 +159,7 @@ async def _related_offers(
     return [lot for lot in book["lots"] if names.same(text, lot["name"]) >= KIND]
 
 
-def _passes_filters(lot: dict[str, Any], filters: Sequence[str], now_ms: int) -> bool:
+def _passes_filters(lot: LotJson, filters: Sequence[str], now_ms: int) -> bool:
     if "free" in filters and (lot["price"]["minor"] or lot["swap"] or lot["side"] == "request"):
         return False
     if "lent" in filters and not lot["lent_s"]:

@@ -9,6 +9,9 @@ from typing import Any, Final
 
 from starlette.responses import Response
 
+from passby.node.api.listing_types import EndedListing, LotJson, OwnLotStatus
+from passby.node.api.message_types import MessageJson
+from passby.node.api.parsing_types import Interpretation
 from passby.node.web import formatting
 from passby.node.web.http_base import SHOWN_ENDED, SHOWN_OWN
 from passby.node.web.listing_form_preview import seen_by_others
@@ -88,7 +91,7 @@ async def again(visit: RequestContext) -> Response:
 
 def _listing_row(
     visit: RequestContext,
-    lot: dict[str, Any],
+    lot: LotJson,
     *,
     paused_until_ms: int | None = None,
     paused_from_ms: int | None = None,
@@ -121,7 +124,7 @@ def _format_pause_start(visit: RequestContext, at_ms: int) -> str:
     return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone)
 
 
-def _end_reason(ended: dict[str, Any]) -> str:
+def _end_reason(ended: EndedListing) -> str:
     if ended["why"] == "gone":
         return _("lent out") if ended["lot"].get("lent_s") else _("all of it has gone")
     return _("its time was over") if ended["why"] == "over" else _("taken back")
@@ -216,11 +219,11 @@ async def agree(visit: RequestContext) -> Response:
     return visit.redirect(f"/thing/{lot['id']}?done=agreed")
 
 
-def _requested_lot(visit: RequestContext) -> dict[str, Any]:
+def _requested_lot(visit: RequestContext) -> LotJson:
     return visit.node.lots.lot(visit.part("id"))
 
 
-def _bids(visit: RequestContext, lot: dict[str, Any]) -> list[dict[str, Any]]:
+def _bids(visit: RequestContext, lot: LotJson) -> list[MessageJson]:
     bids = visit.node.talking.quotes()["bids"]
     return [bid for bid in bids if bid["about"] == lot["entry"]]
 
@@ -232,7 +235,7 @@ async def _apply_and_redirect(
     return visit.redirect(f"/thing/{visit.part('id')}?done={outcome}")
 
 
-def named_price(one: dict[str, Any], unit: str) -> dict[str, str]:
+def named_price(one: MessageJson, unit: str) -> dict[str, str]:
     """Return the template values of a bid or quote: its ID, price, quantity and message."""
     return {
         "id": one["id"],
@@ -244,9 +247,9 @@ def named_price(one: dict[str, Any], unit: str) -> dict[str, str]:
 
 async def shown(
     visit: RequestContext,
-    lot: dict[str, Any],
+    lot: LotJson,
     *,
-    readings: list[dict[str, Any]] | None = None,
+    readings: list[Interpretation] | None = None,
     asked: str = "",
     new_name: str = "",
 ) -> Response:
@@ -316,7 +319,7 @@ async def shown(
     )
 
 
-def _status_text(lot: dict[str, Any], paused: dict[str, Any] | None, now_ms: int, zone: Any) -> str:
+def _status_text(lot: LotJson, paused: OwnLotStatus | None, now_ms: int, zone: Any) -> str:
     """Return a sentence that gives a listing's status: offered, requested, paused or ended."""
     if paused is not None:
         until_ms = paused["paused_until_ms"]

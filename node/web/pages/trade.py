@@ -8,6 +8,8 @@ from urllib.parse import quote, urlencode
 
 from starlette.responses import Response
 
+from passby.node.api.message_types import MessageJson
+from passby.node.api.trade_types import PaymentDetails, TradeJson
 from passby.node.parsing.bank_transfer import epc_picture
 from passby.node.parsing.times import parse_until
 from passby.node.web import formatting, qr_code
@@ -163,7 +165,7 @@ class Transfer(NamedTuple):
     picture: str = ""
 
 
-def _transfer(payment: dict[str, Any], trade_id: str) -> Transfer:
+def _transfer(payment: PaymentDetails, trade_id: str) -> Transfer:
     """Build the bank transfer details for one element of a trade's `payments`."""
     name, iban, money = (
         payment["name"],
@@ -206,7 +208,7 @@ async def _reschedule(visit: RequestContext, trade_id: str) -> None:
     await visit.do(visit.node.trading.step, trade_id, "later", **body)
 
 
-def _addresses(trade_json: dict[str, Any], places: list[dict[str, Any]]) -> list[dict[str, str]]:
+def _addresses(trade_json: TradeJson, places: list[MessageJson]) -> list[dict[str, str]]:
     """Return the newest pickup or delivery address per party, each with a caption.
 
     In a trade with carriers, addresses that the goods have already left are omitted.
@@ -237,7 +239,7 @@ def _addresses(trade_json: dict[str, Any], places: list[dict[str, Any]]) -> list
 
 
 async def _witness_indicator(
-    visit: RequestContext, trade_json: dict[str, Any], view: TradeView
+    visit: RequestContext, trade_json: TradeJson, view: TradeView
 ) -> WitnessIndicator | None:
     """Return the indicator that shows whether neighbours have verified the seller's chain.
 
@@ -255,7 +257,7 @@ async def _witness_indicator(
     return await witness_indicator(visit, trade_json["id"], goods["lister"], name)
 
 
-async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView) -> dict[str, Any]:
+async def talk_in(visit: RequestContext, found: TradeJson, view: TradeView) -> dict[str, Any]:
     """Return the conversation with the other party about a trade's listing, marking it as read.
 
     `found` is the trade's API JSON.
@@ -289,7 +291,7 @@ def _day_options(visit: RequestContext) -> list[dict[str, str]]:
     return [{"value": f"{day:%Y-%m-%d}", "name": formatting.day(day, now)} for day in days]
 
 
-def _view(visit: RequestContext, found: dict[str, Any]) -> TradeView:
+def _view(visit: RequestContext, found: TradeJson) -> TradeView:
     return trade_view(found, visit.now_ms, visit.zone)
 
 
