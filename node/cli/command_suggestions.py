@@ -11,6 +11,7 @@ import shlex
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from passby.node.cli.command_tree import TOP_LEVEL, documented
 from passby.node.manifest import manifests
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.word_table_loader import meanings_of, tables
@@ -174,7 +175,7 @@ class CommandSuggestionError(UsageError):
     """
 
     def __init__(self, line: Sequence[str], question: str = "", other: Sequence[str] = ()) -> None:
-        lines = "\n".join(f"passby {shlex.join(one)}" for one in (line, other) if one)
+        lines = "\n".join(f"passby {documented(shlex.join(one))}" for one in (line, other) if one)
         message = _("Which of these did you mean?") if other else _("Did you mean this?")
         super().__init__(
             question or message, _("Say it like 7:30 or 19:30.") if question else lines
@@ -211,6 +212,8 @@ MEANT: Final = meanings_of(_TABLES["meant"])
 
 SEVERAL: Final = {
     "undo": ("cancel", "close", "resume"),
+    "serve": ("up", "street on"),
+    "server": ("up", "street on"),
 }
 """Words that could mean several commands, mapped to the commands to suggest."""
 
@@ -223,7 +226,9 @@ def no_command(word: str) -> LocalError:
     """Return the usage error for an unknown command, with any "Did you mean" suggestions."""
     from passby.node.cli import COMMANDS
 
-    suggestions = [f"`passby {line}`" for line in meant_by(word, COMMANDS)]
+    suggestions = [
+        f"`passby {documented(line)}`" for line in meant_by(word, [*COMMANDS, *TOP_LEVEL])
+    ]
     alternatives = (
         ", ".join(suggestions[:-1])
         + (" or " if suggestions[1:] else "")

@@ -13,13 +13,15 @@ import json
 import os
 import re
 import sys
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, TypeVar, get_args
 
 import click
 
+from passby.node.cli.command_table import COMMANDS, UNLISTED
+from passby.node.cli.command_tree import TOP_LEVEL, documented, internal_path
 from passby.node.cli.offer_fast_path import program
 from passby.node.feature import parameter_types_of, route_of
 from passby.node.home.data_directory import Home, default_path, told_by_environment
@@ -75,6 +77,22 @@ class LocalisedContext(click.Context):
         super().__init__(*args, **kwargs)
         if os.environ.get("NO_COLOR"):
             self.color = False
+
+    @property
+    def command_path(self) -> str:
+        """The program name and the command's documented path, however the command was typed."""
+        names: list[str] = []
+        ctx: click.Context = self
+        while ctx.parent is not None:
+            names.insert(0, ctx.info_name or "")
+            ctx = ctx.parent
+        return f"{ctx.info_name or ''} {documented(' '.join(names))}".strip()
+
+
+def summary_of(command: click.Command) -> str:
+    """Return the first sentence of a command's help, in the current language."""
+    paragraph = " ".join(inspect.cleandoc(_(command.help or "")).split("\n\n")[0].split())
+    return re.split(r"(?<=[a-z`)]{2}\.) (?=[A-ZÄÖÜ])", paragraph)[0].removesuffix(".")
 
 
 @contextmanager
@@ -187,7 +205,9 @@ class Command(LocalisedCommand):
         """
         ctx.meta[TYPED] = _without_home(args)
         unparsed = super().parse_args(ctx, args)
-        takes_paths = _PATHS_IN_TEXT.fullmatch(ctx.command_path.partition(" ")[2])
+        takes_paths = _PATHS_IN_TEXT.fullmatch(
+            " ".join(internal_path(ctx.command_path.split()[1:]))
+        )
         for parameter in self.params:
             if parameter.type is click.STRING and parameter.name not in _LONG_LISTS:
                 value = ctx.params.get(parameter.name or "") or ""
@@ -241,10 +261,12 @@ class CommandGroup(LocalisedCommand, click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the list of subcommands, each with a translated one-line summary."""
-        with ExitStack() as stack:
-            for command in self.commands.values():
-                stack.enter_context(translated(command))
-            super().format_commands(ctx, formatter)
+        from passby.node.cli.command_lookup import subcommands
+
+        path = ctx.command_path.split()[1:]
+        commands = (subcommands(path) if path else {}) or self.commands
+        with formatter.section("Commands"):
+            formatter.write_dl([(name, summary_of(command)) for name, command in commands.items()])
 
     def add(self, name: str, *examples: str) -> Callable[[F], Command]:
         """Return a decorator that works like `command` and adds the result to this group."""
@@ -268,7 +290,7 @@ class CommandGroup(LocalisedCommand, click.Group):
         )
 
 
-ELSEWHERE: Final = ("init", "backup", "device add", "witness key")
+ELSEWHERE: Final = ("init", "device backup", "device add", "community witness key")
 """Commands to which `Session.addressed` does not add `--home` in a hint.
 
 Hints suggest running these commands on a different data directory from the current one.
@@ -410,8 +432,9 @@ class Session:
         """Return the shell command line that runs `command` on this data directory, for hints.
 
         Prepends the program name, and appends `--home` if that option or `PASSBY_HOME` selected the
-        directory.
+        directory. The command is spelt as documented.
         """
+        command = documented(command)
         home = self.told or told_by_environment()
         option = f" --home {shell_path(home)}" if home else ""
         # Anything after "--" is an argument, so the option then has to come first.
@@ -425,12 +448,11 @@ class Session:
         A command must be in backquotes, or run to the end of its line. Commands that already have
         `--home`, and those in `ELSEWHERE`, are left unchanged.
         """
-        from passby.node.cli.command_table import COMMANDS, UNLISTED
 
         def rewritten(match: re.Match[str]) -> str:
             command = match[1] or match[2]
-            is_command = match[1] or command.split()[0] in {*COMMANDS, *UNLISTED}
-            if not is_command or command.startswith(ELSEWHERE) or "--home " in command:
+            is_command = match[1] or command.split()[0] in {*COMMANDS, *UNLISTED, *TOP_LEVEL}
+            if not is_command or documented(command).startswith(ELSEWHERE) or "--home " in command:
                 return match[0]
             return self.line(command)
 

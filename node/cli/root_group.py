@@ -10,14 +10,19 @@ import json
 import os
 import re
 from contextlib import suppress
-from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
+from passby.node.cli.command_lookup import (
+    direct_command,
+    load_command,
+    top_level_names,
+)
 from passby.node.cli.command_suggestions import MEANT, OPTIONS, better_hint
-from passby.node.cli.command_table import COMMANDS, DAILY, FURTHER, PREVIEWED, SUMMARIES, UNLISTED
+from passby.node.cli.command_table import COMMANDS, DAILY, FURTHER, UNLISTED
+from passby.node.cli.command_tree import SECTIONS, TOP_LEVEL, documented, internal_path
 from passby.node.cli.framework import LocalisedCommand, Session, clean, home_option
 from passby.node.cli.sentence_routing import (
     is_sentence,
@@ -56,24 +61,14 @@ class Commands(LocalisedCommand, click.Group):
     """The root command group, which imports a command's module only when it is needed."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the names of the listed commands, in the order of the help."""
+        """Return the internal names of the commands, without the sentence shortcuts."""
         del ctx
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import and return the command `cmd_name`, or None if there is no such command."""
         del ctx
-        module_name = COMMANDS.get(cmd_name) or UNLISTED.get(cmd_name)
-        if module_name is None:
-            return None
-        is_feature = "." in module_name
-        module = import_module(module_name if is_feature else f"passby.node.cli.{module_name}")
-        command = getattr(module, f"{cmd_name}_command")
-        if cmd_name in PREVIEWED:
-            from passby.node.cli.sentence_confirmation import previewed
-
-            previewed(command)
-        return command if isinstance(command, click.Command) else None
+        return load_command(cmd_name)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -83,6 +78,11 @@ class Commands(LocalisedCommand, click.Group):
         If a sentence asks for several actions, all but the last are run here.
         """
         args, home = unquoted(args), _home_of(ctx, args)
+        if args[0] == "help" and args[1:] and args[1] in TOP_LEVEL:
+            args = _help_args(args[1:])
+        if direct := direct_command(args):
+            return direct
+        args = internal_path(args)
         region = Region.in_home(home.expanduser() if home else default_path())
         ctx.with_resource(use_formats(region.neutral() if "--json" in args else region))
         if is_sentence(args):
@@ -103,14 +103,30 @@ class Commands(LocalisedCommand, click.Group):
         click.Command.format_options(self, ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the everyday commands with summaries, then the other listed commands by name."""
+        """Write the top-level commands with their summaries, by section."""
         del ctx
-        column = max(len(name) for names in DAILY.values() for name in names)
-        for task, names in DAILY.items():
-            with formatter.section(task):
-                formatter.write_dl([(f"{name:<{column}}", _(SUMMARIES[name])) for name in names])
-        with formatter.section(_("More commands")):
-            formatter.write_dl([(_(task), " ".join(names)) for task, names in FURTHER.items()])
+        available = top_level_names()
+        column = max(map(len, available))
+        for heading, summaries in SECTIONS.items():
+            rows = [
+                (f"{name:<{column}}", _(summary))
+                for name, summary in summaries.items()
+                if name in available
+            ]
+            with formatter.section(heading):
+                formatter.write_dl(rows)
+
+
+def _help_args(topic: list[str]) -> list[str]:
+    """Return the arguments that show the help for `topic`, which starts with a top-level name."""
+    args = [*topic, "--help"]
+    return args if direct_command(args) else ["help", *internal_path(topic)]
+
+
+def _internal_line(args: list[str]) -> list[str]:
+    """Apply `internal_path` to a whole command line, which may start with `--home DIR`."""
+    start = 2 if args[:1] == ["--home"] else 1 if args and args[0].startswith("--home=") else 0
+    return [*args[:start], *internal_path(args[start:])]
 
 
 def _home_of(ctx: click.Context, args: list[str]) -> Path | None:
@@ -202,7 +218,7 @@ def _run(args: list[str], *, as_json: bool) -> int:
 
 def _with_suggestion(error: LocalError, args: list[str]) -> LocalError:
     """Return a "Did you mean" error if `args` clearly mean another command, or else `error`."""
-    command = None
+    command, args = None, _internal_line(args)
     with suppress(LocalError, IndexError):
         command = line_of(args)[0]
     return better_hint(error, args, command)
@@ -244,8 +260,8 @@ def _as_sentence(text: str, *, hint: bool = False) -> str:
 
 def _usage_error(error: click.ClickException, args: list[str]) -> LocalError:
     """Convert a click exception into a `LocalError` with a clearer message and a usage hint."""
-    name = next((word for word in args if word in COMMANDS), None)
-    command = f"passby {name}" if name else "passby"
+    name = next((word for word in _internal_line(args) if word in COMMANDS), None)
+    command = f"passby {documented(name)}" if name else "passby"
     if isinstance(error, click.UsageError) and error.ctx is not None:
         command = error.ctx.command_path
     code = Exit.USAGE if error.exit_code == Exit.USAGE else Exit.FAILED

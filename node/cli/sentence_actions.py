@@ -9,6 +9,7 @@ import click
 
 from passby.node.cli.command_suggestions import ALIASES, VAGUE, CommandSuggestionError, words_end
 from passby.node.cli.command_table import PREVIEWED
+from passby.node.cli.command_tree import documented
 from passby.node.cli.framework import agree, clean, run_line
 from passby.node.cli.resolve_names import choice_lines, chosen_line
 from passby.node.cli.sentence_confirmation import show_first
@@ -117,10 +118,12 @@ def _line(
             raise
         line = list(error.line)
         if error.other:
-            meanings = [(f"passby {shlex.join(one)}", list(one)) for one in (line, error.other)]
+            meanings = [
+                (f"passby {documented(shlex.join(one))}", list(one)) for one in (line, error.other)
+            ]
             line = chosen_line(session, error.message, meanings)
         elif line[0] not in PREVIEWED:
-            agree(f"passby {shlex.join(line)}?")
+            agree(f"passby {documented(shlex.join(line))}?")
         line += options
     ctx = click.get_current_context()
     assert isinstance(ctx.command, click.Group)
