@@ -43,7 +43,7 @@ HelpSection = Literal[
     "Trust and ledger",
     "This program",
 ]
-"""The headings under "More commands" in `passby --help`."""
+"""The topics of commands. `cli/command_tree.py` maps each to a group, such as `passby node`."""
 
 Slot = Literal[
     "empty-market",
@@ -110,7 +110,7 @@ class CommandRef(NamedTuple):
 
     Attributes:
         name: what the user types. The module must define it as `NAME_command`.
-        section: where `passby --help` lists it. None leaves it out of the help.
+        section: selects the group whose help lists it. None leaves it out of the help.
         after: the command that it follows in its section. By default it comes first.
         module: the module that defines it, relative to the feature's package.
     """

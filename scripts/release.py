@@ -13,6 +13,8 @@ on that system to compile the missing wheels.
 from __future__ import annotations
 
 import argparse
+import functools
+import gzip
 import hashlib
 import os
 import platform
@@ -32,6 +34,8 @@ from typing import Final, NamedTuple
 from packaging import tags
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name, parse_wheel_filename
+
+from passby.node.cli.completion import completion_script
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 WHEELS: Final = ROOT / "build" / "wheels"
@@ -246,6 +250,22 @@ _SCRIPTS: Final = {
     f" {_PREFIX}/lib || true",
     "DEBIAN/prerm": f"find {_PREFIX} -name __pycache__ -type d -prune -exec rm -rf {{}} +",
 }
+_COMPLETIONS: Final = {
+    "usr/share/bash-completion/completions/passby": "bash",
+    "usr/share/zsh/vendor-completions/_passby": "zsh",
+    "usr/share/fish/vendor_completions.d/passby.fish": "fish",
+}
+"""Where Debian's shells look for a completion script, and the shell."""
+
+
+@functools.cache
+def _man_pages() -> dict[str, bytes]:
+    """Return the content of each man page, by file name."""
+    with tempfile.TemporaryDirectory() as folder:
+        command = [sys.executable, str(ROOT / "scripts/command_reference.py"), "--man", folder]
+        # trusted arguments
+        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)  # noqa: S603
+        return {page.name: page.read_bytes() for page in sorted(Path(folder).iterdir())}
 
 
 def remark(parts: Iterable[Path]) -> str:
@@ -281,12 +301,17 @@ def debian_package(target: Target, parts: list[Path], version: str, out: Path) -
                 later=target.minor + 1,
                 remark=textwrap.indent(remark(parts), " "),
             ),
+            **{name: completion_script(shell) for name, shell in _COMPLETIONS.items()},
             **{name: f"#!/bin/sh\n{line}\n" for name, line in _SCRIPTS.items()},
         }
         for name, text in texts.items():
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(text, encoding="utf-8")
             (root / name).chmod(0o755 if name in _SCRIPTS else 0o644)
+        man_dir = root / "usr/share/man/man1"
+        man_dir.mkdir(parents=True)
+        for name, page in _man_pages().items():
+            (man_dir / f"{name}.gz").write_bytes(gzip.compress(page, mtime=0))
         command = ["dpkg-deb", "--root-owner-group", "-Zzstd", "--build", root, path]
         # trusted arguments
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)  # noqa: S603
@@ -307,6 +332,8 @@ def self_installing(parts: dict[Target, list[Path]], version: str, out: Path) ->
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
         archive.write(ROOT / "scripts/self_install.py", "__main__.py")
         archive.writestr("about", f"{version}\n{system}\n{machine}\n{NOT_COMPILED}")
+        for name, page in _man_pages().items():
+            archive.writestr(f"man/{name}", page)
         for target, folders in parts.items():
             archive.writestr(f"3.{target.minor}", "\n".join(folder.name for folder in folders))
             archive.writestr(f"remark-3.{target.minor}", remark(folders))

@@ -2,11 +2,12 @@
 
 This script is the `__main__.py` of that archive. The archive also contains a directory for each
 library, a list of those directories and an installation notice for each Python version ("3.12"),
-and a file "about" with the version, system, machine and the pattern of files not to compile.
+the man pages, and a file "about" with the version, system, machine and the pattern of files not to
+compile.
 
-It installs the program in ~/.local/lib/passby and the command as ~/.local/bin/passby, and nothing
-else. Arguments are passed on to passby. The script also runs on Python 3.9, which macOS ships, so
-that it can report which version it needs.
+It installs the program in ~/.local/lib/passby, the command as ~/.local/bin/passby and the man pages
+in ~/.local/share/man, and nothing else. Arguments are passed on to passby. The script also runs on
+Python 3.9, which macOS ships, so that it can report which version it needs.
 """
 
 from __future__ import annotations
@@ -55,6 +56,17 @@ def install(packed: zipfile.ZipFile, python: str, home: Path, not_compiled: str)
     shutil.rmtree(old, ignore_errors=True)
 
 
+def install_man_pages(packed: zipfile.ZipFile, folder: Path) -> None:
+    """Write the man pages to `folder`. A failure is reported, but passby works without them."""
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        for name in packed.namelist():
+            if name.startswith("man/"):
+                (folder / Path(name).name).write_bytes(packed.read(name))
+    except OSError as error:
+        print(f"The man pages could not be installed: {error}", file=sys.stderr)
+
+
 def main() -> None:
     """Install passby if this version is not installed yet, then replace this process with it."""
     archive = zipfile.ZipFile(sys.argv[0])
@@ -71,6 +83,7 @@ def main() -> None:
         if not (dist_info.exists() and Path(argv[0]).exists()):
             print(f"Installing passby {version} in {install_dir} ...", file=sys.stderr, flush=True)
             install(archive, python, install_dir, not_compiled)
+            install_man_pages(archive, Path.home() / ".local/share/man/man1")
             sys.stderr.write(archive.read(f"remark-{python}").decode())
             print(f"From now on, type: {command}", file=sys.stderr, flush=True)
         command.parent.mkdir(parents=True, exist_ok=True)

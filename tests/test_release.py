@@ -47,6 +47,7 @@ def test_one_file_installs_starts_and_is_replaced_by_a_newer_one(tmp_path: Path)
     assert ran(sys.executable, new)[0] == "2 start"
     assert ran(home / ".local/bin/passby", "down")[0] == "2 down"
     assert [path.name for path in (home / ".local/lib").iterdir()] == ["passby"]
+    assert "passby listing edit" in (home / ".local/share/man/man1/passby-listing.1").read_text()
     for other, why in ((HERE._replace(minor=99), "3.99"), (HERE._replace(machine="z80"), "z80")):
         wrong = release.self_installing({other: []}, "3", tmp_path)
         assert why in ran(sys.executable, wrong)[1]
@@ -62,3 +63,5 @@ def test_a_debian_package_says_what_it_is_for(tmp_path: Path) -> None:
     assert "WAL-reset bug" in fields
     assert not release.remark([Path("pysqlite3-0.6.1-cp313")])
     assert "/usr/lib/passby/lib/python3.13/site-packages/passby/node/cli.py" in files
+    assert "/usr/share/man/man1/passby.1.gz" in files
+    assert "/usr/share/bash-completion/completions/passby" in files

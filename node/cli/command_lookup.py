@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from passby.node.cli.command_suggestions import ALIASES, words_end
+from passby.node.cli.command_suggestions import ALIASES, CommandSuggestionError, words_end
 from passby.node.cli.command_table import COMMANDS, PREVIEWED, UNLISTED
 from passby.node.cli.command_tree import CONTAINERS, MOVED, TOP_LEVEL, documented, internal_path
+from passby.node.cli.completion import completion_command
 from passby.node.cli.framework import Command, CommandGroup
 
 if TYPE_CHECKING:
@@ -55,8 +56,6 @@ def command_at(path: Sequence[str]) -> click.Command | None:
         group.examples = CONTAINERS[name]
         return group
     if name == "completion":
-        from passby.node.cli.completion import completion_command
-
         return completion_command
     if tuple(path) in VIEWS:
         return _view(tuple(path))
@@ -145,8 +144,6 @@ def direct_command(args: Sequence[str]) -> tuple[str, click.Command, list[str]] 
 
 def _reject_misspelt_subcommand(group: str, word: str) -> None:
     from difflib import get_close_matches
-
-    from passby.node.cli.command_suggestions import CommandSuggestionError
 
     names = _subcommand_names([group])
     for name in get_close_matches(word, names, n=1, cutoff=_TYPO_SIMILARITY_MIN):

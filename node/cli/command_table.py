@@ -1,7 +1,8 @@
-"""Every top-level command, with its help section and the module that defines it.
+"""Every command by its internal name, with the module that defines it.
 
 A command NAME is the object `NAME_command` in its module. A module without a dot is in this
 package. Nothing here imports those modules, so that `passby --help` and each command start quickly.
+`command_tree` arranges the commands for the user.
 """
 
 from __future__ import annotations
@@ -27,24 +28,7 @@ DAILY: Final = {
         "messages": "messages",
     },
 }
-"""The everyday commands, by help section."""
-
-SUMMARIES: Final = {
-    "start": "Start your node and open its pages.",
-    "up": "Run your node, until Ctrl-C or `passby down`.",
-    "status": "Show how your node is doing, and what waits for you.",
-    "offer": "Sell something.",
-    "give": "Give something away.",
-    "lend": "Lend something.",
-    "request": "Ask your neighbours for something you need.",
-    "book": "See what is on offer near you, or find something.",
-    "buy": "Find something, and ask for it once you have seen the price.",
-    "accept": "Say yes to somebody who wants your offer.",
-    "handover": "Hand the goods over.",
-    "receive": "Confirm that you got the goods, or the money with --money.",
-    "messages": "Show your messages, the unread ones first.",
-}
-"""The first sentence of each everyday command's help. A test keeps the two equal."""
+"""The everyday commands, by topic."""
 
 FURTHER: Final = {
     "Your node": {
@@ -98,7 +82,7 @@ FURTHER: Final = {
     "Trust and ledger": {"vouch": "peers", "reputation": "trades"},
     "This program": {"read": "read_command", "version": "daemon", "health": "daemon"},
 }
-"""The commands that `passby --help` lists without a summary, including those of features."""
+"""The other commands by `HelpSection`, including those of features."""
 
 UNLISTED: Final = {
     "name": "settings",
@@ -113,7 +97,7 @@ UNLISTED: Final = {
     "swap": "buy",
     "carriers": "search_listings",
 }
-"""Commands that work but are left out of the help, because others do the same job."""
+"""Commands that the help lists only if `command_tree` names them."""
 
 PREVIEWED: Final = frozenset(
     {"offer", "give", "lend", "request", "swap", "edit", "close", "pause", "resume", "repeat"}
@@ -144,4 +128,4 @@ COMMANDS: Final[dict[str, str]] = {
     for section in (*DAILY.values(), *FURTHER.values())
     for name, module in section.items()
 }
-"""Every listed command and its module, in the order of the help."""
+"""Every command in `DAILY` and `FURTHER`, and its module."""

@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from passby.node.cli.command_table import COMMANDS, UNLISTED
+from passby.node.cli.command_table import COMMANDS, FURTHER, UNLISTED
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -190,15 +190,34 @@ them, because any other word after its name makes a sentence: "alert me about la
 
 _GUESSES: Final = {
     "listing add": "offer",
-    "message show": "messages",
+    "listing close": "close",
+    "listing delete": "close",
+    "alert delete": "wish drop",
     "trade accept": "accept",
     "trade handover": "handover",
     "trade receive": "receive",
     "node up": "up",
     "node down": "down",
     "node status": "status",
+    **{
+        path.replace("neighbour", "neighbor"): target
+        for path, target in _MOVES.items()
+        if path.startswith("neighbour ")
+    },
 }
 """Paths that users may expect in a group. They work, but the help lists each command only once."""
+
+_GROUP_OF_SECTION: Final = {
+    "Your node": "node",
+    "Neighbours": "neighbour",
+    "Devices, backup": "device",
+    "Things and wishes": "item",
+    "Words and money": "trade",
+    "Trades": "trade",
+    "Trust and ledger": "ledger",
+    "This program": "dev",
+}
+"""The group that takes a command which these tables do not mention, by its `HelpSection`."""
 
 _Path = tuple[str, ...]
 
@@ -211,7 +230,18 @@ def _paths(table: Mapping[str, str]) -> dict[_Path, _Path]:
     }
 
 
-MOVED: Final = _paths(_MOVES)
+def _default_moves() -> dict[str, str]:
+    placed = {*TOP_LEVEL, *(target.split()[0] for target in _MOVES.values())}
+    return {
+        f"{_GROUP_OF_SECTION[section]} {name}": name
+        for section, names in FURTHER.items()
+        for name in names
+        if name not in placed
+    }
+
+
+MOVED: Final = _paths(_MOVES | _default_moves())
+"""The documented path and the internal path of each command for which they differ."""
 _TO_INTERNAL: Final = MOVED | _paths(_GUESSES)
 _SHOW_LISTING: Final = ("listing", "show")
 _TO_DOCUMENTED: Final = {target: path for path, target in MOVED.items() if path != _SHOW_LISTING}

@@ -1,7 +1,6 @@
-"""Tab completion: the `completion` command, and the answers to the shell's requests.
+"""The `completion` command, which prints click's completion script for a shell.
 
-Both use click's completion protocol. The script calls `passby` with `_PASSBY_COMPLETE` set, and
-click completes the words against a copy of the documented command tree.
+The script calls `passby` again on each Tab. `completion_requests` answers those calls.
 """
 
 from __future__ import annotations
@@ -9,15 +8,21 @@ from __future__ import annotations
 from typing import Final
 
 import click
-from click.shell_completion import get_completion_class, shell_complete
 
-from passby.node.cli.command_lookup import command_at, subcommands, top_level_names
-from passby.node.cli.command_tree import TOP_LEVEL
-from passby.node.cli.framework import Command, summary_of
-from passby.protocol.i18n import gettext as _
+from passby.node.cli.framework import Command
 
 VARIABLE: Final = "_PASSBY_COMPLETE"
 """The environment variable in which a completion script sends its request."""
+
+
+def completion_script(shell: str) -> str:
+    """Return the completion script for "bash", "zsh" or "fish"."""
+    from click.shell_completion import ShellComplete, get_completion_class
+
+    completion_class = get_completion_class(shell)
+    assert completion_class is not None, shell
+    # The subclass for bash would run the local bash to check its version, even for a package.
+    return ShellComplete.source(completion_class(completion_command, {}, "passby", VARIABLE))
 
 
 @click.command("completion", cls=Command)
@@ -25,11 +30,10 @@ VARIABLE: Final = "_PASSBY_COMPLETE"
 def completion_command(shell: str) -> None:
     """Print a tab completion script for bash, zsh or fish.
 
-    Load it from your shell's startup file, or save it where your shell looks for completions.
+    Save the script where your shell looks for completions, then open a new shell. Bash must be
+    version 4.4 or newer. For zsh, the directory must be in $fpath.
     """
-    completion_class = get_completion_class(shell)
-    assert completion_class is not None
-    click.echo(completion_class(completion_command, {}, "passby", VARIABLE).source())
+    click.echo(completion_script(shell))
 
 
 completion_command.examples = (

@@ -156,6 +156,10 @@ The value is unset or None if no confirmation is pending. See `sentence_confirma
 """
 
 
+SUBCOMMANDS: Final = "passby.subcommands"
+"""Key in click's `Context.meta` for `command_lookup.subcommands`, which imports this module."""
+
+
 _IS_DRY_RUN: Final = ContextVar("is_dry_run", default=False)
 
 
@@ -261,10 +265,9 @@ class CommandGroup(LocalisedCommand, click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the list of subcommands, each with a translated one-line summary."""
-        from passby.node.cli.command_lookup import subcommands
-
-        path = ctx.command_path.split()[1:]
-        commands = (subcommands(path) if path else {}) or self.commands
+        subcommands = ctx.meta.get(SUBCOMMANDS)
+        documented_commands = subcommands(ctx.command_path.split()[1:]) if subcommands else {}
+        commands = documented_commands or self.commands
         with formatter.section("Commands"):
             formatter.write_dl([(name, summary_of(command)) for name, command in commands.items()])
 

@@ -16,14 +16,17 @@ from typing import Any, Final
 import click
 
 from passby.node.cli.command_lookup import (
+    command_at,
     direct_command,
     load_command,
+    subcommands,
     top_level_names,
 )
-from passby.node.cli.command_suggestions import MEANT, OPTIONS, better_hint
+from passby.node.cli.command_suggestions import MEANT, OPTIONS, better_hint, words_end
 from passby.node.cli.command_table import COMMANDS, DAILY, FURTHER, UNLISTED
-from passby.node.cli.command_tree import SECTIONS, TOP_LEVEL, documented, internal_path
-from passby.node.cli.framework import LocalisedCommand, Session, clean, home_option
+from passby.node.cli.command_tree import SECTIONS, documented, internal_path
+from passby.node.cli.completion import VARIABLE
+from passby.node.cli.framework import SUBCOMMANDS, LocalisedCommand, Session, clean, home_option
 from passby.node.cli.sentence_routing import (
     is_sentence,
     line_of,
@@ -73,13 +76,14 @@ class Commands(LocalisedCommand, click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Resolve the arguments to a command by its name, by an alias or as a free-form sentence.
+        """Resolve the arguments to a command by its path, by an alias or as a free-form sentence.
 
         If a sentence asks for several actions, all but the last are run here.
         """
+        ctx.meta[SUBCOMMANDS] = subcommands
         args, home = unquoted(args), _home_of(ctx, args)
-        if args[0] == "help" and args[1:] and args[1] in TOP_LEVEL:
-            args = _help_args(args[1:])
+        if args[0] == "help" and (topic := args[1 : words_end(args)]) and command_at(topic):
+            args = [*args[1:], "--help"]
         if direct := direct_command(args):
             return direct
         args = internal_path(args)
@@ -115,12 +119,6 @@ class Commands(LocalisedCommand, click.Group):
             ]
             with formatter.section(heading):
                 formatter.write_dl(rows)
-
-
-def _help_args(topic: list[str]) -> list[str]:
-    """Return the arguments that show the help for `topic`, which starts with a top-level name."""
-    args = [*topic, "--help"]
-    return args if direct_command(args) else ["help", *internal_path(topic)]
 
 
 def _internal_line(args: list[str]) -> list[str]:
@@ -173,6 +171,10 @@ def run(args: list[str]) -> int:
     # JSON output is always English, so that programs can match messages and users can search for
     # them.
     with use_catalogue(None if as_json else catalogue(_language(args))):
+        if request := os.environ.get(VARIABLE):
+            from passby.node.cli.completion_requests import complete
+
+            return complete(passby, request)
         return _run(args, as_json=as_json)
 
 
