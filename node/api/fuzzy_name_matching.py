@@ -9,7 +9,7 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.geo.lexicon.unspaced_names import is_named_in
 from passby.node.api.limits import WHICH_SHOWN
@@ -18,6 +18,9 @@ from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 from passby.protocol.unspaced_scripts import has_unspaced, space_out
+
+if TYPE_CHECKING:
+    from passby.node.api.parsing_types import NameMatch
 
 
 class Purpose(NamedTuple):
@@ -115,6 +118,17 @@ class Candidate(NamedTuple):
     further: tuple[str, ...] = ()
     asked_ms: int = 0
     aliases: str = ""
+
+    def as_json(self) -> NameMatch:
+        """Return the fields that are shown to the user."""
+        return {
+            "id": self.id,
+            "kind": self.kind,
+            "name": self.name,
+            "who": self.who,
+            "detail": self.detail,
+            "gives": self.gives,
+        }
 
 
 def telling_words(text: str) -> list[str]:

@@ -269,6 +269,17 @@ class RestingOffer(Authored):
     name: str
 
 
+class SearchFilters(TypedDict, total=False):
+    """The parameters of `GET /v1/book` that a client reuses for several search texts."""
+
+    side: str
+    category: str | None
+    gtin: str | None
+    own: bool | None
+    radius_m: int | None
+    limit: int
+
+
 class SearchResults(TypedDict):
     """The listings that a search has found.
 

@@ -333,6 +333,7 @@ class LotsApi(ApiComponent):
         The listing keeps its id, so other people see it as the same listing.
 
         Args:
+            id: The listing's id, or a unique prefix of it.
             changes: The fields to change. A null value removes a field.
         """
         return self._own_lot_json(
@@ -347,6 +348,7 @@ class LotsApi(ApiComponent):
         """Pause one of your offers, so that nobody can propose a trade for it.
 
         Args:
+            id: The listing's id, or a unique prefix of it.
             until_ms: When the pause ends. By default, it lasts until you resume the offer.
             from_ms: When the pause starts. By default, it starts now.
         """
@@ -368,6 +370,7 @@ class LotsApi(ApiComponent):
         """Make one of your offers recurring, so that it is published again after it ends.
 
         Args:
+            id: The listing's id, or a unique prefix of it.
             every_s: The interval. 2629746 means one calendar month. Null stops the repetition.
         """
         repeats, lot_id = self._node.repeats, self._find_lot_id(id)

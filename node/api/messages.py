@@ -152,8 +152,6 @@ class MessagesApi(ApiComponent):
         other = message.author if is_incoming else message.to
         body = msgspec.to_builtins(message.body, builtin_types=(bytes,))
         shown: MessageJson = {
-            # The conversion drops the fields that are not for the user, such as `reply_key`.
-            **msgspec.convert(to_jsonable(body), MessageContent),
             "id": message.id.hex(),
             "kind": message.kind.name.lower(),
             "about": message.about.hex(),
@@ -166,7 +164,8 @@ class MessagesApi(ApiComponent):
         }
         if held.state == "waiting" and (delay := self._node.messenger.delay_of(other)):
             shown["delay"] = delay
-        return shown
+        # The conversion drops the fields that are not for the user, such as `reply_key`.
+        return {**shown, **msgspec.convert(to_jsonable(body), MessageContent)}
 
     @route("GET /v1/quotes")
     def quotes(self) -> QuotesAndBids:
@@ -441,6 +440,7 @@ class ThreadsApi(ApiComponent):
         The message is end-to-end encrypted, and is delivered as soon as both nodes are online.
 
         Args:
+            id: The conversation's id, or a unique prefix of it.
             text: The message.
         """
         thread = self._find(id)

@@ -246,6 +246,13 @@ class NameMatches(TypedDict):
     rest: NotRequired[str]
 
 
+class Choices(TypedDict):
+    """Candidates from which the user has to choose: `NameMatches`, or a client's own list."""
+
+    found: list[NameMatch]
+    question: str | None
+
+
 class UnderstandFields(TypedDict, total=False):
     """The body of `POST /v1/understand` as a client builds it. See `UnderstandBody`."""
 

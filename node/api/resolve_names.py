@@ -34,7 +34,7 @@ from passby.node.api.limits import API_LIST_MAX, WHICH_SHOWN
 from passby.node.api.lots import resting_lot
 from passby.node.api.message_types import MessageJson, ThreadJson
 from passby.node.api.messages import MessagesApi
-from passby.node.api.parsing_types import NameMatch, NameMatches
+from passby.node.api.parsing_types import NameMatches
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_types import TradeJson
 from passby.node.api.trades import TradesApi
@@ -591,15 +591,5 @@ def _format_deal(amount: int, unit: str | None, price: str) -> str:
 def _response_json(match: BestNamed, text: str, *, now: bool) -> NameMatches:
     """Build the response of `GET /v1/which`, with a question unless there is one sure match."""
     candidates, is_sure = told_apart(match.found), len(match.found) == 1 and not match.is_guess
-    found: list[NameMatch] = [
-        {
-            "id": candidate.id,
-            "kind": candidate.kind,
-            "name": candidate.name,
-            "who": candidate.who,
-            "detail": candidate.detail,
-            "gives": candidate.gives,
-        }
-        for candidate in candidates[:API_LIST_MAX]
-    ]
+    found = [candidate.as_json() for candidate in candidates[:API_LIST_MAX]]
     return {"found": found, "question": None if is_sure else question(candidates, text), "now": now}

@@ -139,6 +139,7 @@ class ParsePreviewApi(RunningApiComponent):
         The offer is not changed. If the text is ambiguous, the response has both interpretations.
 
         Args:
+            id: The listing's id, or a unique prefix of it.
             words: The description of the change.
         """
         return await trio.to_thread.run_sync(self._parse_edit, self._lots.lot(id), words)

@@ -23,6 +23,7 @@ from passby.node.api.ledger import type_name
 from passby.node.api.lots import shown_way, shown_window
 from passby.node.api.trade_text import TradeWords, amount_in, answer_to_less, shown_marks
 from passby.node.api.trade_types import (
+    AwaitedStep,
     CustodyJson,
     DebtJson,
     LegJson,
@@ -181,6 +182,16 @@ def shown_trade(node: Participant, trade: Trade, *, entries: bool = False) -> Tr
     return shown
 
 
+def pending_receipts(node: Participant, trade: Trade) -> list[AwaitedStep]:
+    """Return the steps in which other people confirm goods that are not handed over yet."""
+    builder = _TradeJsonBuilder(node, trade)
+    return [
+        builder.awaited_json(next_step.step)
+        for next_step in _next_steps(node, trade)
+        if next_step.is_unclaimed and next_step.step.party not in node.circle.own
+    ]
+
+
 class _Alternative(TypedDict):
     """The fields of an `OwnStep` that change if accepting a proposal would fail."""
 
@@ -262,11 +273,7 @@ class _TradeJsonBuilder:
                 if self._is_own_step(next_step.step, me) and not next_step.is_by_node
             ],
             "waiting_for": [
-                {
-                    "party": next_step.step.party.hex(),
-                    "name": self._names.of(next_step.step.party),
-                    **self._step_json(next_step.step),
-                }
+                self.awaited_json(next_step.step)
                 for next_step in steps
                 if not self._is_own_step(next_step.step, me) and next_step.is_awaited
             ],
@@ -410,6 +417,13 @@ class _TradeJsonBuilder:
             "number": step.number,
             "by_ms": self._postponed_until_ms if is_postponed else step.by_ms,
             "words": shortfall_step[0] if shortfall_step else self._text.to_do(step),
+        }
+
+    def awaited_json(self, step: Step) -> AwaitedStep:
+        return {
+            "party": step.party.hex(),
+            "name": self._names.of(step.party),
+            **self._step_json(step),
         }
 
     def _own_step_json(self, next_step: _NextStep) -> OwnStep:

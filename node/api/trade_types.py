@@ -387,7 +387,8 @@ class TradeJson(TypedDict):
         recalls: The recalls that apply to the goods. Empty once they are delivered.
         needs_acknowledgement: True if the trade can continue only after you accept its recalls.
         your_turn: The steps that you can take now.
-        waiting_for: The steps that other parties must take before the trade can continue.
+        waiting_for: The steps that other parties must take before the trade can continue. In the
+            response to `accept`, the recipient's `receipt` if no other step is awaited.
         debts: The money that you owe or are owed.
         custody: Who has the goods, for each leg.
         request: The id of the buyer's request that the trade fulfils.

@@ -24,7 +24,7 @@ from passby.node.api.messages import MessagesApi
 from passby.node.api.paused_offers import pause_if_damaged
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.terms_snapshot import seen_in_trade
-from passby.node.api.trade_json import own_debts, shown_trade
+from passby.node.api.trade_json import own_debts, pending_receipts, shown_trade
 from passby.node.api.trade_step_waiting import ConfirmationWaiter
 from passby.node.api.trade_text import another_day_words, named_day
 from passby.node.api.trade_types import StepName, TradeId, TradeJson, TradeList
@@ -112,7 +112,8 @@ class ProposeBody(msgspec.Struct, forbid_unknown_fields=True):
         quote: The id of a quote to accept. It supplies the offer, amount and total price.
         backup: If true, propose even if the goods are reserved for someone else.
         seen: The terms that you showed to the user, one element per listing. The request fails with
-            status 412 if they have become worse. Null previews the current terms, in the error's `now`.
+            status 412 if they have become worse. Null previews the current terms, which are in the
+            error's `now`.
         acknowledged_recalls: The ids of the recalls that the user has seen and accepted. A program
             that buys unattended must omit this field, so that a refusal also notifies the user.
     """
@@ -442,11 +443,21 @@ class TradesApi(ApiComponent):
         Args:
             id: The trade's id, or a unique prefix of it.
             step: The step to perform.
+            body: The step's parameters.
 
         Raises:
             ChangedError: the terms are worse than those in `seen`.
             RecalledError: the goods have a recall that is not in `acknowledged_recalls`.
         """
+        shown = await self._take_step(id, step, body)
+        if step == "accept" and not shown["waiting_for"]:
+            # Clients read the other party from this list. The buyer's confirmation, which used to
+            # be in it, has normally arrived by now, so list the buyer's next step instead.
+            trade = self._node.desk.trade(bytes.fromhex(shown["id"]))
+            shown["waiting_for"] = pending_receipts(self._node, trade)
+        return shown
+
+    async def _take_step(self, id: str, step: str, body: StepBody) -> TradeJson:
         # `pay` only sends a message, so it need not be signed by the device that is a party.
         if step != "pay" and await forward_trade_step(self._node, id, step, body, body.code):
             return self.trade(id)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
@@ -40,11 +40,12 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
-    from passby.node.api.listing_types import LotJson, SwapJson
+    from passby.node.api.listing_types import LotJson, SearchFilters, SwapJson
     from passby.node.api.message_types import MessageJson
-    from passby.node.api.trade_types import PartFields
+    from passby.node.api.trade_types import PartFields, ProposeFields
     from passby.node.parsing.amounts import TypedAmount
     from passby.node.parsing.prices import TypedPrice
+    from passby.node.trade.json_types import SeenTerms
 
 
 @command(
@@ -142,39 +143,57 @@ def _buy_once(
             offer_price(session, lot["id"], named_minor, currency, quantity, text)
             return
         yes = True  # the seller's quote is within the user's price, so skip confirmation
-    body: dict[str, Any] = {"lot": lot["id"], **({"text": text} if text else {})}
-    if quantity is not None:
-        body |= {"amount": quantity, "unit": lot["unit"]}
+    body: ProposeFields = {"lot": lot["id"]}
+    body |= {} if quantity is None else {"amount": quantity, "unit": lot["unit"]}
     line = f"{_line(lot)}."
     if quote is not None:
-        body = {"quote": quote["id"], **({"text": text} if text else {})}
+        body = {"quote": quote["id"]}
         price = formatting.money(quote["total_minor"], quote["currency"])
         line = _("{who} lets you have it for {price}.", who=listed_by(lot), price=price)
+    if text:
+        body["text"] = text
     if deposit := deposit_of(lot):
         line += " " + _("Deposit: {money}", money=deposit) + "."
     if not yes:
         if not session.can_ask:
             propose_line = _asking(session, lot, quantity, quote, text) + " --anyway" * anyway
             raise UsageError(line, _("To ask for it: {asking}", asking=propose_line))
-        seen = seen_in_lot(
-            lot, lot["remaining"] if quantity is None else quantity, formatting.now_ms()
-        )
-        (terms,) = seen if quote is None else [quote]
-        fields = [
-            (_("listing"), with_weekdays(line)),
-            (_("amount"), formatting.amount(terms["amount"], terms["unit"])),
-            (_("total"), formatting.money(terms["total_minor"], terms["currency"])),
-            (_("message"), clean(text or "")),
-        ]
-        click.echo("\n".join(formatting.facts(fields)))
-        agree(question(seen if quote is None else [quote], dates))
+        seen = _confirm_terms(lot, quantity, quote, line, text, dates)
         if quote is None:  # a quote's terms cannot change
             body["seen"] = seen
     elif quote is None:
         body["seen"] = []
-        if deal.price is not None:
+        if deal.price is not None and named_minor is not None:
             body["seen"] = [{"total_minor": named_minor, "currency": deal.price.currency}]
     ask_for(session, body, acknowledged, anyway=anyway)
+
+
+def _confirm_terms(
+    lot: LotJson,
+    quantity: int | None,
+    quote: MessageJson | None,
+    line: str,
+    text: str | None,
+    dates: str | None,
+) -> list[SeenTerms]:
+    """Show the terms of the offer or quote, ask for confirmation, and return what was shown."""
+    seen = seen_in_lot(lot, lot["remaining"] if quantity is None else quantity, formatting.now_ms())
+    terms = seen[0]
+    if quote is not None:
+        terms |= {
+            "amount": quote["amount"],
+            "total_minor": quote["total_minor"],
+            "currency": quote["currency"],
+        }
+    fields = [
+        (_("listing"), with_weekdays(line)),
+        (_("amount"), formatting.amount(terms["amount"], terms["unit"])),
+        (_("total"), formatting.money(terms["total_minor"], terms["currency"])),
+        (_("message"), clean(text or "")),
+    ]
+    click.echo("\n".join(formatting.facts(fields)))
+    agree(question([terms], dates))
+    return [terms]
 
 
 def _is_title(session: Session, words: tuple[str, ...]) -> bool:
@@ -183,7 +202,7 @@ def _is_title(session: Session, words: tuple[str, ...]) -> bool:
 
     if not can_be_done(session, "take", words):
         return False
-    offers = api.resolve_name(session, **{"for_": "take"}, words=" ".join(words))["found"]
+    offers = api.resolve_name(session, for_="take", words=" ".join(words))["found"]
     typed = set(telling_words(" ".join(words)))
     return any(typed <= set(telling_words(offer["name"])) for offer in offers)
 
@@ -314,7 +333,9 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
         )
     acknowledged = tell_known(session, quotes[0]["lot"], anyway=anyway)
     check_price(session, quotes[0])
-    body = {"quote": quotes[0]["id"], **({"text": text} if text else {})}
+    body: ProposeFields = {"quote": quotes[0]["id"]}
+    if text:
+        body["text"] = text
     ask_for(session, body, acknowledged, anyway=anyway)
 
 
@@ -333,9 +354,7 @@ def _without_loan_period(session: Session, words: tuple[str, ...]) -> tuple[str,
         return words
 
 
-def _lot(
-    session: Session, words: tuple[str, ...], *, is_sure: bool, is_lent: bool
-) -> dict[str, Any]:
+def _lot(session: Session, words: tuple[str, ...], *, is_sure: bool, is_lent: bool) -> LotJson:
     """Return the offer that best matches `words`, and print a note if others match too.
 
     If `is_sure` is true (`--yes`), the best of several matches is never chosen automatically. If
@@ -348,8 +367,7 @@ def _lot(
     """
     offers: list[LotJson] = []
     if (is_lent or not is_sure) and not is_id(words[0]):
-        query = {"side": "offer", "own": 0, "text": " ".join(words)}
-        offers = api.search(session, **query)["lots"]
+        offers = api.search(session, side="offer", own=False, text=" ".join(words))["lots"]
     if is_lent and offers:
         for_sale, offers = offers[0], [offer for offer in offers if offer["lent_s"]]
         if not offers:
@@ -364,7 +382,7 @@ def _lot(
         try:
             offers = [api.get_lot(session, which(session, "take", words))]
         except LocalError as error:
-            query = {"side": "offer", "own": 0, "limit": 2}
+            query: SearchFilters = {"side": "offer", "own": False, "limit": 2}
             offers = found_otherwise(session, " ".join(words), query)
             if error.exit_code == Exit.REFUSED and not offers and not is_id(words[0]):
                 line = session.line(f"request {'--borrow ' * is_lent}{shell_text(words)}")
@@ -389,8 +407,7 @@ def _capped_amount(session: Session, lot: LotJson, quantity: int | None) -> int 
 
     An amount of None means the whole remaining stock. Prints a note if the amount is reduced.
     """
-    limits = [lot[key] for key in ("per_person", "per_day") if lot.get(key)]
-    limit = min(limits, default=None)
+    limit = min(filter(None, (lot["per_person"], lot["per_day"])), default=None)
     if limit is None or (lot["remaining"] if quantity is None else quantity) <= limit:
         return quantity
     session.note(
@@ -440,7 +457,9 @@ def _answered(session: Session, lot: LotJson, quantity: int | None) -> MessageJs
     if lot["price"]["minor"] == 0 and lot.get("swap"):
         raise RefusedError(
             _("“{name}” is no gift: its owner wants something for it.", name=lot["name"]),
-            session.line(f"swap YOURS for {shell_text(lot['name'])}"),
+            session.line(
+                f"swap YOURS for {shell_text(lot['name'] or formatting.short(lot['id']))}"
+            ),
         )
     return None
 
@@ -521,13 +540,16 @@ def swap_command(
         own_part, other_part = _resolve_swap(session, mine, theirs)
     acknowledged = tell_known(session, other_part["lot"], anyway=anyway)
     suggestion = _suggested_swap(session, own_part["lot"], other_part["lot"])
-    body: dict[str, Any] = {**other_part, "given": [own_part], "even": True}
+    body: ProposeFields = {"given": [own_part], "even": True}
+    body = {**body, **other_part}
     if "amount" not in other_part and "amount" not in own_part and suggestion:
         body |= {
             "amount": suggestion["gets"],
             "given": [{**own_part, "amount": suggestion["gives"]}],
         }
-    ask_for(session, body | ({"text": text} if text else {}), acknowledged, anyway=anyway)
+    if text:
+        body["text"] = text
+    ask_for(session, body, acknowledged, anyway=anyway)
 
 
 def _swap_sides(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]]:
@@ -553,7 +575,7 @@ def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) ->
     if category is None or can_be_done(session, "offer", mine.words):
         return False
     if can_be_done(session, "take", theirs.words):
-        words = api.get_lot(session, which(session, "take", theirs.words))["name"]
+        words = api.get_lot(session, which(session, "take", theirs.words))["name"] or words
     quantity = "1 piece" if theirs.amount is None else formatting.amount(*theirs.amount[:2])
     swap, amount = (f"{quantity} of {category}",), mine.amount and show_amount(mine.amount)
     run_instead(session, offer_command, name=mine.words, amount=amount, swap=swap, text=words)
@@ -562,7 +584,7 @@ def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) ->
 
 def _resolve_swap(
     session: Session, mine: TypedDeal, theirs: TypedDeal
-) -> tuple[dict[str, Any], dict[str, Any]]:
+) -> tuple[PartFields, PartFields]:
     """Resolve both sides of a swap, returning the user's offer and then the other person's.
 
     If the names do not resolve in the order typed, they are tried in reverse order.

@@ -51,9 +51,8 @@ def cancel_listing(session: Session, words: Sequence[str], *, yes: bool) -> bool
 
 def _lookup(session: Session, purpose: str, tokens: list[str]) -> NameMatches | None:
     """Return the `GET /v1/which` response for the name at the start of `tokens`, or None."""
-    query = {"for": purpose, "words": " ".join(tokens), "name_max": len(tokens)}
     try:
-        return dict(api.resolve_name(session, **query))
+        return api.resolve_name(session, for_=purpose, words=" ".join(tokens), name_max=len(tokens))
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise

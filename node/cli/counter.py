@@ -12,6 +12,7 @@ from passby.node.cli.framework import Session, agree, clean, command
 from passby.node.cli.option_parsers import (
     amount_option,
     in_unit,
+    known_unit,
     measure_option,
     price_in,
     text_option,
@@ -26,7 +27,8 @@ from passby.protocol.units import Unit
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from passby.node.api.message_types import MessageJson
+    from passby.node.api.message_types import BidFields, MessageJson, QuoteFields
+    from passby.node.api.parsing_types import Choices
 
 _FILLER_WORDS: Final = frozenset({"offer", "bid", "with", "at", "for", "on", "to", "mit"})
 """Words that name nothing, as in "counter offer 25" and "counter Bo with 25"."""
@@ -78,12 +80,12 @@ def counter_command(
         )
     quantity = theirs["amount"]
     if amount is not None:
-        quantity = in_unit(amount_option(session, amount, measure), theirs["unit"])
+        quantity = in_unit(amount_option(session, amount, measure), known_unit(theirs["unit"]))
     total_minor = typed.minor
     if typed.per not in {None, "all"}:
-        total_minor = typed.price(TypedAmount(quantity, Unit(theirs["unit"]))).total_minor(
-            quantity, 0
-        )
+        total_minor = typed.price(
+            TypedAmount(quantity, Unit(known_unit(theirs["unit"])))
+        ).total_minor(quantity, 0)
     if session.can_ask and not yes:
         fields = [
             (_("recipient"), _sender(theirs)),
@@ -95,11 +97,26 @@ def counter_command(
         ]
         click.echo("\n".join(formatting.facts(fields)))
         agree(_("Send this counter-offer?"), default=True)
-    body = {"lot": _lot_id(theirs), "total_minor": total_minor, "amount": quantity, "text": text}
+    lot = _lot_id(theirs)
     if theirs["kind"] == "bid":
-        send_price(session, "quotes", {**body, "about": theirs["about"], "to": theirs["other"]})
+        quote: QuoteFields = {
+            "lot": lot,
+            "total_minor": total_minor,
+            "amount": quantity,
+            "text": text,
+            "about": theirs["about"],
+            "to": theirs["other"],
+        }
+        send_price(session, "quotes", quote)
     else:
-        send_price(session, "bids", {**body, "currency": typed.currency})
+        bid: BidFields = {
+            "lot": lot,
+            "total_minor": total_minor,
+            "amount": quantity,
+            "text": text,
+            "currency": typed.currency,
+        }
+        send_price(session, "bids", bid)
 
 
 def _message_to_answer(session: Session, words: Sequence[str]) -> MessageJson:
@@ -150,9 +167,9 @@ def _message_to_answer(session: Session, words: Sequence[str]) -> MessageJson:
     } or {price["id"]: price for price in messages}
     if len(unanswered) == 1 and not is_guess:
         return next(iter(unanswered.values()))
-    prompt = {
+    prompt: Choices = {
         "question": _("Which price do you want to counter?"),
-        "found": [candidate._asdict() for candidate in candidates if candidate.id in unanswered],
+        "found": [candidate.as_json() for candidate in candidates if candidate.id in unanswered],
     }
     return unanswered[chosen(session, prompt, words)["id"]]
 

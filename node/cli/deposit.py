@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final
 
 from passby.node.cli.framework import Session, clean
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.node.api.listing_types import LotJson
     from passby.node.api.trade_types import LegJson, TradeJson
 
 _WORD: Final = r"\b(?:deposit|kaution|pfand|borg|caution|fianza)\b"
@@ -22,7 +22,7 @@ _DEPOSIT: Final = re.compile(
 )
 
 
-def deposit_of(lot: LotJson) -> str:
+def deposit_of(lot: Mapping[str, Any]) -> str:
     """Return the deposit as the lender wrote it, such as "20.00 EUR", or "" if there is none."""
     match = _DEPOSIT.search(lot["text"] or "") if lot["lent_s"] else None
     return clean(match[1] or match[2]) if match else ""

@@ -59,7 +59,6 @@ from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
     from passby.node.api.listing_types import LotJson, OwnLotStatus
-    from passby.node.parsing.listing_types import ListingJson
 
 
 @command(
@@ -144,12 +143,12 @@ def edit_command(
         raise UsageError(
             "Nothing is changed.", "Say what is new, like `passby edit ladder to 3 euro`"
         )
-    response: dict[str, Any] = {}
+    response: OwnLotStatus | None = None
     if changes:
         response = api.edit_lot(session, target.id, changes=changes)
     if update.every_s:
         response = api.repeat_lot(session, target.id, every_s=update.every_s)
-    session.out(response, lambda: [changed_line(listing, api.get_lot(session, target.id))])
+    session.out(response or {}, lambda: [changed_line(listing, api.get_lot(session, target.id))])
 
 
 _MODAL_CAN = re.compile(r"(?i)\b(?:i|we|you) can\b")
@@ -241,7 +240,7 @@ def _split_pause_times(words: list[str]) -> tuple[list[str], dict[str, Any]]:
                 and span["until_ms"] - span["from_ms"] <= formatting.DAY_S * 1000
             ):
                 return words[:start], {"from_ms": span["from_ms"]}
-            return words[:start], span
+            return words[:start], dict(span)
         with suppress(UsageError):
             return words[:start], {"until_ms": moment_option(" ".join(time_words))}
     return words, {}
@@ -281,8 +280,14 @@ def _pause_or_resume(
         paused = api.search(session, own=True, limit=1000)["paused"]
         # Several offers with the same pause end were probably paused together, so resume them all.
         every = len(paused) > 1 and len({offer["paused_until_ms"] for offer in paused}) == 1
+
+    def send(lot_id: str) -> OwnLotStatus:
+        if step == "resume":
+            return api.resume_lot(session, lot_id)
+        return api.pause_lot(session, lot_id, **body)
+
     if not every:
-        response = session.post(f"/v1/lots/{which(session, step, lot)}/{step}", body)
+        response = send(which(session, step, lot))
         session.out(response, lambda: [_shown(session, response)])
         return
     if session.is_unseen:
@@ -302,7 +307,7 @@ def _pause_or_resume(
     lot_ids = list(
         dict.fromkeys(offer["id"] for offer in targets if offer["id"] not in handled_ids)
     )
-    results += [session.post(f"/v1/lots/{lot_id}/{step}", body) for lot_id in lot_ids]
+    results += map(send, lot_ids)
     empty_message = [_("There is nothing to {step}.", step=step)]
     session.out(
         {"lots": results}, lambda: [_shown(session, result) for result in results] or empty_message
@@ -437,7 +442,7 @@ def offer_again(session: Session, words: tuple[str, ...]) -> bool:
     return True
 
 
-def _before(session: Session, text: str) -> ListingJson | None:
+def _before(session: Session, text: str) -> dict[str, Any] | None:
     """Return the user's latest offer named `text`, in the format of `POST /v1/lots`.
 
     Returns None unless one of the last `_PAGE` ledger entries is an offer that clearly matches.
@@ -472,7 +477,7 @@ _OPENED: Final = 3
 """Index of the offer's initial quantity in the `stock` array of a ledger entry."""
 
 
-def _told(lot: ListingJson) -> str:
+def _told(lot: LotJson) -> str:
     quantity = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
     return f"{clean(named(lot))}{quantity}, {price_of(lot)}"
 
@@ -495,7 +500,7 @@ def share_command(session: Session, *, lot: tuple[str, ...], off: bool) -> None:
             _("You have shared nothing: {command}", command=session.line("share ladder"))
         ]
         rows = [
-            [formatting.short(offer["id"]), clean(offer["name"]), offer["link"] or ""]
+            [formatting.short(offer["id"]), clean(offer["name"] or "?"), offer["link"] or ""]
             for offer in shared
         ]
         headers = ["id", "what", "link"]
@@ -529,9 +534,9 @@ def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
     if not is_talk(words) and _is_mistyped(words):
         raise no_command(words[0])
     text, parsed = " ".join(words), heard(session, words)
-    lot = parsed.get("lot", {}) if parsed.get("is_ad") and not is_talk(words) else {}
+    lot = parsed.get("lot") if parsed.get("is_ad") and not is_talk(words) else None
     is_unclear_ad = "hint" in parsed and not is_talk(words)
-    if is_unclear_ad or ("best_before_ms" in lot and "price" not in lot):
+    if is_unclear_ad or (lot and "best_before_ms" in lot and "price" not in lot):
         # The command asks about the unclear words, or for consent to a suggested price.
         show_first()
         run_line(session, ["offer", *words])
@@ -543,7 +548,7 @@ def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
         "buy": _("ask for it"),
     }
     verbs: Sequence[str]
-    if "price" not in lot:
+    if lot is None or "price" not in lot:
         question, verbs = _("What about “{thing}”?", thing=text), ("find", "request", "offer")
     elif lot["price"]["minor"] and "more" not in parsed and is_named(session, "take", words):
         question = _("Do you sell “{thing}”, or would you buy one?", thing=lot["name"])

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from passby.node.api.listing_types import WayJson
-    from passby.node.parsing.listing_types import PriceJson
+    from passby.node.parsing.listing_types import PriceJson, WindowJson
 
 PREFIX_MIN: Final = 6
 """Minimum number of hex digits that the user must type to abbreviate an id."""
@@ -211,7 +211,7 @@ def hour(at_ms: int) -> str:
     return formats.clock(at) if at is not None and _is_today(at) else moment(at_ms)
 
 
-def window(times: dict[str, int]) -> str:
+def window(times: WindowJson) -> str:
     """Format a time range with `from_ms` and `until_ms`, such as "2026-11-27 13:00 to 17:00".
 
     Today's date is omitted, as in "18:00 to 20:00". A range of whole days is shown as dates.

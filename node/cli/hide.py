@@ -79,10 +79,9 @@ def _is_person(session: Session, words: Sequence[str], step: str) -> bool:
 
 def _found(session: Session, purpose: str, words: Sequence[str]) -> NameMatch | None:
     try:
-        response = api.resolve_name(session, **{"for_": purpose}, words=" ".join(words))
+        response = api.resolve_name(session, for_=purpose, words=" ".join(words))
     except LocalError as error:
         if error.exit_code == Exit.REFUSED:
             return None
         raise
-    candidate: NameMatch = response["found"][0]
-    return candidate
+    return response["found"][0]

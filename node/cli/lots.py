@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
@@ -42,7 +42,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
 if TYPE_CHECKING:
-    from passby.node.api.listing_types import ClosedLot, MatchJson, PublishResult
+    from passby.node.api.listing_types import ClosedLot, MatchJson, OwnLotStatus, PublishResult
     from passby.node.api.trade_types import LegJson
 
 SHOWN_AT_ONCE = 3
@@ -387,19 +387,14 @@ def _post_each(session: Session, sentences: list[str], option_values: dict[str, 
         _ask_if_recalled(session, sentence.lot, option_values)
     confirm_listings(session, [(listing.lot, listing.every_s) for listing in listings])
     results = api.publish(session, {"lots": [listing.lot for listing in listings]})["results"]
-    published = []
+    published: list[_Published] = []
     for sentence, result in zip(listings, results, strict=True):
         if "error" in result:
             continue
-        notes = {"notes": sentence.notes} if sentence.notes else {}
-        published.append({**result, "lot": sentence.lot, **notes})
-        if sentence.every_s:
-            published[-1] |= api.repeat_lot(session, result["id"], every_s=sentence.every_s)
+        published.append(_complete(session, sentence.lot, result, sentence.notes, sentence.every_s))
     session.out_each(
-        published,
-        lambda: [
-            line for offer in published for line in _published_lines(session, offer["lot"], offer)
-        ],
+        (offer.as_json() for offer in published),
+        lambda: [line for offer in published for line in _published_lines(session, offer)],
     )
     for result in results:
         if "error" in result:
@@ -422,7 +417,7 @@ def _already_parsed(price: str | None, options: dict[str, Any]) -> list[TypedLot
         if options["text"]:
             lot = {**lot, "text": joined_text(lot.get("text"), options["text"])}
         is_lent = parsed.get("do") == "borrow" or "lent_s" in lot
-        listings.append(TypedLot(lot, parsed["every_s"], tuple(parsed["notes"]), is_lent))
+        listings.append(TypedLot(dict(lot), parsed["every_s"], tuple(parsed["notes"]), is_lent))
     return listings
 
 
@@ -480,12 +475,41 @@ def post_lot(
         for_sale = [match for match in matches if not match["offer"]["lent_s"]]
         matches = [match for match in matches if match["offer"]["lent_s"]]
         notes = (*notes, *([_for_sale_hint(session, for_sale)] if for_sale and not matches else ()))
-    output = {**result, "lot": lot, **({"notes": notes} if notes else {})}
-    if every_s:
-        output |= api.repeat_lot(session, result["id"], every_s=every_s)
+    published = _complete(session, lot, result, notes, every_s)
     if side == "request":
-        output["matches"] = matches[:SHOWN_AT_ONCE]
-    session.out(output, lambda: _published_lines(session, lot, output))
+        published = published._replace(matches=matches[:SHOWN_AT_ONCE])
+    session.out(published.as_json(), lambda: _published_lines(session, published))
+
+
+class _Published(NamedTuple):
+    """A listing that was just published. `status` is set if it repeats, `matches` for a request."""
+
+    lot: dict[str, Any]
+    result: PublishResult
+    notes: Sequence[str]
+    status: OwnLotStatus | None
+    matches: list[MatchJson] | None = None
+
+    def as_json(self) -> dict[str, object]:
+        return {
+            **self.result,
+            "lot": self.lot,
+            **({"notes": self.notes} if self.notes else {}),
+            **(self.status or {}),
+            **({} if self.matches is None else {"matches": self.matches}),
+        }
+
+
+def _complete(
+    session: Session,
+    lot: dict[str, Any],
+    result: PublishResult,
+    notes: Sequence[str],
+    every_s: int | None,
+) -> _Published:
+    """Make a new listing recurring if `every_s` is set, and collect what the command reports."""
+    status = api.repeat_lot(session, result["id"], every_s=every_s) if every_s else None
+    return _Published(lot, result, notes, status)
 
 
 def _ask_if_recalled(session: Session, lot: dict[str, Any], options: dict[str, Any]) -> None:
@@ -514,18 +538,19 @@ def _example_edit(lot: dict[str, Any]) -> str:
     return _("10% cheaper") if has_price else _("one week longer")
 
 
-def _published_lines(session: Session, lot: dict[str, Any], result: PublishResult) -> list[str]:
+def _published_lines(session: Session, published: _Published) -> list[str]:
     """Return lines that summarise a newly published listing, how to edit it, and its matches."""
+    lot, result, notes, status, matches = published
     short_id, unit = formatting.short(result["id"]), lot["unit"]
-    summary = said_of(lot, result.get("repeats_every_s"))
+    summary = said_of(lot, status["repeats_every_s"] if status else None)
     summary = summary.removesuffix(".")  # the description may end in a full stop
     line = _("On offer: {what}.", what=summary)
     if lot["side"] == "request":
         line = _("You ask for: {what}.", what=summary)
-    matches = result.get("matches", [])
+    matches = matches or []
     return [
         line,
-        *result.get("notes", ()),
+        *notes,
         *formatting.facts(
             [
                 ("category", formatting.category(result.get("category"))),
@@ -573,7 +598,7 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
         owner = formatting.who(leg["lister_name"], leg["lister"])
         question = _(
             "You have borrowed “{thing}” from {owner}. Do you offer one of your own?",
-            thing=clean(leg["name"]),
+            thing=clean(leg["name"] or "?"),
             owner=owner,
         )
         if not session.can_ask:

@@ -27,6 +27,7 @@ from passby.protocol.text_folding import folded
 
 if TYPE_CHECKING:
     from passby.node.api.message_types import MessageJson, ThreadJson
+    from passby.node.api.parsing_types import NameMatch
     from passby.node.api.trade_types import PaymentDetails
 
 _DELIVERY_LABELS: Final = {
@@ -119,7 +120,7 @@ def say_about_listing(session: Session, words: tuple[str, ...], about: str | Non
             return False
         listings = [
             Candidate(lot["id"], "listing", lot["name"])
-            for lot in api.resolve_name(session, **{"for_": "ask"}, words="")["found"]
+            for lot in api.resolve_name(session, for_="ask", words="")["found"]
             if folded(lot["who"]) == person
             # The last word of a name says what the item is: "grill" in "raclette grill".
             and mentioned(text, [Candidate("", "", " ".join(telling_words(lot["name"])[-1:]))])
@@ -140,6 +141,11 @@ def say_about_listing(session: Session, words: tuple[str, ...], about: str | Non
     return True
 
 
+def _last_message_ms(thread: ThreadJson) -> int:
+    """Return the time of a thread's latest message, or 0 for a trade that has no messages yet."""
+    return thread["last"]["at_ms"] if thread["last"] else 0
+
+
 def _try_send_as_bid(session: Session, words: tuple[str, ...]) -> bool:
     """Send a message such as "bo 30 euro" as a price bid if possible, and return whether it did.
 
@@ -152,7 +158,7 @@ def _try_send_as_bid(session: Session, words: tuple[str, ...]) -> bool:
     if parsed.price is None or parsed.rest or is_id(recipient):
         return False
     threads = api.list_threads(session, text=recipient)["threads"]
-    latest = max(threads, key=lambda thread: thread["last"]["at_ms"], default=None)
+    latest = max(threads, key=_last_message_ms, default=None)
     if latest is not None and (latest["own"] or latest["trade"]):
         return False
     if latest is None and not can_be_done(session, "take", [recipient]):
@@ -264,9 +270,10 @@ def chosen_thread(
         threads = [
             max(threads, key=lambda thread: (thread["said_ms"], thread["trade"] is not None))
         ]
-    choices = [
+    choices: list[NameMatch] = [
         {
             "id": thread["id"],
+            "kind": "thread",
             "name": thread["name"] or "?",
             "who": formatting.who(thread["other_name"], thread["other"]),
             "detail": "",
@@ -292,8 +299,8 @@ def _list_lines(session: Session, threads: list[ThreadJson]) -> list[str]:
             _("{unread} new", unread=thread["unread"]) if thread["unread"] else "",
             formatting.who(thread["other_name"], thread["other"]),
             clean(thread["name"] or "-"),
-            formatting.moment(thread["last"]["at_ms"]),
-            clean(" ".join(_text(thread["last"]).split())),
+            formatting.moment(_last_message_ms(thread)),
+            clean(" ".join(_text(thread["last"]).split())) if thread["last"] else "",
         )
         for thread in threads
     ]

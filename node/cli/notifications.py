@@ -212,7 +212,7 @@ def reminder_for(trade: TradeJson) -> tuple[str, str]:
         )
     elif unpaid_leg is not None:
         recipient = formatting.who(trade["taker_name"], trade["taker"])
-        money = formatting.money(unpaid_leg["total_minor"], unpaid_leg["currency"])
+        money = formatting.money(unpaid_leg["total_minor"] or 0, unpaid_leg["currency"] or "")
         text = _(
             "Hello {name}, do you think of the {money} for “{thing}”?",
             name=recipient,

@@ -16,7 +16,7 @@ import click
 from passby.node.parsing.ids import SHOWN_DIGITS, is_surely_id
 from passby.node.parsing.region import local_notation
 from passby.node.parsing.times import local_zone, parse_until, parse_window, zone_name
-from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from passby.node.cli.framework import F, Session
     from passby.node.home.named_places import TypedPlace
     from passby.node.parsing.amounts import AmbiguousMeasure, Measure, TypedAmount
+    from passby.node.parsing.listing_types import WindowJson
     from passby.node.parsing.prices import TypedPrice
 
 measure_option = click.option(
@@ -104,6 +105,13 @@ def ask_measure(session: Session, error: AmbiguousMeasure) -> str:
     return measure
 
 
+def known_unit(unit: str | None) -> str:
+    """Return the unit of a bid, quote or trade, or raise `RefusedError` if the node lacks it."""
+    if unit is None:
+        raise RefusedError("What this offer says is not held here (erased, or not arrived).")
+    return unit
+
+
 def in_unit(amount: TypedAmount, unit: str, sold_in: str | None = None) -> int:
     """Return `amount` in the base unit `unit`, or raise `UsageError` if it cannot be converted.
 
@@ -135,7 +143,7 @@ def _month_first() -> bool | None:
     return notation.month_first if notation else None
 
 
-def span_option(text: str) -> dict[str, int]:
+def span_option(text: str) -> WindowJson:
     """Parse a time range such as "18:00-20:00" into the API's `from_ms` and `until_ms` fields."""
     window = parse_window(
         text, time.time_ns() // 1_000_000, local_zone(), month_first=_month_first()

@@ -25,7 +25,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from passby.node.api.trade_types import TradeJson
+    from passby.node.api.trade_types import StepFields, TradeJson
     from passby.node.parsing.prices import TypedPrice
 
 
@@ -69,7 +69,7 @@ def how_to_pay(session: Session, trade: TradeJson) -> list[str]:
     for leg in unpaid_legs:
         seller = formatting.who(leg["lister_name"], leg["lister"])
         price, name = (
-            formatting.money(leg["total_minor"], leg["currency"]),
+            formatting.money(leg["total_minor"] or 0, leg["currency"] or ""),
             clean(leg["name"] or "?"),
         )
         lines.append(_("You owe {who} {price} for {thing}.", who=seller, price=price, thing=name))
@@ -123,7 +123,7 @@ def paid_trade(
 
 def _trade_with_price(session: Session, words: Sequence[str], price: TypedPrice) -> str | None:
     """Return the id of the only matching trade with `price` owed to the user, or else None."""
-    candidates = api.resolve_name(session, **{"for_": "paid"}, words=" ".join(words))["found"]
+    candidates = api.resolve_name(session, for_="paid", words=" ".join(words))["found"]
     owed = (price.minor, price.currency)
     trade_ids = [
         str(candidate["id"])
@@ -159,8 +159,8 @@ def refund_command(
     paid_legs = [leg for leg in trade["legs"] if leg["own"] and leg["paid_minor"]]
     if not paid_legs:
         raise UsageError(_("Nobody has paid you anything here."))
-    refundable_minor = sum(leg["paid_minor"] - leg["refunded_minor"] for leg in paid_legs)
-    currency = paid_legs[0]["currency"]
+    refundable_minor = sum((leg["paid_minor"] or 0) - leg["refunded_minor"] for leg in paid_legs)
+    currency = paid_legs[0]["currency"] or ""
     if not refundable_minor:
         raise RefusedError(_("You have given all of it back."))
     price = parsed.price if amount is None else price_option(session, amount)
@@ -179,7 +179,7 @@ def refund_command(
     text = _("I have given you {money} back for “{thing}”.", money=money, thing=name)
     if reason:
         text = f"{text} ({reason})"
-    body = {"text": text, "amount_minor": price.minor}
+    body: StepFields = {"text": text, "amount_minor": price.minor}
     updated = api.trade_step(session, trade["id"], "refund", body)
     session.out(updated, lambda: [_("You told {who}: {text}", who=buyer, text=text)])
 
@@ -199,7 +199,7 @@ def _resolve_refund(session: Session, words: Sequence[str]) -> tuple[str, str]:
         from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
         text = " ".join(words)
-        refundable = api.resolve_name(session, **{"for_": "refund"}, words="")["found"]
+        refundable = api.resolve_name(session, for_="refund", words="")["found"]
         buyer_trades = mentioned(
             text,
             [Candidate(candidate["id"], "trade", "", candidate["who"]) for candidate in refundable],
@@ -207,7 +207,7 @@ def _resolve_refund(session: Session, words: Sequence[str]) -> tuple[str, str]:
         if len(buyer_trades) != 1:
             raise
         traded = [leg for trade in api.list_trades(session)["trades"] for leg in trade["legs"]]
-        offered = api.resolve_name(session, **{"for_": "own"}, words="")["found"]
+        offered = api.resolve_name(session, for_="own", words="")["found"]
         item_name = next(
             candidate["name"] for candidate in refundable if candidate["id"] == buyer_trades[0].id
         )

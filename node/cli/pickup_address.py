@@ -10,7 +10,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 
-def ask_pickup_address(session: Session, unit: str) -> None:
+def ask_pickup_address(session: Session, unit: str | None) -> None:
     """Prompt for the `place` setting if it is unset, or else print the command that sets it.
 
     Call this after the user has accepted a buyer of goods measured in `unit`. The node also sends

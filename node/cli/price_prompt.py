@@ -19,6 +19,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from passby.node.api.parsing_types import SuggestPriceFields
     from passby.node.cli.framework import Session
     from passby.node.market.expiry_price import Goods
     from passby.node.market.expiry_price_text import SuggestedPrice
@@ -142,11 +143,17 @@ def _describe(goods: Goods) -> str:
 
 
 def _request(session: Session, goods: Goods) -> SuggestedPrice:
-    body = {**goods._asdict(), "unit": goods.unit.value}
-    if goods.original_amount is None:
-        del body["original_amount"]  # older nodes reject the field
-    response: SuggestedPrice = api.suggest_price(session, body)
-    return response
+    body: SuggestPriceFields = {
+        "name": goods.name,
+        "unit": goods.unit.value,
+        "amount": goods.amount,
+        "currency": goods.currency,
+        "best_before_ms": goods.best_before_ms,
+        "original_minor": goods.original_minor,
+    }
+    if goods.original_amount is not None:  # older nodes reject the field
+        body["original_amount"] = goods.original_amount
+    return api.suggest_price(session, body)
 
 
 def _prompt(question: str) -> str:

@@ -17,6 +17,7 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.listing_types import LotJson
+    from passby.node.api.parsing_types import Choices, NameMatch
 
 _MATCHES_MAX: Final = 100
 """Number of a request's best matches that are searched for the user's offers."""
@@ -46,7 +47,7 @@ def offer_for_request(
     """
     name = clean(request["name"] or "?")
     if not is_new and (offers := _matching_offers(session, request)):
-        prompt = {"question": _("Which of your offers is it?"), "found": offers}
+        prompt: Choices = {"question": _("Which of your offers is it?"), "found": offers}
         return str((chosen(session, prompt, ()) if offers[1:] else offers[0])["id"])
     if not is_new and not session.can_ask:
         typed = shlex.join(["quote", *click.get_current_context().meta[TYPED]])
@@ -100,18 +101,23 @@ def is_only_offer(session: Session) -> bool:
     return len(api.search(session, own=True, side="offer", limit=2)["lots"]) == 1
 
 
-def _matching_offers(session: Session, request: LotJson) -> list[LotJson]:
+def _matching_offers(session: Session, request: LotJson) -> list[NameMatch]:
     """Return the user's offers that have the request's name or match it, as name candidates."""
     name = (request["name"] or "").split()
     if name and is_named(session, "offer", name):
-        response = api.resolve_name(
-            session, **{"for_": "offer"}, words=" ".join(name), name_max=len(name)
-        )
+        response = api.resolve_name(session, for_="offer", words=" ".join(name), name_max=len(name))
         if not response["rest"]:
             return list(response["found"])
     matches = api.list_matches(session, lot=request["id"], limit=_MATCHES_MAX)["matches"]
     return [
-        {"id": offer["id"], "name": offer["name"], "who": "", "detail": ""}
+        {
+            "id": offer["id"],
+            "kind": "offer",
+            "name": offer["name"] or "?",
+            "who": "",
+            "detail": "",
+            "gives": True,
+        }
         for match in matches
         if (offer := match["offer"])["own"]
     ]

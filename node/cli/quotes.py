@@ -7,7 +7,7 @@ price to one buyer.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Literal, TypedDict
 
 import click
 
@@ -40,8 +40,8 @@ from passby.protocol.units import Unit
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from passby.node.api.message_types import MessageJson
-    from passby.node.api.trade_types import TradeJson
+    from passby.node.api.message_types import BidFields, MessageJson, QuoteFields
+    from passby.node.api.trade_types import ProposeFields
     from passby.node.parsing.prices import TypedPrice
 
 _DELIVERY_NOTE = "If their node is off, it arrives when their node is back."
@@ -95,8 +95,16 @@ def quote_command(
     # An offer whose bids are all answered can still get a new price.
     is_requote = not is_named(session, "wanted", request) and is_named(session, "offer", request)
     about = which(session, "offer" if request and is_requote else "wanted", request)
-    fields = {"about": about, "text": text, "to": to, **_priced(session, price, amount, measure)}
-    currency = fields.pop("currency")
+    terms = _priced(session, price, amount, measure)
+    currency = terms["currency"]
+    fields: QuoteFields = {
+        "about": about,
+        "lot": about,
+        "text": text,
+        "to": to,
+        "total_minor": terms["total_minor"],
+        "amount": terms["amount"],
+    }
     price = formatting.money(fields["total_minor"], currency)
     if amount is None and session.can_ask and (line := _current_demand_line(session, about, to)):
         click.echo(line)
@@ -104,7 +112,7 @@ def quote_command(
     if valid is not None:
         fields["valid_within_s"] = max(1, (moment_option(valid) - formatting.now_ms()) // 1000)
     if place is not None:
-        fields["at"] = list(place_option(session, place).at)
+        fields["at"] = place_option(session, place).at
     if window is not None:
         fields["window"] = span_option(window)
     if lot is not None:
@@ -125,9 +133,12 @@ def quote_command(
     send_price(session, "quotes", fields)
 
 
-def send_price(session: Session, resource: Literal["bids", "quotes"], body: dict[str, Any]) -> None:
+def send_price(
+    session: Session, resource: Literal["bids", "quotes"], body: BidFields | QuoteFields
+) -> None:
     """Send a bid or a quote and print it. Fields whose value is None are omitted."""
-    response = session.post(
+    # The body's type depends on `resource`, and unset fields are omitted for older nodes.
+    response: MessageJson = session.post(
         f"/v1/{resource}", {key: value for key, value in body.items() if value is not None}
     )
     session.out(response, lambda: [*_price_lines(response), _(_DELIVERY_NOTE)])
@@ -143,8 +154,8 @@ def _current_demand_line(session: Session, about: str, to: str | None) -> str:
     lot = api.get_lot(session, about)
     if not lot["own"]:
         placeholders = {
-            "amount": formatting.amount(lot["amount"], lot["unit"]),
-            "what": clean(lot["name"]),
+            "amount": formatting.amount(lot["remaining"], lot["unit"]),
+            "what": clean(lot["name"] or "?"),
         }
         is_changed = lot["entry"] != lot["id"]
         return _("They want {amount} of {what} now.", **placeholders) if is_changed else ""
@@ -227,7 +238,7 @@ def offer_price(
             }
             question = _("It costs {now} now. Offer {price} all the same?", **placeholders)
             agree(f"{clean(offer['name'] or '?')}: {question}")
-    body = {
+    body: BidFields = {
         "lot": lot,
         "total_minor": total_minor,
         "currency": currency,
@@ -255,7 +266,7 @@ def take_bid_by_id(session: Session, prefix: str) -> bool:
     if bid is None:
         return False
     check_price(session, bid)
-    body = {
+    body: QuoteFields = {
         "about": bid["about"],
         "lot": bid["about"],
         "total_minor": bid["total_minor"],
@@ -273,7 +284,7 @@ def take_bid_by_id(session: Session, prefix: str) -> bool:
     return True
 
 
-def take_quote(session: Session, words: Sequence[str]) -> TradeJson:
+def take_quote(session: Session, words: Sequence[str]) -> ProposeFields:
     """Resolve a seller's quote by name and return the `POST /v1/trades` body that accepts it.
 
     An interactive session asks the user to confirm the price first.
@@ -473,13 +484,15 @@ def split_price(
     raise UsageError(_("At what price?"), "Say it like this: `passby bid sofa 30 euro`")
 
 
-def _priced(
-    session: Session, price: str, amount: str | None, measure: str | None
-) -> dict[str, Any]:
+class _Terms(TypedDict):
+    total_minor: int
+    currency: str
+    amount: int | None
+
+
+def _priced(session: Session, price: str, amount: str | None, measure: str | None) -> _Terms:
     from passby.node.parsing.prices import parse_price
 
     parsed = parse_price(price, session.home.config().currency)
-    terms: dict[str, Any] = {"total_minor": parsed.minor, "currency": parsed.currency}
-    if amount is not None:
-        terms["amount"] = amount_option(session, amount, measure).value
-    return terms
+    quantity = None if amount is None else amount_option(session, amount, measure).value
+    return {"total_minor": parsed.minor, "currency": parsed.currency, "amount": quantity}

@@ -45,7 +45,8 @@ def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -
     if not "".join(words).strip():
         context = click.get_current_context()
         raise click.MissingParameter(ctx=context, param=context.command.params[0])
-    parsed = heard(session, words, now=None if now is None else _reference_time(now), steps=True)
+    reference = None if now is None else _reference_time(now)
+    parsed: dict[str, Any] = dict(heard(session, words, now=reference, steps=True))
     if now is None and session.is_running:
         parsed |= _planned(session, list(words))
     session.out(parsed, lambda: _lines(session, parsed))

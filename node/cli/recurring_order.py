@@ -68,7 +68,9 @@ def order_regularly(
     options: dict[str, Any] = {"amount": quantity and formatting.amount(*quantity[:2])}
     if is_named(session, "take", name):
         lot = api.get_lot(session, which(session, "take", name))
-        name = [lot["name"]]  # with a category, the name is not parsed again
+        name = (
+            [lot["name"]] if lot["name"] else name
+        )  # with a category, the name is not parsed again
         default = lot["minimum"] if lot["unit"] == Unit.PIECE else lot["remaining"]
         count = default if quantity is None else in_unit(quantity, lot["unit"])
         options = {"amount": formatting.amount(count, lot["unit"]), "category": lot["category"]}

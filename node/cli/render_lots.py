@@ -21,8 +21,11 @@ if TYPE_CHECKING:
 _SHOWN_REASONS: Final = frozenset({"surplus", "expiry", "trust"})
 """Match reasons that get a line of their own, because a match's summary line omits them."""
 
+_AnyListing = Mapping[str, Any]
+"""A `LotJson`, a `ListingJson`, or a listing that is being built from a command line."""
 
-def named(lot: LotJson) -> str:
+
+def named(lot: _AnyListing) -> str:
     """Return a listing's display name, with any warning, loan period and ride route added."""
     loan_terms = f", {loan(lot)}" if lot.get("lent_s") else ""
     route = (
@@ -33,7 +36,7 @@ def named(lot: LotJson) -> str:
     return warning + clean(lot["name"] or "?") + loan_terms + clean(route)
 
 
-def said_of(lot: Mapping[str, Any], every_s: int | None = None) -> str:
+def said_of(lot: _AnyListing, every_s: int | None = None) -> str:
     """Summarise a listing in one line: name, quantity, price, times and description.
 
     `every_s` is the repeat interval to mention, in seconds.
@@ -58,7 +61,7 @@ def said_of(lot: Mapping[str, Any], every_s: int | None = None) -> str:
     return ", ".join(part for part in [*parts, clean(lot.get("text") or "")] if part)
 
 
-def loan(lot: Mapping[str, Any]) -> str:
+def loan(lot: _AnyListing) -> str:
     """Format a loan's terms as "to borrow until" a fixed time, or "to borrow for" a duration."""
     from passby.node.parsing.sentence_to_lot import lent_until_ms
 
@@ -75,13 +78,13 @@ def listed_by(lot: LotJson) -> str:
     return _("you") if lot["own"] else formatting.who(lot.get("author_name"), lot["author"])
 
 
-def is_single(lot: LotJson) -> bool:
+def is_single(lot: _AnyListing) -> bool:
     """Return whether a listing has exactly one piece left, so that its quantity can be omitted."""
     quantity = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
     return bool(lot["unit"] == "H87" and quantity == 1)
 
 
-def price_of(lot: LotJson) -> str:
+def price_of(lot: _AnyListing) -> str:
     """Format a listing's price, including any goods that its author accepts in a swap."""
     money = formatting.price(lot["price"], lot["unit"], is_single=is_single(lot))
     goods = _(" or ").join(

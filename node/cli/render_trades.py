@@ -91,12 +91,13 @@ def _describe_awaited_step(trade: TradeJson, step: AwaitedStep) -> str:
 
 def _other_device(trade: TradeJson) -> str:
     return _(
-        "your other device {other_device}", other_device=formatting.short(trade["other_device"])
+        "your other device {other_device}",
+        other_device=formatting.short(trade["other_device"] or ""),
     )
 
 
 def _deadline(step: StepJson) -> str:
-    return _(" (by {moment})", moment=formatting.moment(step["by_ms"])) if step.get("by_ms") else ""
+    return _(" (by {moment})", moment=formatting.moment(step["by_ms"])) if step["by_ms"] else ""
 
 
 # --- a row in the trade list ---------------------------------------------------------------
@@ -136,7 +137,7 @@ def _next_step(session: Session, trade: TradeJson) -> str:
         return click.style(_("you: {line}", line=line), fg="yellow") + _(
             " (to move it to {until})", until=until
         )
-    until = _(" (by {day})", day=day(trade["put_off_until_ms"])) if is_put_off(trade) else ""
+    until = _(" (by {day})", day=day(trade["put_off_until_ms"] or 0)) if is_put_off(trade) else ""
     if reminder_text := reminder(session, trade):
         return reminder_text
     if own_steps := _awaited(trade):
@@ -266,13 +267,13 @@ def _done(leg: LegJson) -> list[str]:
     """
     labels = [
         label
-        for key, label in (
-            ("reserved", _("set aside")),
-            ("committed", _("promised")),
-            ("handed_over", _("handed over")),
-            ("returned", _("given back")),
+        for is_done, label in (
+            (leg["reserved"], _("set aside")),
+            (leg["committed"], _("promised")),
+            (leg["handed_over"], _("handed over")),
+            (leg["returned"], _("given back")),
         )
-        if leg[key]
+        if is_done
     ]
     if leg["released"] and not leg["handed_over"]:
         labels = [_("no longer set aside")]
@@ -284,14 +285,17 @@ def _done(leg: LegJson) -> list[str]:
             and received_amount != leg["goods_amount"]
         )
         labels.append(
-            _("{amount} received", amount=formatting.amount(received_amount, leg["goods_unit"]))
+            _(
+                "{amount} received",
+                amount=formatting.amount(received_amount or 0, leg["goods_unit"]),
+            )
             if differs
             else _("received")
         )
     if leg["paid"] and (leg["total_minor"] or paid_minor):
         differs = paid_minor is not None and leg["currency"] and paid_minor != leg["total_minor"]
         labels.append(
-            _("{money} paid", money=formatting.money(paid_minor, leg["currency"]))
+            _("{money} paid", money=formatting.money(paid_minor or 0, leg["currency"] or ""))
             if differs
             else _("paid")
         )
@@ -300,7 +304,7 @@ def _done(leg: LegJson) -> list[str]:
 
 def _pickup_facts(trade: TradeJson) -> list[tuple[str, str]]:
     """Return a labelled line for when the buyer expects to pass by, until the handover."""
-    if not trade.get("pickup_ms") or trade["state"] not in {"PROPOSED", "RESERVED", "CONFIRMED"}:
+    if not trade["pickup_ms"] or trade["state"] not in {"PROPOSED", "RESERVED", "CONFIRMED"}:
         return []
     return [(_("pickup"), _("{when} (estimated)", when=day(trade["pickup_ms"])))]
 
@@ -341,12 +345,13 @@ def _step_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
         facts.append((label, line + _deadline(step)))
         if is_optional and step["step"] == "receipt":
             facts.append(("", _("only if the goods came after all")))
-    if trade.get("other_device") and trade["your_turn"]:
+    if trade["other_device"] and trade["your_turn"]:
         device = formatting.short(trade["other_device"])
         facts.append(("device lost?", session.line(f"device take-over {device}")))
     facts += [
         ("waits for", _describe_awaited_step(trade, step) + _deadline(step))
         for step in trade["waiting_for"]
+        if not _is_early_receipt(trade, step)
     ]
     # Remove duplicates: several legs with the same seller need the same steps.
     facts = list(dict.fromkeys(facts))
@@ -355,6 +360,12 @@ def _step_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     if (witnesses := trade.get("witnesses")) is not None:
         facts.append(("witnesses", _witness_summary(witnesses)))
     return facts
+
+
+def _is_early_receipt(trade: TradeJson, step: AwaitedStep) -> bool:
+    """Return whether a step confirms goods that are not handed over, as listed after `accept`."""
+    leg = trade["legs"][step["number"] - 1]
+    return step["step"] == "receipt" and not leg["handed_over"] and not leg["received"]
 
 
 def _code_facts(trade: TradeJson) -> list[tuple[str, str]]:
@@ -367,7 +378,7 @@ def _code_facts(trade: TradeJson) -> list[tuple[str, str]]:
         facts.append(("your code", click.style(clean(code), bold=True) + seller_note))
     if codes:
         facts.append(("", _code_advice(next(iter(codes.values())))))
-    if trade.get("return_code"):
+    if trade["return_code"]:
         facts.append(("return code", click.style(clean(trade["return_code"]), bold=True)))
         facts.append(("", _("say it when what you gave is back in your hands, not before")))
     return facts
@@ -421,7 +432,7 @@ def _entry_line(entry: TradeEntry) -> str:
     return (
         f"  {formatting.moment(entry['at_ms'])}  {clean(entry['words'])}"
         + (_(" (after two histories began)") if entry["after_fork"] else "")
-        + (f": {clean(entry['text'])}" if entry.get("text") else "")
+        + (f": {clean(entry['text'])}" if entry["text"] else "")
     )
 
 
@@ -453,7 +464,7 @@ def _swap_goods(legs: list[LegJson]) -> str:
 
 
 def _cost(leg: LegJson) -> str:
-    if leg["total_minor"] is None:
+    if leg["total_minor"] is None or leg["currency"] is None:
         return _("a price not known here yet")
     return formatting.money(leg["total_minor"], leg["currency"])
 
@@ -462,7 +473,7 @@ def _total_cost(legs: list[LegJson]) -> str:
     """Format the total price of a trade's legs (one per offer), with one sum per currency."""
     sums: dict[str, int] = {}
     for leg in legs:
-        if leg["total_minor"] is None:
+        if leg["total_minor"] is None or leg["currency"] is None:
             return _("not known yet")
         sums[leg["currency"]] = sums.get(leg["currency"], 0) + leg["total_minor"]
     nonzero_sums = {currency: minor for currency, minor in sums.items() if minor} or sums

@@ -49,7 +49,7 @@ def answer_command(session: Session, *, words: tuple[str, ...], about: str | Non
     unanswered = [
         thread
         for thread in api.list_threads(session)["threads"]
-        if thread["last"]["state"] == "in" and thread["last"]["kind"] == "say"
+        if thread["last"] and thread["last"]["state"] == "in" and thread["last"]["kind"] == "say"
     ]
     if not unanswered:
         raise LocalError("Nobody waits for an answer.", "`passby messages` shows what was said.")

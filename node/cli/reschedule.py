@@ -63,7 +63,7 @@ def meant_in(session: Session, why: str) -> str | None:
     """
     from passby.node.api.fuzzy_name_matching import Candidate, mentioned
 
-    response = api.resolve_name(session, **{"for_": "later"}, words="")
+    response = api.resolve_name(session, for_="later", words="")
     candidates = [
         Candidate(trade["id"], "trade", trade["name"], trade["who"]) for trade in response["found"]
     ]

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import click
 
@@ -23,7 +23,7 @@ from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.node.api.parsing_types import NameMatch, NameMatches
+    from passby.node.api.parsing_types import Choices, NameMatch
 
 _HIDDEN_OPTIONS: Final = frozenset({"--ask", "--said", "--moved", "--lent"})
 """Hidden options that are added by sentence routing, and omitted from suggested command lines."""
@@ -51,8 +51,8 @@ def which(session: Session, purpose: str, typed: Sequence[str] | str | None) -> 
         return session.identity(text)
     if are_several_ids(words):
         raise UsageError(_("This command takes one id at a time."))
-    response = api.resolve_name(session, **{"for_": purpose}, words=text)
-    candidates: list[NameMatch] = response["found"]
+    response = api.resolve_name(session, for_=purpose, words=text)
+    candidates = response["found"]
     candidate = candidates[0] if response["question"] is None else chosen(session, response, words)
     return str(candidate["id"])
 
@@ -89,9 +89,7 @@ def thing_in(
     words = " ".join(typed).split()
     if words and is_id(words[0]):
         return NamedThing(session.identity(words[0]), words[:1], words[1:])
-    response = api.resolve_name(
-        session, **{"for_": purpose}, words=" ".join(words), name_max=name_max
-    )
+    response = api.resolve_name(session, for_=purpose, words=" ".join(words), name_max=name_max)
     rest = response["rest"].split()
     name = words[: len(words) - len(rest)]
     candidate = (
@@ -108,7 +106,7 @@ def is_named(session: Session, purpose: str, typed: Sequence[str]) -> bool:
     """
     try:
         response = api.resolve_name(
-            session, **{"for_": purpose}, words=" ".join(typed), name_max=len(typed)
+            session, for_=purpose, words=" ".join(typed), name_max=len(typed)
         )
     except LocalError:
         return False
@@ -123,7 +121,7 @@ def can_be_done(session: Session, purpose: str, typed: Sequence[str]) -> bool:
     if len(typed) == 1 and is_id(typed[0]):
         return True
     try:
-        response = api.resolve_name(session, **{"for_": purpose}, words=" ".join(typed))
+        response = api.resolve_name(session, for_=purpose, words=" ".join(typed))
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise
@@ -148,7 +146,7 @@ def which_person(session: Session, typed: Sequence[str] | str) -> str:
         return text  # the API accepts other forms, or explains the error
 
 
-def chosen(session: Session, answer: NameMatches, words: Sequence[str]) -> dict[str, Any]:
+def chosen(session: Session, answer: Choices, words: Sequence[str]) -> NameMatch:
     """Ask the user which listing, trade or other object they meant, and return that candidate.
 
     `answer` is the `GET /v1/which` response with the candidates, and `words` are the typed words
@@ -160,8 +158,8 @@ def chosen(session: Session, answer: NameMatches, words: Sequence[str]) -> dict[
             candidate.
         Abort: the user chooses none.
     """
-    candidates: list[NameMatch] = answer["found"][:_SHOWN_MAX]
-    question = clean(answer["question"])
+    candidates = answer["found"][:_SHOWN_MAX]
+    question = clean(answer["question"] or "")
     if not session.can_ask:
         lines = [retyped(session, words, [candidate["id"][:8]]) for candidate in candidates]
         width = max(map(len, lines))
@@ -319,9 +317,9 @@ def spoken_of(session: Session, purpose: str, typed: Sequence[str]) -> SpokenOf:
     text = behind(sentence.split(), f"{mentions[0].name} {mentions[0].who}")
     if len(mentions) == 1:
         return SpokenOf(mentions[0].id, text)
-    prompt = {
+    prompt: Choices = {
         "question": question(mentions, ""),
-        "found": [candidate._asdict() for candidate in mentions],
+        "found": [candidate.as_json() for candidate in mentions],
     }
     words = typed[: len(typed) - len(text.split())]
     return SpokenOf(str(chosen(session, prompt, words)["id"]), text)
@@ -353,8 +351,7 @@ _SHORT_WORD_MAX: Final = 3
 
 
 def _all(session: Session, purpose: str) -> list[NameMatch]:
-    candidates: list[NameMatch] = api.resolve_name(session, **{"for_": purpose}, words="")["found"]
-    return candidates
+    return api.resolve_name(session, for_=purpose, words="")["found"]
 
 
 def without_joining(words: list[str]) -> list[str]:

@@ -33,7 +33,13 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
-    from passby.node.api.listing_types import LotJson, OwnLotStatus, RestingOffer, SwapJson
+    from passby.node.api.listing_types import (
+        LotJson,
+        OwnLotStatus,
+        RestingOffer,
+        SearchFilters,
+        SwapJson,
+    )
 
 _PAGE_MAX: Final = 1000
 """Maximum number of listings that `book` requests, which is the API's limit."""
@@ -96,11 +102,11 @@ def book_command(
     if gtin:
         gtin = typed_gtin(gtin)
     phrase = " ".join((*words, text or "")).strip()
-    query = {
+    query: SearchFilters = {
         "side": "request" if wanted else "offer",
         "category": category,
         "gtin": gtin,
-        "own": 1 if own else None,
+        "own": True if own else None,
         "radius_m": radius_option(radius) if radius else None,
         # One more than is shown reveals whether the list is cut off.
         "limit": _PAGE_MAX if fits or of else min(limit + 1, _PAGE_MAX),
@@ -190,8 +196,8 @@ def _partial_chain_notes(session: Session, lots: list[LotJson]) -> list[str]:
 
 def is_offered(session: Session, words: tuple[str, ...]) -> bool:
     """Return whether a search for the item named by `words` finds another person's offer."""
-    query = {"side": "offer", "own": 0, "limit": 1}
-    return bool(api.search(session, text=_name_in(session, " ".join(words)), **query)["lots"])
+    name = _name_in(session, " ".join(words))
+    return bool(api.search(session, text=name, side="offer", own=False, limit=1)["lots"])
 
 
 def _name_in(session: Session, phrase: str) -> str:
@@ -307,7 +313,7 @@ def _scheduled_pause_lines(session: Session, ahead: list[OwnLotStatus]) -> list[
     return [
         _(
             "Will be paused from {hour}: {thing}. Leave it on offer: {command}",
-            hour=formatting.hour(lot["paused_from_ms"]),
+            hour=formatting.hour(lot["paused_from_ms"] or 0),
             thing=clean(lot["name"] or "?"),
             command=session.line(f"resume {formatting.short(lot['id'])}"),
         )
@@ -357,7 +363,7 @@ def _ask_hint(session: Session, short_id: str) -> str:
 def _said(lot: LotJson) -> Iterator[tuple[str, str]]:
     """Yield a display label and a formatted value for each labelled listing field that is set."""
     for field in FIELDS:
-        value = lot.get(field.name)
+        value: Any = lot.get(field.name)  # its type depends on `field.kind`
         if not (field.label and value):
             continue
         match field.kind:
@@ -387,14 +393,13 @@ def _name_and_fit(lot: LotJson) -> str:
 
 def left(lot: LotJson) -> str:
     """Format a listing's available quantity, followed by its reserved quantity if there is any."""
-    value = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
     reserved = lot.get("reserved") or 0
     reserved_note = (
         _(" (+{amount} set aside)", amount=formatting.amount(reserved, lot["unit"]))
         if reserved
         else ""
     )
-    return formatting.amount(value, lot["unit"]) + reserved_note
+    return formatting.amount(lot["remaining"], lot["unit"]) + reserved_note
 
 
 @command("matches", "passby matches", "passby matches ladder")
@@ -410,7 +415,7 @@ def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> No
     )  # prefer the user's own requests
     lot_id = which(session, "request" if is_request else "look", lot) if lot else None
     response = api.list_matches(session, lot=lot_id, limit=limit)
-    response["swaps"] = swaps = api.list_swaps(session, limit=limit)["swaps"] if not lot else []
+    swaps = api.list_swaps(session, limit=limit)["swaps"] if not lot else []
     response.setdefault("wishes", [])
 
     def lines() -> list[str]:
@@ -424,7 +429,7 @@ def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> No
             *why_empty(session),
         ]
 
-    session.out(response, lines)
+    session.out({**response, "swaps": swaps}, lines)
 
 
 def _too_expensive_lines(session: Session, lot_id: str | None) -> list[str]:
@@ -439,8 +444,10 @@ def _too_expensive_lines(session: Session, lot_id: str | None) -> list[str]:
     )
     lines = []
     for request in (lot for lot in requests if lot["side"] == "request" and lot["name"]):
-        query = {"side": "offer", "own": 0, "text": request["name"], "limit": _NEAR_MISSES_MAX}
-        for offer in api.search(session, **query)["lots"]:
+        results = api.search(
+            session, side="offer", own=False, text=request["name"], limit=_NEAR_MISSES_MAX
+        )
+        for offer in results["lots"]:
             offer_price, limit = offer["price"], request["price"]
             is_comparable = (
                 offer["unit"] == request["unit"] and offer["currency"] == request["currency"]
@@ -497,7 +504,7 @@ def _swap_lines(session: Session, swap: SwapJson) -> list[str]:
 _FALLBACK_SEARCH_LIMIT = 1000
 
 
-def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list[LotJson]:
+def found_otherwise(session: Session, typed: str, asked: SearchFilters) -> list[LotJson]:
     """Search by price or destination, as a fallback when a text search finds nothing.
 
     A phrase such as "free" finds listings without a price, and a phrase such as "a ride to Utrecht"
@@ -515,13 +522,11 @@ def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list
     is_free = " ".join(words) in GIFTS
     if not is_free and not set(words) & RIDES:
         return []
-    listings: list[LotJson] = api.search(session, **{**asked, "limit": _FALLBACK_SEARCH_LIMIT})[
-        "lots"
-    ]
+    query: SearchFilters = {**asked, "limit": _FALLBACK_SEARCH_LIMIT}
+    listings = api.search(session, **query)["lots"]
     if is_free:
         return [lot for lot in listings if not lot["total_minor"]][: asked["limit"]]
-    rides = [lot for lot in listings if lot.get("way")]
-    destinations = [(plain(lot["way"]["to"] or "?"), lot) for lot in rides]
+    destinations = [(plain(lot["way"]["to"] or "?"), lot) for lot in listings if lot["way"]]
     return [lot for destination, lot in destinations if destination in " ".join(words)][
         : asked["limit"]
     ]
@@ -535,8 +540,7 @@ def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list
 def carriers_command(session: Session, *, lot: tuple[str, ...]) -> None:
     """See who could bring you what somebody offers."""
     goods = api.get_lot(session, which(session, "take", lot))
-    query = {"side": "offer", "own": 0, "category": "carriage", "limit": 5}
-    carriers = api.search(session, **query)["lots"]
+    carriers = api.search(session, side="offer", own=False, category="carriage", limit=5)["lots"]
     carriers = [offer for offer in carriers if offer["unit"] != Unit.SEAT]
     session.out({"lot": goods, "carriers": carriers}, lambda: _lines(session, goods, carriers))
 

@@ -254,7 +254,7 @@ def _trade_step(trade: TradeJson, step: str, body: Json) -> Preview | None:
     fields = [
         (_("item"), " + ".join(much_of(leg | amount, is_named=True) for leg in legs)),
         (_("with"), other_name),
-        (_("price"), formatting.money(minor, legs[0]["currency"]) if has_price else ""),
+        (_("price"), formatting.money(minor, legs[0]["currency"] or "") if has_price else ""),
         (_("new date"), with_weekdays(day(body["until_ms"])) if step == "later" else ""),
         (_("rating"), "★" * body.get("stars", 0)),
         (_("message"), clean(body.get("text") or body.get("reason") or "")),
@@ -340,6 +340,6 @@ def _bidder(session: Session, lot: LotJson, recipient: str) -> tuple[str, int | 
         is_recipient = bid["other"].startswith(recipient) or bid["other_name"] == recipient
         if bid["about"] == lot["entry"] and is_recipient:
             return formatting.who(bid["other_name"], bid["other"]), bid["amount"]
-    people = api.resolve_name(session, **{"for_": "person"}, words="")["found"]
+    people = api.resolve_name(session, for_="person", words="")["found"]
     names = (one["name"] for one in people if recipient and one["id"].startswith(recipient))
     return next(names, recipient or "?"), None

@@ -7,8 +7,9 @@ parser runs in this process, without those names.
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import click
 
@@ -101,7 +102,7 @@ def heard(
     now: Now | None = None,
     *,
     steps: bool = False,
-) -> dict[str, Any]:
+) -> Reading:
     """Parse a sentence and return the result in the format of `POST /v1/read`.
 
     The node does the parsing if it is running and `now` (the reference time for relative dates) is
@@ -109,20 +110,23 @@ def heard(
     asks for the sentence's individual actions, which only the node can provide.
     """
     if now is None and session.is_running:
-        body: dict[str, Any] = {"words": " ".join(words), "commands": sorted(commands)}
-        body |= {"steps": True} if steps else {}
-        try:
-            response: Reading = api.parse_sentence(session, **(body))
-        except LocalError:
-            pass  # the node is shutting down or is an older version, so parse locally
-        else:
-            return response
+        text, names = " ".join(words), tuple(sorted(commands))
+        with suppress(LocalError):  # the node is shutting down or is older, so parse locally
+            if steps:
+                return api.parse_sentence(session, words=text, commands=names, steps=True)
+            return api.parse_sentence(session, words=text, commands=names)
+    import msgspec
+
+    from passby.node.api.parsing_types import Reading
     from passby.node.nlu.dispatch import meant
     from passby.node.nlu.resolved_action import as_json
 
     known = _parser_context(session)
     action = meant(words, commands, now or _now(), known)
-    return as_json(action, lambda listing: listing.as_json(partial(_cell, session), known.currency))
+    fields = as_json(
+        action, lambda listing: listing.as_json(partial(_cell, session), known.currency)
+    )
+    return msgspec.convert(fields, Reading)
 
 
 def _cell(session: Session, place: str) -> str:

@@ -20,6 +20,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from passby.node.api.parsing_types import NameMatch
     from passby.node.parsing.prices import TypedPrice
 
 _Debts = list[dict[str, Any]]
@@ -39,7 +40,7 @@ def without_all(words: Sequence[str]) -> tuple[tuple[str, ...], bool]:
 def names_person(session: Session, words: Sequence[str]) -> bool:
     """Return whether `words` are empty or name a person, as opposed to an item."""
     try:
-        response = api.resolve_name(session, **{"for_": "person"}, words=" ".join(words))
+        response = api.resolve_name(session, for_="person", words=" ".join(words))
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise
@@ -62,12 +63,15 @@ def _due_debts(session: Session, person: Sequence[str]) -> _Debts:
     if person:
         key = which(session, "person", person)
     elif len(people) > 1:
-        found = [{"id": key, "name": name, "who": "", "detail": ""} for key, name in people.items()]
+        found: list[NameMatch] = [
+            {"id": key, "kind": "person", "name": name, "who": "", "detail": "", "gives": False}
+            for key, name in people.items()
+        ]
         key = chosen(session, {"question": _("Whom do you mean?"), "found": found}, ())["id"]
     else:
         key = ""
     # A person's devices have different keys but the same displayed name.
-    known = api.resolve_name(session, **{"for_": "person"}, words="")["found"]
+    known = api.resolve_name(session, for_="person", words="")["found"]
     namesakes = Counter(entry["name"] for entry in known)
     names = {entry["name"] for entry in known if entry["id"].startswith(key)}
     debts = [

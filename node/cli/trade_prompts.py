@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -20,7 +20,7 @@ from passby.protocol.errors import ChangedError, RecalledError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.node.api.trade_types import LegJson, StepFields, TradeJson
+    from passby.node.api.trade_types import LegJson, ProposeFields, StepFields, TradeJson
     from passby.node.trade.json_types import SeenTerms
 
 
@@ -106,7 +106,9 @@ def check_call_off(session: Session, trade: TradeJson, *, heard: bool = False) -
 # The user agrees to the terms that were shown, and is asked again if they have changed since.
 
 
-def post_as_seen(session: Session, path: str, body: dict[str, Any], *, anyway: bool = False) -> Any:
+def post_as_seen(
+    session: Session, path: str, body: ProposeFields, *, anyway: bool = False
+) -> TradeJson:
     """POST a proposal, and while the node reports changed terms, confirm them and retry.
 
     `body["seen"]` holds the terms that the user saw. If it is None, the node returns the current
@@ -119,7 +121,7 @@ def post_as_seen(session: Session, path: str, body: dict[str, Any], *, anyway: b
     """
     while True:
         try:
-            return session.post(path, body)
+            trade: TradeJson = session.post(path, dict(body))
         except RecalledError as recalled:
             shown = body.get("acknowledged_recalls") or []
             unseen = [recall for recall in recalled.recalls if recall["id"] not in shown]
@@ -132,8 +134,15 @@ def post_as_seen(session: Session, path: str, body: dict[str, Any], *, anyway: b
                 raise
             if body["seen"] is not None:
                 click.echo(clean(changed.message))
-            agree(question(changed.now, given=len(body.get("given", ()))))
-            body = {**body, "seen": changed.now}
+            import msgspec
+
+            from passby.node.trade.json_types import SeenTerms
+
+            current = msgspec.convert(changed.now, list[SeenTerms])
+            agree(question(current, given=len(body.get("given", ()))))
+            body = {**body, "seen": current}
+        else:
+            return trade
 
 
 def question(seen: list[SeenTerms], when: str | None = None, *, given: int = 0) -> str:
@@ -158,7 +167,7 @@ def question(seen: list[SeenTerms], when: str | None = None, *, given: int = 0) 
     return _("Give {mine} for {what}?", mine=offered, what=wanted)
 
 
-def is_known(session: Session, body: dict[str, Any]) -> bool:
+def is_known(session: Session, body: ProposeFields) -> bool:
     """Return whether a proposal's terms cannot have changed since the user read the offers.
 
     This is false if an offer was edited, or if no amount is given and the remaining stock differs
@@ -201,8 +210,8 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> StepFiel
     for leg in trade["legs"]:
         if (leg["now_minor"] or 0) > (leg["total_minor"] or 0):
             placeholders = {
-                "price": formatting.money(leg["total_minor"], leg["currency"]),
-                "now": formatting.money(leg["now_minor"], leg["currency"]),
+                "price": formatting.money(leg["total_minor"] or 0, leg["currency"] or ""),
+                "now": formatting.money(leg["now_minor"] or 0, leg["currency"] or ""),
             }
             session.note(_("  They pay {price}, as they asked; today it is {now}.", **placeholders))
             if session.can_ask:
@@ -214,7 +223,7 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> StepFiel
             placeholders = {
                 "who": formatting.who(trade["taker_name"], trade["taker"]),
                 "what": much_of(leg, is_named=True),
-                "price": formatting.money(leg["total_minor"] or 0, leg["currency"]),
+                "price": formatting.money(leg["total_minor"] or 0, leg["currency"] or ""),
             }
             agree(_("{who} asks for {what} now, {price}. Say yes?", **placeholders))
     return _seen_field(trade, seen_in_trade(trade))
@@ -233,7 +242,7 @@ def _show_buyer_messages(session: Session, trade: TradeJson) -> None:
         if record["author"] == trade["taker"] and record.get("text")
     ]
     for text in texts:
-        click.echo(_("{who} writes: “{text}”", who=buyer, text=clean(text)))
+        click.echo(_("{who} writes: “{text}”", who=buyer, text=clean(text or "")))
     for leg in trade["legs"] if texts else ():
         if leg["own"] and leg["lent_s"]:
             loan_terms = loan(api.get_lot(session, leg["lot"]))
@@ -256,6 +265,7 @@ def yes_to_day(session: Session, trade: TradeJson) -> StepFields:
     An interactive session asks the user to confirm the date first.
     """
     request = trade["day_asked"]
+    assert request is not None, "the caller has found a request to agree to"
     until_ms = request["until_ms"]
     if session.can_ask:
         placeholders = {
@@ -264,7 +274,7 @@ def yes_to_day(session: Session, trade: TradeJson) -> StepFields:
         }
         name = clean(trade["legs"][0]["name"] or "?")
         agree(f"{name}: " + _("{who} asks for {day}. Say yes?", **placeholders))
-    return {"until_ms": until_ms} | _seen_field(trade, [{"until_ms": until_ms}])
+    return {"until_ms": until_ms, **_seen_field(trade, [{"until_ms": until_ms}])}
 
 
 def _seen_field(trade: TradeJson, seen: list[SeenTerms]) -> StepFields:

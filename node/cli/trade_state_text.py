@@ -16,7 +16,7 @@ from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.node.api.trade_types import IncidentJson, OpenPostponement, TradeJson
+    from passby.node.api.trade_types import IncidentJson, LegJson, OpenPostponement, TradeJson
 
 _TABLES: Final = tables(__file__)
 
@@ -24,7 +24,7 @@ STATES: Final = lines_of(_TABLES["states"])
 _NOT_AGREED: Final = frozenset({"PROPOSED", "RESERVED"})
 
 
-def seen(trade: TradeJson) -> tuple[list[dict[str, Any]], tuple[str | None, str]]:
+def seen(trade: TradeJson) -> tuple[list[LegJson], tuple[str | None, str | None]]:
     """Return the legs (one per offer) of a trade to display, and the other party's `(name, key)`.
 
     A buyer gets the legs that they receive, and anyone else gets the legs that they provide. If
@@ -128,7 +128,9 @@ def other_day_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]
     short_id = formatting.short(trade["id"])
     facts, request = [], trade["day_asked"]
     if is_put_off(trade):
-        facts.append(("new day", _("{day}, as all agreed", day=day(trade["put_off_until_ms"]))))
+        facts.append(
+            ("new day", _("{day}, as all agreed", day=day(trade["put_off_until_ms"] or 0)))
+        )
     if request and request["said"]:
         facts.append(("another day", _("you have asked for {day}", day=day(request["until_ms"]))))
     elif request:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, TextIO
+from typing import TYPE_CHECKING, TextIO, TypedDict
 
 import click
 
@@ -61,7 +61,13 @@ from passby.protocol.errors import Exit, LocalError, RecalledError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.node.api.trade_types import TradeJson
+    from passby.node.api.trade_types import (
+        PartFields,
+        ProposeFields,
+        StepFields,
+        StepName,
+        TradeJson,
+    )
 
 CODE_FILE_MAX = 256
 """Maximum number of characters read from a `--code-file`, which holds a four-word code."""
@@ -151,14 +157,16 @@ def propose_command(
     for_no_request = request is not None and request.lower() == "none"
     has_other_source = quote is not None or (request is not None and not for_no_request)
     lot_id = which(session, "take", lot) if lot or not has_other_source else None
-    body: dict[str, Any] = {"lot": lot_id, "text": text}
+    body: ProposeFields = {"lot": lot_id} if lot_id else {}
+    if text is not None:
+        body["text"] = text
     if more:
         body["more"] = [_lot_and_amount(session, text, measure) for text in more]
     if give is not None:
         body["given"] = [_lot_and_amount(session, give, measure, "offer")]
     if request is not None:
         body["request"] = "" if for_no_request else which(session, "request", request)
-    body |= _amount_and_unit(session, amount, measure)
+    body = {**body, **_amount_and_unit(session, amount, measure)}
     if room is not None and not carriers:
         raise click.UsageError("--room works only with --carrier.")
     cargo_size = _amount_and_unit(session, room, measure)
@@ -169,10 +177,10 @@ def propose_command(
     if by is not None:
         body["handover_until_ms"] = moment_option(by)
     if quote is not None:
-        body["quote"] = which(session, "quote", quote)
+        body["quote"] = quote_id = which(session, "quote", quote)
         quotes = api.list_quotes(session)["quotes"]
         lot_id = lot_id or next(
-            (candidate["lot"] for candidate in quotes if candidate["id"].startswith(body["quote"])),
+            (candidate["lot"] for candidate in quotes if candidate["id"].startswith(quote_id)),
             None,
         )
     if most is not None:
@@ -184,13 +192,12 @@ def propose_command(
     acknowledged = tell_known(
         session, lot_id, *(part["lot"] for part in body.get("more", ())), anyway=anyway
     )
-    body = {key: value for key, value in body.items() if value is not None}
     ask_for(session, body, acknowledged, anyway=anyway)
 
 
 def ask_for(
     session: Session,
-    body: dict[str, Any],
+    body: ProposeFields,
     acknowledged: Sequence[str] = (),
     *,
     anyway: bool = False,
@@ -203,8 +210,8 @@ def ask_for(
     if session.can_ask and not body.keys() & {"seen", "quote"}:
         if session.is_unseen or not is_known(session, body):
             body["seen"] = None
-    elif session.is_unseen and "quote" in body:
-        take_quote(session, [body["quote"]])
+    elif session.is_unseen and (quote_id := body.get("quote")):
+        take_quote(session, [quote_id])
     body = {**body, "acknowledged_recalls": list(acknowledged)}
     trade = post_as_seen(session, "/v1/trades", body, anyway=anyway)
     tell(session, trade)
@@ -234,7 +241,7 @@ def _note_offline_sellers(session: Session, trade: TradeJson) -> None:
 
 def _lot_and_amount(
     session: Session, text: str, measure: str | None, purpose: str = "take"
-) -> dict[str, Any]:
+) -> PartFields:
     lot, _, amount = text.partition("=")
     return {
         "lot": which(session, purpose, lot),
@@ -242,7 +249,12 @@ def _lot_and_amount(
     }
 
 
-def _amount_and_unit(session: Session, amount: str | None, measure: str | None) -> dict[str, Any]:
+class _Quantity(TypedDict, total=False):
+    amount: int
+    unit: str
+
+
+def _amount_and_unit(session: Session, amount: str | None, measure: str | None) -> _Quantity:
     if amount is None:
         return {}
     parsed = amount_option(session, amount, measure)
@@ -353,7 +365,7 @@ def handover_command(
         if session.can_ask:
             click.echo(_("The other person finds their four words in `passby news`."))
         code = session.ask("Pickup code", '--code "lake moon tree stone"')
-    body: dict[str, Any] = {"code": " ".join(code.lower().split())}
+    body: StepFields = {"code": " ".join(code.lower().split())}
     if amount is not None:
         body["amount"] = _goods_amount(session, trade, amount, measure)
     _take_step(session, trade, "handover", body)
@@ -393,7 +405,9 @@ def putback_command(
 ) -> None:
     """Offer goods again that came back to you."""
     trade_id = which(session, "putback", trade)
-    body = {} if amount is None else {"amount": _goods_amount(session, trade_id, amount, measure)}
+    body: StepFields = (
+        {} if amount is None else {"amount": _goods_amount(session, trade_id, amount, measure)}
+    )
     _take_step(session, trade_id, "putback", body)
 
 
@@ -446,7 +460,7 @@ def receive_command(
             session.out(owed_trade, lambda: how_to_pay(session, owed_trade))
             return
         paid = paid or parsed.text or None
-        body: dict[str, Any] = {}
+        body: StepFields = {}
         if paid is not None:
             from passby.node.parsing.prices import parse_price
 
@@ -532,7 +546,7 @@ def later_command(
     if not when and (is_any_day or (why and not text)):
         ask_another_day(session, target.id, why or text or "")
         return
-    body: dict[str, Any] = {"text": text} if text else {}
+    body: StepFields = {"text": text} if text else {}
     trade = api.get_trade(session, target.id)
     pending_request = trade["day_asked"]
     if pending_request and not when and not pending_request["said"]:
@@ -543,9 +557,10 @@ def later_command(
         agrees = pending_request is not None and day(pending_request["until_ms"]).startswith(
             day(until_ms)
         )
-        body["until_ms"] = pending_request["until_ms"] if pending_request and agrees else until_ms
+        until_ms = pending_request["until_ms"] if pending_request and agrees else until_ms
+        body["until_ms"] = until_ms
         if why and not text:
-            placeholders = {"day": day(body["until_ms"]), "why": why}
+            placeholders = {"day": day(until_ms), "why": why}
             body["text"] = (
                 _("Yes, by {day}. {why}", **placeholders)
                 if agrees
@@ -605,28 +620,25 @@ def cancel_command(
         return
     if heard or (not trade and not session.as_json):
         check_call_off(session, api.get_trade(session, target.id), heard=heard)
-    body = {"reason": reason or typed_reason} if reason or typed_reason else {}
+    body: StepFields = {"reason": reason or typed_reason} if reason or typed_reason else {}
     updated = _take_step(session, target.id, "cancel", body)
-    note_left_off(session, updated, body.get("reason", ""))
+    note_left_off(session, updated, body.get("reason") or "")
 
 
 def _hand_over_by_code(
     session: Session, name_words: tuple[str, ...], code: str
-) -> dict[str, Any] | None:
+) -> TradeJson | None:
     """If several trades match, try the handover code on each and return the trade that accepts it.
 
     Returns None if the user gave an id, only one trade matches, or no trade accepts the code.
     """
     if name_words and is_id(name_words[0]):
         return None
-    candidates = api.resolve_name(session, **{"for_": "handover"}, words=" ".join(name_words))[
-        "found"
-    ]
+    candidates = api.resolve_name(session, for_="handover", words=" ".join(name_words))["found"]
     for candidate in candidates if len(candidates) > 1 else ():
         with suppress(LocalError):
-            path = f"/v1/trades/{candidate['id']}/handover"
-            updated: TradeJson = session.post(path, {"code": " ".join(code.lower().split())})
-            return updated
+            body: StepFields = {"code": " ".join(code.lower().split())}
+            return api.trade_step(session, candidate["id"], "handover", body)
     return None
 
 
@@ -702,15 +714,15 @@ def _with_moment(typed: tuple[str, ...]) -> tuple[list[str], str, str]:
 
 
 def _take_step(
-    session: Session, trade: str, step: str, body: dict[str, Any] | None = None
-) -> dict[str, Any]:
+    session: Session, trade: str, step: StepName, body: StepFields | None = None
+) -> TradeJson:
     """Perform a trade action such as `accept` through the API, then print and return the trade.
 
     If the node refuses the action without a hint, or refuses an `accept` that could be queued, the
     error's hint is set to the trade's next action.
     """
     try:
-        updated: TradeJson = api.trade_step(session, trade, step, body)
+        updated = api.trade_step(session, trade, step, body or {})
     except LocalError as error:
         if error.exit_code == Exit.REFUSED and (step == "accept" or not error.hint):
             current = api.get_trade(session, trade)

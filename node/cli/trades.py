@@ -11,7 +11,7 @@ import click
 from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean, command
-from passby.node.cli.option_parsers import amount_option, in_unit, measure_option
+from passby.node.cli.option_parsers import amount_option, in_unit, known_unit, measure_option
 from passby.node.cli.render_trades import kept_lines, rating_lines, trade_lines, trade_row
 from passby.node.cli.resolve_names import spoken_of, which, which_person
 from passby.node.cli.trade_state_text import called_off, counted_marks, how_early, state_words
@@ -20,7 +20,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.node.api.trade_types import LegJson, TradeJson
+    from passby.node.api.trade_types import LegJson, StepFields, TradeJson
 
 trade_command = CommandGroup("trade", help="See your trades: what was agreed, and what is next.")
 trade_command.examples = ("passby trade list", "passby trade show 5c77aa01")
@@ -160,7 +160,7 @@ def dispute_command(
         )
     received_amount = 0
     if amount is not None:
-        received_amount = in_unit(amount_option(session, amount, measure), leg["unit"])
+        received_amount = in_unit(amount_option(session, amount, measure), known_unit(leg["unit"]))
     if received_amount == leg["handed_amount"]:
         raise UsageError(
             "That is as much as was handed over, so nothing is in dispute.",
@@ -198,7 +198,7 @@ def evidence_lines(trade: TradeJson) -> list[str]:
     sides: dict[str, list[str]] = {}
     for entry in trade.get("entries", []):
         line = f"{formatting.moment(entry['at_ms'])} {clean(entry['words'])} [{entry['id'][:8]}]"
-        text = f": {clean(entry['text'])}" if entry.get("text") else ""
+        text = f": {clean(entry['text'])}" if entry["text"] else ""
         sides.setdefault(entry["author"], []).append(line + text)
     for message in trade.get("talk", []):
         if message["kind"] == "say":
@@ -243,8 +243,8 @@ def evidence_lines(trade: TradeJson) -> list[str]:
 
 def _amounts(leg: LegJson) -> str:
     agreed = _amount(leg["amount"], leg["unit"])
-    steps = ("handed over", "handed_amount"), ("received", "received_amount")
-    actual_amounts = [f"{_(label)} {_amount(leg[key], leg['goods_unit'])}" for label, key in steps]
+    steps = ("handed over", leg["handed_amount"]), ("received", leg["received_amount"])
+    actual_amounts = [f"{_(label)} {_amount(value, leg['goods_unit'])}" for label, value in steps]
     amounts = ", ".join([_("agreed {agreed}", agreed=agreed), *actual_amounts])
     return f"  {clean(leg['name'] or _('something'))}: {amounts}" + (
         _(" (disputed)") if leg["disputed"] else ""
@@ -260,7 +260,7 @@ def _column(name: str | None, key: str, lines: list[str]) -> list[str]:
 
 def _party_names(trade: TradeJson) -> dict[str, str | None]:
     names = {trade["taker"]: trade.get("taker_name")}
-    return names | {leg["lister"]: leg.get("lister_name") for leg in trade["legs"]}
+    return names | {leg["lister"]: leg["lister_name"] for leg in trade["legs"] if leg["lister"]}
 
 
 def _amount(value: int | None, unit: str | None) -> str:
@@ -284,7 +284,9 @@ def rate_command(session: Session, *, words: tuple[str, ...]) -> None:
     if stars_index is None:
         raise UsageError("How many stars, from 1 to 5?", "Like this: `passby rate 5`")
     text = " ".join(words[stars_index + 1 :])
-    body = {"stars": int(words[stars_index]), **({"text": text} if text else {})}
+    body: StepFields = {"stars": int(words[stars_index])}
+    if text:
+        body["text"] = text
     response = api.trade_step(session, which(session, "rate", words[:stars_index]), "rate", body)
     session.out(response, lambda: [*rating_lines(response["ratings"]), *kept_lines(response)])
 

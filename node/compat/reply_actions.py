@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 
 import click
 
+from passby.node.api.trade_types import TradeJson
 from passby.node.cli.edit_offers import is_ad, is_talk, offer_as_said
 from passby.node.cli.framework import Session
 from passby.node.cli.option_parsers import moment_option
@@ -236,7 +237,7 @@ class Matter(NamedTuple):
     who: str
     key: str
     gives: bool
-    said: dict[str, Any]
+    said: Any
     spoken_ms: int = 0
 
     @property
@@ -314,8 +315,9 @@ def _priced(stage: MatterStage, said: dict[str, Any]) -> Matter:
     return Matter(stage, said["id"], said["name"] or "?", other_name, said["other"], is_bid, said)
 
 
-def _traded(trade: dict[str, Any]) -> Matter:
+def _traded(trade: TradeJson) -> Matter:
     legs, (name, key) = seen(trade)
+    key = key or ""
     gives = trade["role"] != "taker"
     state = trade["state"]
     stage = _STAGES.get(state, MatterStage.UNDER_WAY)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Mapping, Sequence
+from typing import TypeVar
 
 from passby.protocol.i18n import gettext as _
 
+_M = TypeVar("_M", bound=Mapping[str, object])
 
-def last_delayed(messages: Sequence[dict[str, Any]]) -> dict[str, Any] | None:
+
+def last_delayed(messages: Sequence[_M]) -> _M | None:
     """Return the last of these API messages that has a `delay`, or None."""
     return next((message for message in reversed(messages) if message.get("delay")), None)
 

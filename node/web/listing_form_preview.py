@@ -9,11 +9,13 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
+
+import msgspec
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.common_types import Problem
-from passby.node.api.listing_types import LotJson
+from passby.node.api.listing_types import LotJson, PublishedTerms
 from passby.node.api.parsing_types import Interpretation, ParsedListing
 from passby.node.market.limits import LISTED_FOR_S
 from passby.node.market.listing import UNSAID, default_until_ms
@@ -106,9 +108,9 @@ async def preview_form(
     return preview._replace(suggestion=suggestion)
 
 
-def _apply_limits(lot: ListingDraft, fields: Mapping[str, str]) -> dict[str, dict[str, Any]]:
+def _apply_limits(lot: ListingDraft, fields: Mapping[str, str]) -> dict[str, Problem]:
     """Set an offer's per-person limit and loan period from the form. Return errors by field."""
-    errors = {}
+    errors: dict[str, Problem] = {}
     if share := fields.get("share", "").strip():
         lot["per_person"] = None
         with suppress(UsageError):
@@ -116,12 +118,12 @@ def _apply_limits(lot: ListingDraft, fields: Mapping[str, str]) -> dict[str, dic
             lot["per_person"] = parsed.value if parsed.unit.value == lot["unit"] else None
         if not lot["per_person"]:
             total = formatting.amount(lot["amount"], lot["unit"])
-            errors["share"] = {"message": _("Say which part of {whole}.", whole=total)}
+            errors["share"] = {"message": _("Say which part of {whole}.", whole=total), "hint": ""}
     if lot.get("lent_s") and (days := fields.get("days", "").strip()):
         if re.fullmatch("[1-9][0-9]{0,2}", days):
             lot["lent_s"] = int(days) * 24 * 3600
         else:
-            errors["days"] = {"message": _("Give a number of days, from 1 to 999.")}
+            errors["days"] = {"message": _("Give a number of days, from 1 to 999."), "hint": ""}
     return errors
 
 
@@ -133,7 +135,8 @@ def _build_preview(
     errors: Mapping[str, Problem],
 ) -> FormPreview:
     now_ms, zone = visit.now_ms, visit.zone
-    preview_lot = seen_by_others(lot, now_ms) | {"category": parsed["category"]}
+    preview_lot = seen_by_others(lot, now_ms)
+    preview_lot["category"] = parsed["category"] or ""
     if "price" not in lot and fields.get("way") == "sell":
         preview_lot["price"] = {
             **preview_lot["price"],
@@ -165,8 +168,8 @@ def _build_preview(
         meeting=formatting.span(window["from_ms"], window["until_ms"], now_ms, zone)
         if window
         else "",
-        best_before=formatting.last_day(lot["best_before_ms"], now_ms, zone)
-        if "best_before_ms" in lot
+        best_before=formatting.last_day(best_before_ms, now_ms, zone)
+        if (best_before_ms := lot.get("best_before_ms"))
         else "",
         every_s=parsed["every_s"],
         notes=tuple(parsed["notes"]),
@@ -192,18 +195,32 @@ def seen_by_others(lot: ListingDraft | ListingJson, now_ms: int) -> LotJson:
     """Add defaults to an unpublished listing, so that it looks like a neighbour's in the API."""
     zero_price = {"minor": 0, "per_amount": lot["amount"] or 1, "currency": "EUR"}
     knots = lot.get("price", {}).get("knots", ())
+    fields = {**UNSAID, "category": "", "price": zero_price, **lot, "cell": lot.get("cell") or ""}
+    terms = msgspec.convert(fields, PublishedTerms)
     return {
-        **UNSAID,
-        "way": None,
+        **terms,
         "id": "",
+        "entry": "",
+        "side": lot["side"],
+        "author": "",
+        "author_name": "",
         "own": False,
         "other_device": False,
-        "author_name": "",
-        "distance_m": None,
-        "fits_yours": [],
-        "category": "",
+        "amount": lot["amount"],
+        "listed": lot["amount"],
         "remaining": lot["amount"],
-        "price": zero_price,
-        "until_ms": default_until_ms(knots, lot.get("best_before_ms"), now_ms),
-        **lot,
+        "reserved": 0,
+        "minimum": lot.get("minimum") or 1,
+        "step": lot.get("step", 1),
+        "total_minor": 0,
+        "currency": terms["price"]["currency"],
+        "at_ms": now_ms,
+        "until_ms": lot.get("until_ms")
+        or default_until_ms(knots, lot.get("best_before_ms"), now_ms),
+        "distance_m": 0,
+        "fits_yours": [],
+        "warning": None,
+        "near": "",
+        "way": None,
+        "thing": lot.get("thing"),
     }

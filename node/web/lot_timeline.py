@@ -241,7 +241,7 @@ def stages_of(
         name = trade["taker_name"] or _("a neighbour")
         minor = leg["total_minor"] or 0
         amount_text = "" if leg["amount"] == 1 else formatting.amount(leg["amount"], lot["unit"])
-        price_text = formatting.money(minor, leg["currency"]) if minor else _("for nothing")
+        price_text = formatting.money(minor, leg["currency"] or "") if minor else _("for nothing")
         if not is_lent:
             stock -= leg["amount"]
         title = _("Lent to {who}", who=name) if is_lent else _("To {who}", who=name)

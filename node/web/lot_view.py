@@ -424,7 +424,8 @@ def _subtitle(lot: LotJson, now_ms: int, zone: tzinfo) -> str:
     """Return a card's subtitle: author and distance, or the end time of the user's listing."""
     if lot["own"] or lot["other_device"]:
         return formatting.until(lot["until_ms"], now_ms, zone)
-    parts = [lot.get("warning"), lot["author_name"], formatting.walk(lot["distance_m"])]
+    distance_m = lot["distance_m"] if lot["id"] else None  # a preview has no id and no location
+    parts = [lot.get("warning"), lot["author_name"], formatting.walk(distance_m)]
     if lot.get("lent_s"):
         parts.append(_("to borrow"))
     return ", ".join(part for part in parts if part) or _("a neighbour")

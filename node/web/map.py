@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import textwrap
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
@@ -25,7 +25,7 @@ from passby.geo.cells import (
 )
 from passby.geo.map_cells import map_around, map_cell
 from passby.geo.places.reverse_geocode import known_around
-from passby.node.api.listing_types import CellCount, LotJson
+from passby.node.api.listing_types import CellCount
 from passby.node.home.named_places import LANDMARKS_MAX
 from passby.node.web.request_context import RequestContext
 from passby.protocol.errors import LocalError
@@ -115,7 +115,7 @@ def _count_label(number: int) -> str:
 async def map_view(
     visit: RequestContext,
     cell: str | None = None,
-    lots: Sequence[LotJson] | None = None,
+    lots: Sequence[Mapping[str, Any]] | None = None,
     counted_as: Callable[[int], str] = _count_label,
 ) -> MapView:
     """Build the map of listings around the user's home cell.
@@ -166,8 +166,8 @@ _SCALE_NOTES: Final = {
 
 
 def _count_by_cell(
-    lots: Iterable[LotJson], resolution: int, cells: Iterable[int]
-) -> list[dict[str, Any]]:
+    lots: Iterable[Mapping[str, Any]], resolution: int, cells: Iterable[int]
+) -> list[CellCount]:
     """Count `lots` per map cell, in the format in which the API counts all listings."""
     visible, totals, rough = set(cells), Counter[int](), Counter[int]()
     for lot in lots:

@@ -17,12 +17,12 @@ from markupsafe import Markup
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
+from passby.node.api.common_types import Problem
 from passby.node.api.route_registration import validate_arguments
 from passby.node.api.service import Service
 from passby.node.home.browser_sessions import BrowserSession
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.manifest import Slot, web_uis
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.parsing.typed_text import escape_undecodable
 from passby.node.trust.invite_link import Invite
@@ -357,7 +357,13 @@ def without_ids(error: LocalError, ids: Collection[str]) -> LocalError:
     return LocalError(_("This is not here any more."), hint, error.exit_code)
 
 
-def shown_error(error: LocalError) -> Json:
+class ShownError(Problem):
+    """An error for display. `back` is an invite link that the user should send back, or ""."""
+
+    back: str
+
+
+def shown_error(error: LocalError) -> ShownError:
     """Return the template values of an error: `message`, `hint` and any invite link (`back`).
 
     Hints that mention a CLI command are dropped, because they are of no use in the web app. An

@@ -84,8 +84,8 @@ def is_carried(trade: TradeJson) -> bool:
 
 def parties_of(trade: TradeJson) -> list[Party]:
     """Return the parties who handle the goods in order: the seller, any carriers, and the buyer."""
-    listers = [Party(leg["lister"] or "", leg["lister_name"]) for leg in hops_of(trade)]
-    parties = [*listers, Party(trade["taker"], trade["taker_name"])]
+    listers = [Party(leg["lister"] or "", leg["lister_name"] or "") for leg in hops_of(trade)]
+    parties = [*listers, Party(trade["taker"], trade["taker_name"] or "")]
     return [party._replace(name=party.name or _("a neighbour")) for party in parties]
 
 
@@ -137,13 +137,13 @@ def hands_of(trade: TradeJson, now_ms: int, zone: tzinfo) -> CustodyDiagram | No
             return ""
         previous_leg = hops[index - 1]
         if index <= holder_index:
-            received_ms = handover_ms.get(previous_leg["lister"])
+            received_ms = handover_ms.get(previous_leg["lister"] or "")
             return formatting.ago(received_ms, now_ms, zone) if received_ms else ""
         return formatting.due(previous_leg["handover_until_ms"], now_ms, zone)
 
     def place_text(index: int) -> str:
         if index == last:
-            place = (hops[-1]["way"] or {}).get("to")
+            place = way["to"] if (way := hops[-1]["way"]) else None
         else:
             place = hops[0]["near"] if index == 0 else ""
         return _("in {place}", place=place) if place else ""
@@ -377,9 +377,9 @@ def _sums(leg: LegJson) -> tuple[Settling, ...]:
     total = leg["total_minor"] or 0
     if not total or leg["paid"]:
         return ()
-    pro_rata = total * leg["received_amount"] // leg["handed_amount"]
+    pro_rata = total * (leg["received_amount"] or 0) // (leg["handed_amount"] or 1)
     sums = dict.fromkeys((pro_rata, total))
-    return tuple(Settling(minor, formatting.money(minor, leg["currency"])) for minor in sums)
+    return tuple(Settling(minor, formatting.money(minor, leg["currency"] or "")) for minor in sums)
 
 
 def _is_on_loan(trade: TradeJson, leg: LegJson) -> bool:
@@ -401,7 +401,7 @@ def _title(trade: TradeJson, name: str, other: str, *, is_giver: bool) -> str:
 
 def pickup_text(trade: TradeJson, now_ms: int, zone: tzinfo) -> str:
     """Return when the buyer expects to pass by, or "" if that is unknown or no longer matters."""
-    if not trade.get("pickup_ms") or trade["state"] not in {"PROPOSED", "RESERVED", "CONFIRMED"}:
+    if not trade["pickup_ms"] or trade["state"] not in {"PROPOSED", "RESERVED", "CONFIRMED"}:
         return ""
     return formatting.about(trade["pickup_ms"], now_ms, zone)
 
@@ -422,10 +422,10 @@ def _terms_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> st
     price_text = formatting.money(minor, leg["currency"] or "EUR") if minor else _("for nothing")
     if (now_minor := leg["now_minor"]) is not None and now_minor != leg["total_minor"]:
         current_price = (
-            formatting.money(now_minor, leg["currency"]) if now_minor else _("for nothing")
+            formatting.money(now_minor, leg["currency"] or "") if now_minor else _("for nothing")
         )
         # Accepting applies the lower of the proposed price and the current price.
-        is_dearer = now_minor > leg["total_minor"]
+        is_dearer = now_minor > (leg["total_minor"] or 0)
         price_text = (
             _("{paid}, though it costs {now} today", paid=price_text, now=current_price)
             if is_dearer
@@ -510,7 +510,8 @@ def _next_action(
 
     if "receipt" in steps and _is_short_delivery(leg):
         received, handed = (
-            formatting.amount(leg[key], leg["unit"]) for key in ("received_amount", "handed_amount")
+            formatting.amount(amount or 0, leg["unit"] or Unit.PIECE.value)
+            for amount in (leg["received_amount"], leg["handed_amount"])
         )
         if is_giver:
             heading = _("{who} got {came} of {said}.", who=other, came=received, said=handed)
@@ -551,7 +552,7 @@ def _next_action(
         heading = _("Bringing it back? {who} has four words for you.", who=other)
         back_ms = leg["back_by_ms"] or steps["return"]["by_ms"]
         deadline = formatting.back(back_ms, now_ms, zone) if back_ms else ""
-        return Turn("return", heading, deadline, is_late=bool(back_ms) and back_ms < now_ms)
+        return Turn("return", heading, deadline, is_late=bool(back_ms and back_ms < now_ms))
     if "adjust" in steps:
         return turn("put-back", _("Is it with you again?"), "adjust")
     if "receipt" in steps:

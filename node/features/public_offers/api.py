@@ -58,6 +58,7 @@ class PublicOffersFeature(NodeFeature):
         """Create a public page for one of your offers. Anyone with the link can open it.
 
         Args:
+            id: The listing's id, or a unique prefix of it.
             on: False removes the page instead.
         """
         listing = self._lots.lot(id)

@@ -62,7 +62,7 @@ class SharedPages:
 
         async def ask(request: Request) -> Response:
             return await self._handle(
-                request, lambda shared: self._request_page(shared, holder(request))
+                request, lambda lot, shared: self._request_page(lot, shared, holder(request))
             )
 
         return {
@@ -72,21 +72,21 @@ class SharedPages:
         }
 
     async def _handle(
-        self, request: Request, handler: Callable[[PublicOffer], Awaitable[Response]]
+        self, request: Request, handler: Callable[[LotJson, PublicOffer], Awaitable[Response]]
     ) -> Response:
         if not self._rate.take(time.monotonic()):
             return self._error_page(429, _("That was too much at once. Try it again in a minute."))
         shared = self._node.feature(PublicOffersFeature).shown(request.path_params["offer"])
         if shared["offer"] is None:
             return self._error_page(404, _("This is no longer on offer."))
-        return await handler(shared)
+        return await handler(shared["offer"], shared)
 
     def _error_page(self, status: int, message: str) -> Response:
         html = self._templates.get_template("scanned_nothing.html").render(message=message)
         return HTMLResponse(html, status, {"Cache-Control": "no-store"})
 
-    async def _page(self, found: PublicOffer) -> Response:
-        lot, now_ms, zone = found["offer"], time.time_ns() // 1_000_000, local_zone()
+    async def _page(self, lot: LotJson, found: PublicOffer) -> Response:
+        now_ms, zone = time.time_ns() // 1_000_000, local_zone()
         html = self._templates.get_template("shared.html").render(
             thing=thing_view(lot, now_ms, zone),
             text=lot["text"] or "",
@@ -97,9 +97,8 @@ class SharedPages:
         )
         return HTMLResponse(html, 200, _CACHED_HEADERS)
 
-    async def _picture(self, found: PublicOffer) -> Response:
+    async def _picture(self, lot: LotJson, _found: PublicOffer) -> Response:
         """Serve the offer's first photo, or else an illustration as a JPEG (chats show no SVG)."""
-        lot = found["offer"]
         try:
             if pictures := lot["pictures"]:
                 jpeg = await self._node.photos.jpeg(pictures[0])
@@ -110,11 +109,11 @@ class SharedPages:
         return Response(illustration.read_bytes(), 200, _CACHED_HEADERS, "image/jpeg")
 
     async def _request_page(
-        self, shared: PublicOffer, browser_session: BrowserSession | None
+        self, lot: LotJson, shared: PublicOffer, browser_session: BrowserSession | None
     ) -> Response:
         """Redirect a signed-in visitor to the offer, and show others how to join passby."""
         if browser_session is not None:
-            return RedirectResponse(f"/thing/{shared['offer']['id']}", 303)
+            return RedirectResponse(f"/thing/{lot['id']}", 303)
         invite = (await self._node.people.new_invite(open=True))["link"]
         return HTMLResponse(
             ways_to_ask(self._templates, invite, shared["come"]), 200, _UNCACHED_HEADERS

@@ -175,7 +175,7 @@ def _answer_views(visit: RequestContext, request: LotJson) -> list[dict[str, str
     return [
         {
             "key": f"{_answer_key(answer)}:{answer.total_minor}",
-            "name": answer.lot["name"],
+            "name": answer.lot["name"] or _("Something"),
             "path": f"/thing/{answer.lot['id']}",
             "amount": formatting.amount(answer.amount, answer.lot["unit"]),
             "price": formatting.money(answer.total_minor, answer.lot["currency"])
@@ -269,7 +269,7 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         pays=formatting.money(lot["total_minor"], lot["currency"])
         if view.is_wanted and 0 < minor < ANY_PRICE_MINOR
         else "",
-        wants=formatting.amount(lot["amount"], lot["unit"]) if (lot["amount"] or 1) > 1 else "",
+        wants=formatting.amount(wanted, lot["unit"]) if (wanted := lot["amount"] or 1) > 1 else "",
         left=None if view.is_wanted else left_of(lot),
         is_left=view.is_wanted or lot["remaining"] > 0,
         tally=await tally_of(visit, lot),
@@ -281,7 +281,7 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         houses=trust_of(reputation, identity["author"]),
         judged=reputation_summary(reputation),
         quotes=[
-            own_lot.named_price(quote, quote["unit"])
+            own_lot.named_price(quote, lot["unit"])
             for quote in quotes
             if quote["lot"] in {lot["id"], lot["entry"]}
         ],

@@ -58,7 +58,7 @@ async def talk_of(visit: RequestContext, found: ThreadJson) -> list[ChatLine]:
         message["kind"] == "quote" and message["state"] == "in" for message in shown_messages
     )
     quotes = visit.node.talking.quotes()["quotes"] if has_quote else []
-    open_quotes = {quote["id"]: quote for quote in quotes}
+    open_quotes = {quote["id"]: quote["recalls"] for quote in quotes}
     other, name = found["other_name"] or _("a neighbour"), found["name"] or _("Something")
     lines = [
         ChatLine(
@@ -68,7 +68,7 @@ async def talk_of(visit: RequestContext, found: ThreadJson) -> list[ChatLine]:
             lost=_delivery_failure(message, found["trade"], other),
             quote=message["id"] if message["id"] in open_quotes else "",
             thing=f"/thing/{message['lot']}" if message["id"] in open_quotes else "",
-            recalls=tuple(open_quotes.get(message["id"], {}).get("recalls", ())),
+            recalls=tuple(open_quotes.get(message["id"], ())),
         )
         for message in shown_messages
         if (text := line_of(message, other, name))
@@ -187,7 +187,7 @@ def _conversation_row(visit: RequestContext, conversation: ThreadJson) -> dict[s
     last, name = conversation["last"], conversation["name"] or _("Something")
     other = conversation["other_name"] or _("a neighbour")
     preview = line_of(last, other, name) if last and last["kind"] not in _TRADE_PAGE_KINDS else ""
-    if not preview:
+    if last is None or not preview:
         preview = other
     elif last["kind"] not in {"quote", "bid"}:  # the text of these kinds already names the sender
         is_mine = last["state"] != "in"

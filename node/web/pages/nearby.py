@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from itertools import product
-from typing import Any, Final
+from typing import Final
 from urllib.parse import urlencode
 
 from starlette.responses import Response
 
 from passby.geo.lexicon.name_index import KIND
+from passby.node.api.common_types import Problem
 from passby.node.api.listing_types import LotJson
 from passby.node.home.named_places import LANDMARK_NAME_MAX
 from passby.node.market.name_classifier import listed_names
@@ -46,7 +47,7 @@ async def look_for(visit: RequestContext) -> Response:
     preview = await preview_form(visit, fields, "request")
     lot = preview.lot
     if lot is None and not preview.faults and not preview.readings:
-        error = {"message": _("What is it? One word is enough."), "hint": ""}
+        error: Problem = {"message": _("What is it? One word is enough."), "hint": ""}
         preview = preview._replace(faults={"what": error})
     if lot is None or preview.faults:
         return await _render_request_form(visit, fields, preview, status=422)
@@ -143,9 +144,7 @@ async def near(visit: RequestContext) -> Response:
     )
 
 
-async def _related_offers(
-    visit: RequestContext, text: str, cell: str | None
-) -> list[dict[str, Any]]:
+async def _related_offers(visit: RequestContext, text: str, cell: str | None) -> list[LotJson]:
     """Return nearby offers of the product in `text` or a related one.
 
     For example, "Fahrrad" (German for bicycle) also finds racing bikes. The result is empty if the
@@ -156,7 +155,7 @@ async def _related_offers(
         return []
     category = product_type.partition("/")[0]
     book = await visit.node.lots.book(own=False, category=category, cell=cell, limit=SHOWN_NEAR)
-    return [lot for lot in book["lots"] if names.same(text, lot["name"]) >= KIND]
+    return [lot for lot in book["lots"] if names.same(text, lot["name"] or "") >= KIND]
 
 
 def _passes_filters(lot: LotJson, filters: Sequence[str], now_ms: int) -> bool:

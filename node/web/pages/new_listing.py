@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from starlette.responses import Response
 
 from passby.geo.lexicon.classify import called, listed_categories
+from passby.node.api.common_types import Problem
 from passby.node.market.name_classifier import OTHER
 from passby.node.parsing.gtin import product_gtin
 from passby.node.parsing.sentence_money import sum_in
@@ -42,7 +43,7 @@ async def put_up(visit: RequestContext) -> Response:
     deal, preview = await _parse_form(visit, fields)
     lot = preview.lot
     if lot is None and not preview.faults and not preview.readings:
-        field_error = {"message": _("What is it? One word is enough."), "hint": ""}
+        field_error: Problem = {"message": _("What is it? One word is enough."), "hint": ""}
         preview = preview._replace(faults={"what": field_error})
     if lot is not None and "price" not in lot:
         if deal.name == "sell":
@@ -77,8 +78,8 @@ async def _drop_suggested_price(
     if not fields.get("usual") or fields["usual"] != fields.get("price"):
         return fields
     cleared = {**fields, "price": "", "usual": ""}
-    draft = (await preview_form(visit, cleared, "offer")).lot or {}
-    return cleared if "price" in draft or fields.get("way") == "lend" else fields
+    draft = (await preview_form(visit, cleared, "offer")).lot
+    return cleared if (draft and "price" in draft) or fields.get("way") == "lend" else fields
 
 
 class _ChosenDeal(NamedTuple):
@@ -123,11 +124,14 @@ async def _parse_form(
         return _ChosenDeal(chosen, is_picked=True), preview
     if preview.readings:  # the kind will be clear once the user resolves the ambiguity
         return _ChosenDeal(typed.get("way", ""), is_picked=False), preview
-    lot = preview.lot or {}
+    if (lot := preview.lot) is None:
+        return _ChosenDeal(
+            "sell" if "price" in preview.faults else "give", is_picked=False
+        ), preview
     # A sum that stayed in the name may be the price, so the form asks instead of assuming a gift.
     # A name in quotation marks is taken literally.
     is_quoted = typed.get("what", "").lstrip().startswith(('"', "“", "„", "«"))
-    may_have_price = not (is_quoted or "price" in lot) and sum_in(lot.get("name", "")) is not None
+    may_have_price = not (is_quoted or "price" in lot) and sum_in(lot["name"]) is not None
     is_sold = lot.get("price", {}).get("minor") or "price" in preview.faults or may_have_price
     name = "lend" if lot.get("lent_s") else "sell" if is_sold else "give"
     return _ChosenDeal(name, is_picked=False), preview
@@ -136,7 +140,8 @@ async def _parse_form(
 async def _text_has_price(visit: RequestContext, typed: Mapping[str, str]) -> bool:
     """Return whether the description itself names a price above zero."""
     preview = await preview_form(visit, {**typed, "price": ""}, "offer")
-    return not preview.suggestion and bool((preview.lot or {}).get("price", {}).get("minor"))
+    price = preview.lot.get("price") if preview.lot else None
+    return not preview.suggestion and bool(price and price["minor"])
 
 
 async def _quote_to_requester(visit: RequestContext, request: str, lot_id: str) -> None:

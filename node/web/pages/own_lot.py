@@ -166,7 +166,8 @@ async def rename(visit: RequestContext) -> Response:
     if not name:
         raise UsageError(_("Say what it is called."))
     submitted = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
-    if changes := {key: value for key, value in submitted.items() if value != lot[key]}:
+    current = {"name": lot["name"], "text": lot["text"]}
+    if changes := {key: value for key, value in submitted.items() if value != current[key]}:
         await visit.do(visit.node.lots.edit, lot["id"], changes=changes)
     return visit.redirect(f"/thing/{lot['id']}?done=changed")
 
@@ -275,7 +276,7 @@ async def shown(
         None,
     )
     status = _status_text(lot, paused, now_ms, zone)
-    if scheduled_pause:
+    if scheduled_pause and scheduled_pause["paused_from_ms"]:
         pause_start = _format_pause_start(visit, scheduled_pause["paused_from_ms"])
         status += " " + _("It will be paused from {moment}.", moment=pause_start)
     open_trades = [trade_view(trade, now_ms, zone) for trade in asking(trades, lot["id"])]

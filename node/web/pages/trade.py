@@ -8,7 +8,7 @@ from urllib.parse import quote, urlencode
 
 from starlette.responses import Response
 
-from passby.node.api.message_types import MessageJson
+from passby.node.api.message_types import MessageJson, ThreadJson
 from passby.node.api.trade_types import PaymentDetails, TradeJson
 from passby.node.parsing.bank_transfer import epc_picture
 from passby.node.parsing.times import parse_until
@@ -254,10 +254,10 @@ async def _witness_indicator(
     ):
         return None
     name = goods["lister_name"] or _("a neighbour")
-    return await witness_indicator(visit, trade_json["id"], goods["lister"], name)
+    return await witness_indicator(visit, trade_json["id"], goods["lister"] or "", name)
 
 
-async def talk_in(visit: RequestContext, found: TradeJson, view: TradeView) -> dict[str, Any]:
+async def talk_in(visit: RequestContext, found: TradeJson, view: TradeView) -> ThreadJson:
     """Return the conversation with the other party about a trade's listing, marking it as read.
 
     `found` is the trade's API JSON.
@@ -276,7 +276,17 @@ async def talk_in(visit: RequestContext, found: TradeJson, view: TradeView) -> d
             if thread["unread"]
             else threads_api.one(thread["id"])
         )
+    leg = found["legs"][0]
     return {
+        "id": "",
+        "lot": lot,
+        "category": leg["category"],
+        "pictures": leg["pictures"],
+        "own": leg["own"],
+        "other": view.other_key,
+        "unread": 0,
+        "last": None,
+        "said_ms": 0,
         "messages": found["talk"],
         "other_name": view.other,
         "name": view.name,
