@@ -124,6 +124,22 @@ class LotJson(PublishedTerms, Authored):
     thing: str | None
 
 
+class OfferTerms(TypedDict):
+    """The fields of a `LotJson` that a user agrees to when they propose a trade."""
+
+    id: str
+    name: str | None
+    text: str | None
+    unit: str
+    remaining: int
+    price: PriceJson
+    window: WindowJson | None
+    lent_s: int | None
+    cell: str
+    carry_to: str | None
+    at_ms: int
+
+
 class OwnLotStatus(TypedDict):
     """The state of one of your listings, for example after you have edited or paused it.
 
@@ -251,6 +267,17 @@ class RestingOffer(Authored):
 
     id: str
     name: str
+
+
+class SearchFilters(TypedDict, total=False):
+    """The parameters of `GET /v1/book` that a client reuses for several search texts."""
+
+    side: str
+    category: str | None
+    gtin: str | None
+    own: bool | None
+    radius_m: int | None
+    limit: int
 
 
 class SearchResults(TypedDict):

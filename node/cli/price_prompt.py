@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import words_end
 from passby.node.cli.framework import TYPED, F, clean
@@ -18,8 +19,10 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from passby.node.api.parsing_types import SuggestPriceFields
     from passby.node.cli.framework import Session
     from passby.node.market.expiry_price import Goods
+    from passby.node.market.expiry_price_text import SuggestedPrice
 
 _YES: Final = frozenset({"", "y", "yes", "ok", "j", "ja"})
 _NO: Final = frozenset({"n", "no", "nein"})
@@ -139,12 +142,18 @@ def _describe(goods: Goods) -> str:
     return f"{clean(goods.name)}, {amount}, {date}"
 
 
-def _request(session: Session, goods: Goods) -> dict[str, Any]:
-    body = {**goods._asdict(), "unit": goods.unit.value}
-    if goods.original_amount is None:
-        del body["original_amount"]  # older nodes reject the field
-    response: dict[str, Any] = session.post("/v1/suggest-price", body)
-    return response
+def _request(session: Session, goods: Goods) -> SuggestedPrice:
+    body: SuggestPriceFields = {
+        "name": goods.name,
+        "unit": goods.unit.value,
+        "amount": goods.amount,
+        "currency": goods.currency,
+        "best_before_ms": goods.best_before_ms,
+        "original_minor": goods.original_minor,
+    }
+    if goods.original_amount is not None:  # older nodes reject the field
+        body["original_amount"] = goods.original_amount
+    return api.suggest_price(session, body)
 
 
 def _prompt(question: str) -> str:

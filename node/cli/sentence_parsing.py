@@ -7,17 +7,20 @@ parser runs in this process, without those names.
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli.option_parsers import measure_of
 from passby.protocol.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
+    from passby.node.api.parsing_types import Reading, SentenceListing, SentenceStep
     from passby.node.cli.framework import Session
     from passby.node.nlu.parser import KnownHere
     from passby.node.parsing.datetime_grammar import Now
@@ -71,13 +74,13 @@ _PARSED: Final = "passby.parsed"
 """Key in click's `Context.meta` for the listing that the node has parsed during routing."""
 
 
-def remember_listings(parsed: dict[str, Any]) -> None:
+def remember_listings(parsed: Reading) -> None:
     """Save the listings of a parsed sentence for the command in its `line` to publish."""
     if "lot" in parsed and "line" in parsed and (ctx := click.get_current_context(silent=True)):
         ctx.meta[_PARSED] = parsed
 
 
-def parsed_listings(command: str, words: Sequence[str]) -> list[dict[str, Any]]:
+def parsed_listings(command: str, words: Sequence[str]) -> list[SentenceListing]:
     """Return the listings that routing has already parsed for this command line, if any.
 
     Each has the keys of `Listing.as_json`. They are returned only if all of them have a price.
@@ -99,7 +102,7 @@ def heard(
     now: Now | None = None,
     *,
     steps: bool = False,
-) -> dict[str, Any]:
+) -> Reading:
     """Parse a sentence and return the result in the format of `POST /v1/read`.
 
     The node does the parsing if it is running and `now` (the reference time for relative dates) is
@@ -107,20 +110,23 @@ def heard(
     asks for the sentence's individual actions, which only the node can provide.
     """
     if now is None and session.is_running:
-        body: dict[str, Any] = {"words": " ".join(words), "commands": sorted(commands)}
-        body |= {"steps": True} if steps else {}
-        try:
-            response: dict[str, Any] = session.post("/v1/read", body)
-        except LocalError:
-            pass  # the node is shutting down or is an older version, so parse locally
-        else:
-            return response
+        text, names = " ".join(words), tuple(sorted(commands))
+        with suppress(LocalError):  # the node is shutting down or is older, so parse locally
+            if steps:
+                return api.parse_sentence(session, words=text, commands=names, steps=True)
+            return api.parse_sentence(session, words=text, commands=names)
+    import msgspec
+
+    from passby.node.api.parsing_types import Reading
     from passby.node.nlu.dispatch import meant
     from passby.node.nlu.resolved_action import as_json
 
     known = _parser_context(session)
     action = meant(words, commands, now or _now(), known)
-    return as_json(action, lambda listing: listing.as_json(partial(_cell, session), known.currency))
+    fields = as_json(
+        action, lambda listing: listing.as_json(partial(_cell, session), known.currency)
+    )
+    return msgspec.convert(fields, Reading)
 
 
 def _cell(session: Session, place: str) -> str:
@@ -131,7 +137,7 @@ def _cell(session: Session, place: str) -> str:
     return OwnPlaces.of(session.home).find(place).cell
 
 
-def choices_of(part: dict[str, Any]) -> list[tuple[str, list[str]]]:
+def choices_of(part: SentenceStep) -> list[tuple[str, list[str]]]:
     """Return `(description, command line)` for each meaning of one action in a typed sentence.
 
     `part` is that action: an element of `steps` in the response of `POST /v1/read`. A meaning
