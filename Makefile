@@ -2,7 +2,7 @@
 # ARGS="..." is passed to passby and T="..." to pytest.
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo test test-deps browser quick fuzz check format bench cover interop package release image clean FORCE
+.PHONY: help install demo test test-deps browser quick fuzz api-fuzz api-client check format bench cover interop package release image clean FORCE
 
 ARGS ?=
 T ?=
@@ -18,7 +18,7 @@ endif
 endif
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 install: .venv/.installed ## create .venv with passby and the development tools
 
@@ -60,6 +60,12 @@ cover: .venv/.installed ## run the tests and report uncovered lines
 
 fuzz: .venv/.installed ## fuzz decoders and parsers; for example T="entry proof" ARGS="--seconds 60"
 	@$(BIN)/python -m tests.fuzz $(or $(T),all) $(ARGS)
+
+api-fuzz: .venv/.installed ## fuzz every API route with schemathesis (needs bubblewrap); ARGS="-n 100"
+	@sh scripts/api-check.sh fuzz $(ARGS)
+
+api-client: .venv/.installed ## complete a trade with a client generated from OpenAPI (needs bubblewrap)
+	@sh scripts/api-check.sh client
 
 bench: .venv/.installed ## run a benchmark; for example ARGS="ledger --json"
 	@$(BIN)/passby bench $(ARGS)

@@ -38,8 +38,11 @@ class Docstring:
 
 
 def parse_docstring(docstring: str | None) -> Docstring:
-    """Parse a docstring. Entries and `Returns:` are capitalised and joined into one line each."""
-    text = cleandoc(docstring or "") + "\n"
+    """Parse a docstring, writing Python's None as JSON's null.
+
+    Entries and `Returns:` are capitalised and joined into one line each.
+    """
+    text = re.sub(r"\bNone\b(?! of)", "null", cleandoc(docstring or "")) + "\n"
     sections = dict(_SECTION.findall(text))
     summary, _, details = _SECTION.sub("", text).strip().partition("\n\n")
     return Docstring(

@@ -13,7 +13,7 @@ from typing import Any
 
 import h11
 import pytest
-from tests.node.api.page import ROUTES
+from tests.node.api.schema_check import operations
 
 from passby.geo.cells import cell_at, cell_text
 from passby.ledger.store_sqlite import SqliteReader
@@ -736,7 +736,7 @@ def test_what_does_not_exist_is_said_to_be_so(
 
 @pytest.mark.parametrize("name", ["x", "ab", "0" * 64, "%00"])
 def test_an_id_that_nothing_has_is_no_error_of_ours(ann: LocalNode, name: str) -> None:
-    asked = [one.split()[1] for one in ROUTES if one.startswith("GET") and "{" in one]
+    asked = [one.split()[1] for one in operations() if one.startswith("GET") and "{" in one]
     assert len(asked) > 10
     for path in asked:
         status, answer = raw(ann, "GET", re.sub(r"{\w+}", name, path))

@@ -7,7 +7,7 @@ import re
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -84,6 +84,7 @@ class Caller:
         self.node = node
         self.seen = seen
         self.events: list[dict[str, Any]] = []
+        self.calls: list[dict[str, Any]] = []
 
     def listen(self) -> None:
         """Note what the node tells, until it is gone."""
@@ -107,11 +108,14 @@ class Caller:
         path = re.sub(r"{\w+}", lambda _: next(parts), path) + query
         answer = self.node.client.call(method, path, body=body if method == "POST" else None)
         self.seen.check(route, answer)
+        self.calls.append(
+            {"route": route, "ids": ids, "query": query, "body": body, "response": answer}
+        )
         return answer
 
 
-@pytest.fixture
-def pair(tmp_path: Path) -> Iterator[tuple[Caller, Caller]]:
+@contextmanager
+def running_pair(tmp_path: Path) -> Iterator[tuple[Caller, Caller]]:
     """Give Anna, who has something on offer, and her neighbour Bo, who reads the page."""
     seen, now_ms = ResponseChecker(), time.time_ns() // 1_000_000
     nodes = [
@@ -140,9 +144,8 @@ def pair(tmp_path: Path) -> Iterator[tuple[Caller, Caller]]:
             node.stop()
 
 
-def test_two_nodes_do_and_answer_what_the_page_says(pair: tuple[Caller, Caller]) -> None:
-    anna, bo = pair
-    seen = bo.seen
+def call_every_route(anna: Caller, bo: Caller) -> None:
+    """Call all routes except `NOT_ASKED` and the shutdown. The API fuzzer also starts with this."""
     of_node(bo)
     of_own_pages(bo)
     of_people(bo)
@@ -163,10 +166,16 @@ def test_two_nodes_do_and_answer_what_the_page_says(pair: tuple[Caller, Caller])
     serve_and_flag(anna, bo, wait_for)
     learn_from_all(anna, bo)
     of_the_ledger(anna, bo)
-    bo("POST /v1/shutdown")
+
+
+def test_responses_and_events_match_the_schema(tmp_path: Path) -> None:
+    with running_pair(tmp_path) as (anna, bo):
+        call_every_route(anna, bo)
+        bo("POST /v1/shutdown")
+        wait_for("the farewell", lambda: "peer-disconnected" in anna.told())
+    seen = bo.seen
     assert operations().keys() - seen.routes == NOT_ASKED
-    assert EVENTS.keys() - anna.told() - bo.told() - NOT_TOLD <= {"peer-disconnected"}
-    wait_for("the farewell", lambda: "peer-disconnected" in anna.told())
+    assert EVENTS.keys() - anna.told() - bo.told() <= NOT_TOLD
     for event in (*anna.events, *bo.events):
         seen.check("GET /v1/events", event)
     assert not seen.mismatches, "\n".join(sorted(seen.mismatches))

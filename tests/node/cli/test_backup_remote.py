@@ -7,8 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from tests.node.api.page import ROUTES
-from tests.node.api.test_api_responses import Seen
+from tests.node.api.schema_check import check_response
 from tests.node.cli.neighbours import Capture, Neighbour, join, until
 from tests.node.cli.test_cli_two_devices import Phone
 from tests.node.features.devices.test_recovery_commands import Again, begun, end, typed
@@ -67,7 +66,7 @@ def test_a_lost_home_comes_back_from_the_neighbour_who_kept_its_backup(
         join(bo, anna)
         (kept,) = until(lambda: anna.says(capsys, "status")["backup"]["kept"])
         assert (kept["name"], kept["own"]) == ("Bo", False)
-        Seen().check(ROUTES["GET /v1/status"].answer, anna.says(capsys, "status"), "status")
+        check_response("GET /v1/status", anna.says(capsys, "status"))
         assert "kept by Bo" in anna.shows(capsys, "status")
         assert "kept by Bo" in anna.shows(capsys, "doctor")
         # What Bo's disk has does not tell what is in it.

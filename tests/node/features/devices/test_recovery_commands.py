@@ -8,8 +8,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
-from tests.node.api.page import ROUTES
-from tests.node.api.test_api_responses import Seen
+from tests.node.api.schema_check import check_response
 from tests.node.cli.neighbours import Capture, Neighbour, join, until
 from tests.shell import run_passby
 
@@ -124,7 +123,7 @@ def test_what_the_lost_device_has_left_goes_on_here(loss: Loss, capsys: Capture)
     done = anna.says(capsys, *take_over)
     assert [lot["id"] for lot in left["lots"]] == [loss.drill]
     assert ([one["id"] for one in left["trades"]], left["sealed"]) == ([loss.trade], False)
-    Seen().check(ROUTES["POST /v1/devices/{id}/take-over"].answer, done, "taken over")
+    check_response("POST /v1/devices/{id}/take-over", done)
     assert [(lot["id"], lot["amount"]) for lot in done["lots"]] == [(loss.drill, 2)]
     assert done["trades"] == [{"id": loss.trade, "asked": True, "why": None}]
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from tests.node.api.page import ROUTES, Seen
+from tests.node.api.schema_check import check_response
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.cli import run
@@ -50,9 +50,8 @@ def test_a_node_says_what_is_wanted_and_what_it_costs(tmp_path: Path) -> None:
         assert about["kind"] == "food/honey"
         price = about["price"]
         assert (price["usual_minor"], price["offers"], price["people"]) == (450, len(HONEY), 1)
-        page = Seen()
-        page.check(ROUTES["GET /v1/learned"].answer, learned, "learned")
-        page.check(ROUTES["GET /v1/learned/about"].answer, about, "about")
+        check_response("GET /v1/learned", learned)
+        check_response("GET /v1/learned/about", about)
         # From five offers nobody can tell how soon one goes.
         assert (about["gift_goes"], about["price"]["goes"]) == (None, None)
         file = anna.home.learned_path / "learned.json"
@@ -65,7 +64,7 @@ def test_a_node_says_what_is_wanted_and_what_it_costs(tmp_path: Path) -> None:
         anna.wait_until_up()
         assert anna.get("/v1/learned")["at_ms"] == learned["at_ms"]
         suited = anna.get("/v1/learned/suited")["offers"]
-        page.check(ROUTES["GET /v1/learned/suited"].answer, {"offers": suited}, "suited")
+        check_response("GET /v1/learned/suited", {"offers": suited})
         # Of five jars one is shown.
         assert [(one["because"], one["is_habit"]) for one in suited] == [(["honey"], True)]
         assert not suited[0]["lot"]["own"]

@@ -1,0 +1,138 @@
+"""Idempotency keys, unknown routes and query parameters, over a real node's socket."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from typing import Any, Final
+
+import httpx
+import pytest
+from tests.node.api.schema_check import components, mismatches
+from tests.node.api.test_api_responses import CELL, OFFER
+
+from passby.node.api.client import Client, NoAnswerError
+from passby.node.api.openapi import openapi_document
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports
+
+pytestmark = pytest.mark.e2e
+
+HOUR_MS: Final = 3_600_000
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
+    home = tmp_path_factory.mktemp("app") / "ann"
+    node = LocalNode(home, "Ann", CELL, *free_ports(1), time.time_ns() // 1_000_000)
+    node.start()
+    try:
+        node.wait_until_up()
+        yield node
+    finally:
+        node.stop()
+
+
+def send(
+    node: LocalNode, method: str, target: str, key: str = "", **options: Any
+) -> httpx.Response:
+    """Send a request, and check the body of an error response against its schema."""
+    transport = httpx.HTTPTransport(uds=str(node.home.socket_path))
+    with httpx.Client(transport=transport, headers={"Idempotency-Key": key}, timeout=60) as client:
+        response = client.request(method, f"http://passby{target}", **options)
+    if response.status_code != 200:
+        assert not list(mismatches(components()["ErrorResponse"], response.json(), target))
+    return response
+
+
+def listed(node: LocalNode, name: str) -> int:
+    return [lot["name"] for lot in node.get("/v1/book", own=1)["lots"]].count(name)
+
+
+def test_the_node_serves_its_openapi_document(node: LocalNode) -> None:
+    assert node.get("/v1/openapi.json") == openapi_document()
+
+
+def test_a_key_is_refused_for_another_request_even_after_a_restart(node: LocalNode) -> None:
+    body, other = ({"lots": [OFFER | {"name": name}]} for name in ("First", "Second"))
+
+    def statuses() -> list[int]:
+        requests = [
+            ("/v1/lots", other),
+            ("/v1/lots?x=1", body),
+            ("/v1/away", body),
+            ("/v1/lots", body),
+        ]
+        return [send(node, "POST", path, "k1", json=json).status_code for path, json in requests]
+
+    assert send(node, "POST", "/v1/lots", "k1", json=body).status_code == 200
+    assert statuses() == [422, 422, 422, 200]
+    node.kill()
+    node.start()
+    node.wait_until_up()
+    assert statuses() == [422, 422, 422, 202]
+    retry = send(node, "POST", "/v1/lots", "k1", json=other, headers={"Passby-Retry": "1"})
+    assert retry.status_code == 202
+    assert (listed(node, "First"), listed(node, "Second")) == (1, 0)
+
+
+def test_an_upload_is_compared_to_its_last_byte(node: LocalNode) -> None:
+    upload = b"x" * 5_000_000
+    statuses = [
+        send(node, "POST", "/v1/pictures", "k2", content=content).status_code
+        for content in (upload, upload, upload[:-1] + b"y")
+    ]
+    assert statuses[0] == statuses[1] != statuses[2] == 422
+
+
+def test_a_repeated_command_is_a_retry_although_its_timestamp_differs(
+    node: LocalNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client = Client(node.home, "passby up", typed=["remind", "in 1 hour", "Bins"])
+    at_ms = time.time_ns() // 1_000_000 + HOUR_MS
+    exchange = client._exchange
+
+    def lose_response(*arguments: Any) -> Iterator[bytes]:
+        list(exchange(*arguments))
+        raise NoAnswerError("The response was lost.")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(client, "_exchange", lose_response)
+        with pytest.raises(NoAnswerError):
+            client.call("POST", "/v1/reminders", body={"text": "Bins", "at_ms": at_ms})
+    client.call("POST", "/v1/reminders", body={"text": "Bins", "at_ms": at_ms + 5000})
+    assert [reminder["at_ms"] for reminder in node.get("/v1/reminders")["reminders"]] == [at_ms]
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "allowed"),
+    [
+        ("GET", "/v1/lots", "POST"),
+        ("POST", "/v1/status", "GET, HEAD"),
+        ("DELETE", "/v1/trades", "GET, HEAD, POST"),
+    ],
+)
+def test_status_405_lists_all_methods_of_the_path(
+    node: LocalNode, method: str, path: str, allowed: str
+) -> None:
+    response = send(node, method, path)
+    assert (response.status_code, response.headers["Allow"]) == (405, allowed)
+    assert allowed in response.json()["error"]["hint"]
+
+
+def test_status_404_suggests_a_similar_path_in_the_requested_language(node: LocalNode) -> None:
+    english, german = (
+        send(node, "GET", "/v1/trade", headers={"Accept-Language": language})
+        for language in ("en", "de")
+    )
+    assert english.status_code == german.status_code == 404
+    assert english.json() != german.json()
+    assert all("/v1/trades" in response.json()["error"]["hint"] for response in (english, german))
+
+
+@pytest.mark.parametrize(("value", "count"), [("1", 1), ("true", 1), ("0", 0), ("false", 0)])
+def test_a_boolean_query_parameter_takes_words_and_digits(
+    node: LocalNode, value: str, count: int
+) -> None:
+    send(node, "POST", "/v1/lots", "k3", json={"lots": [OFFER | {"name": "Mine"}]})
+    lots = send(node, "GET", f"/v1/book?own={value}").json()["lots"]
+    assert [lot["name"] for lot in lots].count("Mine") == count

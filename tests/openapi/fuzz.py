@@ -1,0 +1,115 @@
+"""Runs schemathesis on every route of a node that already has listings, trades and items."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+from collections import Counter
+from pathlib import Path
+from typing import Any, Final
+
+from tests.node.api.schema_check import operations
+from tests.node.api.test_api_responses import OFFER, Caller, call_every_route, running_pair
+from tests.openapi.relay import relay
+
+from passby.node.lab.demo.local_cluster import START_WITHIN_S
+
+_CONFIG: Final = """
+hooks = "schemathesis_hooks"
+continue-on-failure = true
+suppress-health-check = ["all"]
+warnings = false
+request-timeout = 90
+max-redirects = 0
+
+[generation]
+max-examples = 40
+no-shrink = true
+database = "none"
+
+[phases.stateful]
+enabled = false  # the hooks pass real ids from one route to the next
+
+[checks]
+enabled = false
+not_a_server_error = { enabled = true, expected-statuses = ["2xx", "4xx", "503"] }
+status_code_conformance.enabled = true
+content_type_conformance.enabled = true
+response_headers_conformance.enabled = true
+response_schema_conformance.enabled = true
+"""
+_STOP_ROUTES: Final = ("/v1/restart", "/v1/shutdown")
+"""Routes that stop the node. Each gets a single request, after all other routes."""
+_OPEN_TRADES: Final = 6
+
+
+def _closed(schema: Any) -> Any:
+    """Return a copy of a document in which records allow no undeclared fields."""
+    if isinstance(schema, list):
+        return [_closed(member) for member in schema]
+    if not isinstance(schema, dict):
+        return schema
+    copy = {key: _closed(member) for key, member in schema.items()}
+    is_record = copy.get("type") == "object" and "properties" in copy
+    return {"additionalProperties": False} | copy if is_record else copy
+
+
+def _open_trades(anna: Caller, bo: Caller) -> None:
+    """Leave listings and trades open in both directions, since the story finishes its own."""
+    for seller, buyer in ((anna, bo), (bo, anna)):
+        for number in range(_OPEN_TRADES):
+            offer = OFFER | {"name": f"Oil {number}"}
+            lot = seller("POST /v1/lots", lots=[offer])["results"][0]["id"]
+            buyer.node.wait_for_offer(lot)
+            trade = buyer("POST /v1/trades", lot=lot, amount=100)["id"]
+            seller.node.wait_for_trade(trade)
+            seller("GET /v1/trades/{id}", trade)
+            if number % 2:
+                seller("POST /v1/trades/{id}/{step}", trade, "accept")
+
+
+def _logged_exceptions(caller: Caller) -> Counter[str]:
+    """Count the tracebacks in a node's logs by their innermost frames and their exception."""
+    tracebacks: Counter[str] = Counter()
+    for path in caller.node.home.log_path.parent.glob(f"{caller.node.home.log_path.name}*"):
+        for text in path.read_text(errors="replace").split("Traceback (most recent call last):")[
+            1:
+        ]:
+            lines = text.replace("\\n", "\n").splitlines()[1:]
+            end = next((at for at, line in enumerate(lines) if not line.startswith(" ")), -1)
+            frames = [line for line in lines[:end] if "/passby/" in line]
+            tracebacks["\n".join([*frames[-4:], lines[end][:160]])] += 1
+    return tracebacks
+
+
+def fuzz(tools: Path, scratch: Path, options: list[str]) -> bool:
+    """Return whether schemathesis finds no failure and the nodes log no exception."""
+    (scratch / "schemathesis.toml").write_text(_CONFIG)
+    environment = os.environ | {"PYTHONPATH": str(Path(__file__).parent)}
+
+    def run(url: str, *arguments: str) -> bool:
+        command = [tools / "bin" / "schemathesis", "run", "openapi.json", "--url", url, *arguments]
+        return subprocess.run(command, cwd=scratch, env=environment, check=False).returncode == 0
+
+    with running_pair(scratch) as (anna, bo):
+        call_every_route(anna, bo)
+        _open_trades(anna, bo)
+        (scratch / "openapi.json").write_text(json.dumps(_closed(anna("GET /v1/openapi.json"))))
+        # The hooks prefer recent ids, so Anna's own come last.
+        (scratch / "calls.json").write_text(json.dumps([*bo.calls, *anna.calls]))
+        with relay(anna.node.home.socket_path) as url:
+            results = [run(url, f"--exclude-path-regex=^({'|'.join(_STOP_ROUTES)})$", *options)]
+        # Bo's node takes these, because fuzzed settings may keep Anna's from starting again.
+        with relay(bo.node.home.socket_path, START_WITHIN_S) as url:
+            once = ("--phases=fuzzing", "--mode=positive", "--max-examples=1")
+            results += [run(url, "--include-path", path, *once) for path in _STOP_ROUTES]
+    exceptions = _logged_exceptions(anna) + _logged_exceptions(bo)
+    for traceback, count in exceptions.most_common():
+        print(f"\nLogged {count} times:\n{traceback}")
+    statuses = Counter(
+        tuple(line.rsplit(" ", 1)) for line in (scratch / "statuses.txt").read_text().splitlines()
+    )
+    never_ok = [route for route in operations() if not statuses[route, "200"]]
+    print(f"\n{statuses.total()} requests. Routes that never returned 200: {', '.join(never_ok)}")
+    return all(results) and not exceptions
