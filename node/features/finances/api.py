@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.finances.responses import OwedJson, TradingTotalsJson
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.node.parsing.json_value import Json
 
 
 class FinancesFeature(NodeFeature):
@@ -22,16 +22,19 @@ class FinancesFeature(NodeFeature):
         self.deals_of = node.deals_of = self._sums.deals_of
 
     @route("GET /v1/totals")
-    async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> Json:
-        """Return how much the user earned, spent, saved, gave, got, lent, borrowed and swapped.
+    async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> TradingTotalsJson:
+        """Return how much you earned, spent, saved, gave, got, lent, borrowed and swapped.
+
+        The trades of all your devices count, and each currency is totalled separately. Money counts
+        once its receipt is signed, and goods count once they have changed hands.
 
         Args:
-            from_ms: the start of the period, in Unix milliseconds.
-            until_ms: the exclusive end of the period, or None for no end.
+            from_ms: The start of the period.
+            until_ms: The exclusive end of the period. By default it has no end.
         """
         return await self._sums.totals(from_ms, until_ms)
 
     @route("GET /v1/owed")
-    async def owed(self) -> Json:
-        """Return the agreed payments that are not confirmed yet, and how to settle each."""
+    async def owed(self) -> OwedJson:
+        """List the agreed payments that are not confirmed yet, and how to settle each."""
         return await self._sums.owed()

@@ -2,19 +2,30 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 
 import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command, command_hooks
+from passby.node.features.finances.api import FinancesFeature
+from passby.node.features.finances.responses import (
+    DealJson,
+    DealKindName,
+    DealSumsJson,
+    MoneyKind,
+    MoneySumJson,
+    OwedJson,
+    OwedPaymentJson,
+    TradingTotalsJson,
+)
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
-_MONEY_KINDS: Final = ("earned", "spent", "saved")
-_ITEM_LABELS: Final = {
+_MONEY_KINDS: Final[tuple[MoneyKind, ...]] = ("earned", "spent", "saved")
+_ITEM_LABELS: Final[dict[DealKindName, str]] = {
     "gave": "gave away",
     "got": "got as a gift",
     "lent": "lent",
@@ -50,7 +61,7 @@ def totals_command(
     from passby.node.parsing.reporting_periods import parse_period
 
     period = parse_period(" ".join(when) or _("this year"), formatting.now_ms(), local_zone())
-    totals = session.get("/v1/totals", from_ms=period.from_ms, until_ms=period.until_ms)
+    totals = session.call(FinancesFeature.totals, from_ms=period.from_ms, until_ms=period.until_ms)
     if as_csv:
         _write_deals(session, totals, only)
         return
@@ -59,7 +70,7 @@ def totals_command(
     session.out(
         totals,
         lambda: [
-            *_total_lines(session, totals, each=each),
+            *_total_lines(session, totals, period.until_ms, each=each),
             *(
                 line
                 for hook in command_hooks("totals")
@@ -69,7 +80,7 @@ def totals_command(
     )
 
 
-def _write_deals(session: Session, totals: dict[str, Any], only: str | None) -> None:
+def _write_deals(session: Session, totals: TradingTotalsJson, only: str | None) -> None:
     from passby.node.features.finances.csv_export import deals_csv
 
     deals = totals["deals"]
@@ -81,9 +92,11 @@ def _write_deals(session: Session, totals: dict[str, Any], only: str | None) -> 
     session.out({"deals": deals}, lambda: deals_csv(deals, local_zone()).splitlines())
 
 
-def _total_lines(session: Session, totals: dict[str, Any], *, each: bool) -> list[str]:
+def _total_lines(
+    session: Session, totals: TradingTotalsJson, until_ms: int, *, each: bool
+) -> list[str]:
     sums = totals["sums"]
-    first, last = (formatting.day(at_ms) for at_ms in (totals["from_ms"], totals["until_ms"] - 1))
+    first, last = (formatting.day(at_ms) for at_ms in (totals["from_ms"], until_ms - 1))
     if first == last:
         span = _("On {day}", day=first)
     else:
@@ -117,11 +130,11 @@ def _total_lines(session: Session, totals: dict[str, Any], *, each: bool) -> lis
         )
         lines.append(f"  {note}")
     people = [
-        (formatting.who(person["author_name"], person["author"]), person)
+        (formatting.who(person["author_name"], person["author"]), person["sums"])
         for person in totals["people"]
     ]
     kinds = [
-        (formatting.category(group["category"]) or _("other things"), group)
+        (formatting.category(group["category"]) or _("other things"), group["sums"])
         for group in totals["kinds"]
     ]
     lines += ["", *_totals_table("with", people), "", *_totals_table("what", kinds)]
@@ -131,36 +144,22 @@ def _total_lines(session: Session, totals: dict[str, Any], *, each: bool) -> lis
     return lines
 
 
-def _totals_table(heading: str, groups: list[tuple[str, dict[str, Any]]]) -> list[str]:
+def _totals_table(heading: str, groups: list[tuple[str, DealSumsJson]]) -> list[str]:
     """Return a table with one row of totals per name, leaving out empty columns."""
-    kinds = [
-        kind
-        for kind in (*_MONEY_KINDS, *_ITEM_LABELS)
-        if any(
-            _format_sums(group["sums"][kind])
-            if kind in _MONEY_KINDS
-            else group["sums"]["counts"][kind]
-            for _, group in groups
-        )
-    ]
+    columns: dict[str, list[str]] = {
+        kind: [_format_sums(sums[kind]) for _, sums in groups] for kind in _MONEY_KINDS
+    }
+    for kind, label in _ITEM_LABELS.items():
+        columns[label] = [str(sums["counts"][kind] or "") for _, sums in groups]
+    columns = {label: cells for label, cells in columns.items() if any(cells)}
     rows = [
-        [
-            name,
-            *(
-                _format_sums(group["sums"][kind])
-                if kind in _MONEY_KINDS
-                else str(group["sums"]["counts"][kind] or "")
-                for kind in kinds
-            ),
-        ]
-        for name, group in groups
+        [name, *(cells[index] for cells in columns.values())]
+        for index, (name, _) in enumerate(groups)
     ]
-    return formatting.table(
-        [heading, *(f">{_ITEM_LABELS.get(kind, kind)}" for kind in kinds)], rows
-    )
+    return formatting.table([heading, *(f">{label}" for label in columns)], rows)
 
 
-def _deal_row(deal: dict[str, Any]) -> list[str]:
+def _deal_row(deal: DealJson) -> list[str]:
     amount = formatting.amount(deal["amount"], deal["unit"])
     description = _("{amount} of {thing}", amount=amount, thing=clean(deal["name"] or "something"))
     return [
@@ -176,11 +175,11 @@ def _deal_row(deal: dict[str, Any]) -> list[str]:
 @command("owed", "passby owed")
 def owed_command(session: Session) -> None:
     """See what is agreed but not paid yet, and who owes whom."""
-    owed = session.get("/v1/owed")
+    owed = session.call(FinancesFeature.owed)
     session.out(owed, lambda: _owed_lines(session, owed))
 
 
-def _owed_lines(session: Session, owed: dict[str, Any]) -> list[str]:
+def _owed_lines(session: Session, owed: OwedJson) -> list[str]:
     if not owed["debts"]:
         return [_("Nobody owes you money, and you owe nobody.")]
     rows = []
@@ -212,13 +211,13 @@ def _owed_lines(session: Session, owed: dict[str, Any]) -> list[str]:
     return [*lines, *formatting.facts(sums)]
 
 
-def _due_text(debt: dict[str, Any]) -> str:
+def _due_text(debt: OwedPaymentJson) -> str:
     if debt["said_paid_ms"]:
         return _("said to be paid")
     return _("now") if debt["due"] else _("at the hand-over")
 
 
-def _format_sums(money: list[dict[str, Any]]) -> str:
+def _format_sums(money: list[MoneySumJson]) -> str:
     return ", ".join(
         formatting.money(total["minor"], total["currency"]) for total in money if total["minor"]
     )

@@ -5,8 +5,9 @@ from __future__ import annotations
 import csv
 import io
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
+from passby.node.features.finances.responses import DealJson
 from passby.node.parsing.amounts import TypedAmount, show_amount
 from passby.node.parsing.csv_escaping import text_cell
 from passby.node.parsing.prices import decimals_of
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 _COLUMNS: Final = ("date", "kind", "name", "quantity", "total", "currency", "with", "trade")
 
 
-def deals_csv(deals: Iterable[dict[str, Any]], zone: tzinfo) -> str:
+def deals_csv(deals: Iterable[DealJson], zone: tzinfo) -> str:
     """Return deals from `GET /v1/totals` as CSV, oldest first, with ISO dates."""
     out = io.StringIO()
     writer = csv.writer(out, lineterminator="\n")

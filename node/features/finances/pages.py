@@ -10,6 +10,14 @@ from markupsafe import Markup
 from starlette.responses import Response
 
 from passby.node.features.finances.api import FinancesFeature
+from passby.node.features.finances.responses import (
+    DealJson,
+    DealSumsJson,
+    MoneyKind,
+    MoneySumJson,
+    OwedPaymentJson,
+    TradingTotalsJson,
+)
 from passby.node.features.finances.totals import month_of
 from passby.node.web import formatting
 from passby.node.web.formatting import owing, sum_of
@@ -62,7 +70,7 @@ async def money(visit: RequestContext) -> Response:
     )
 
 
-def _balance_sentence(debts: list[dict[str, Any]]) -> str:
+def _balance_sentence(debts: list[OwedPaymentJson]) -> str:
     """Summarise the due debts in a sentence, leaving out those the user claims to have paid."""
     due = [debt for debt in debts if debt["due"]]
     to_you = [debt for debt in due if debt["to_you"]]
@@ -80,7 +88,7 @@ def _balance_sentence(debts: list[dict[str, Any]]) -> str:
     return _("Nothing is due yet") if len(due) < len(debts) else _("Nothing is left to pay")
 
 
-def _debt_line(debt: dict[str, Any]) -> MoneyLine:
+def _debt_line(debt: OwedPaymentJson) -> MoneyLine:
     name = debt["name"] or _("Something")
     if debt["refund"]:
         text = _("{thing} has gone back, and the money has not", thing=name)
@@ -91,16 +99,17 @@ def _debt_line(debt: dict[str, Any]) -> MoneyLine:
     return MoneyLine(debt["author"], owing([debt]), text, f"/trade/{debt['trade']}")
 
 
-def _months(visit: RequestContext, totals: dict[str, Any]) -> Iterator[MoneyMonth]:
+def _months(visit: RequestContext, totals: TradingTotalsJson) -> Iterator[MoneyMonth]:
     months = totals["months"][:SHOWN_MONTHS]
     earned_and_spent = [
-        [month_totals["sums"][kind] for kind in ("earned", "spent")] for month_totals in months
+        (month_totals["sums"]["earned"], month_totals["sums"]["spent"]) for month_totals in months
     ]
     all_sums = [total for month in earned_and_spent for sums in month for total in sums]
     # The bars show only the currency with the largest sum. The text lists all currencies.
-    largest = max(all_sums, key=lambda total: total["minor"], default={"minor": 0, "currency": ""})
+    zero: MoneySumJson = {"minor": 0, "currency": ""}
+    largest = max(all_sums, key=lambda total: total["minor"], default=zero)
 
-    def bar(sums: list[dict[str, Any]]) -> int:
+    def bar(sums: list[MoneySumJson]) -> int:
         minor = sum(total["minor"] for total in sums if total["currency"] == largest["currency"])
         return int(-(-_BAR_WIDTH * minor // largest["minor"])) if minor else 0
 
@@ -121,7 +130,7 @@ def _months(visit: RequestContext, totals: dict[str, Any]) -> Iterator[MoneyMont
         )
 
 
-def _deal_line(visit: RequestContext, deal: dict[str, Any]) -> MoneyLine:
+def _deal_line(visit: RequestContext, deal: DealJson) -> MoneyLine:
     name = deal["author_name"] or _("a neighbour")
     paid = formatting.money(deal["minor"], deal["currency"]) if deal["minor"] else ""
     description = {
@@ -139,9 +148,9 @@ def _deal_line(visit: RequestContext, deal: dict[str, Any]) -> MoneyLine:
     )
 
 
-def _figures(sums: dict[str, Any]) -> Iterator[tuple[str, str]]:
+def _figures(sums: DealSumsJson) -> Iterator[tuple[str, str]]:
     """Yield (formatted value, label) for each non-zero total on the money page."""
-    names = {"earned": _("earned"), "saved": _("saved"), "spent": _("spent")}
+    names: dict[MoneyKind, str] = {"earned": _("earned"), "saved": _("saved"), "spent": _("spent")}
     for name, text in names.items():
         if nonzero := [total for total in sums[name] if total["minor"]]:
             yield sum_of(nonzero), text

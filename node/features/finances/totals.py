@@ -22,8 +22,16 @@ from passby.ledger.open_lots import said_in
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_json import own_debts, own_trades, shown_debt
+from passby.node.features.finances.responses import (
+    DealJson,
+    DealSumsJson,
+    MoneySumJson,
+    OwedJson,
+    OwedPaymentJson,
+    TradingPartnerJson,
+    TradingTotalsJson,
+)
 from passby.node.home.shell_quoting import shell_text
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.prices import show_money
 from passby.node.parsing.times import from_ms as moment_at
 from passby.node.parsing.times import local_zone
@@ -49,7 +57,7 @@ from passby.protocol.trade_model import brought_to, uint_fact
 class TotalsApi(ApiComponent):
     """Builds the responses of `FinancesFeature` from the trades of all the user's devices."""
 
-    async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> Json:
+    async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> TradingTotalsJson:
         node = self._node
         deals: list[TradeDeal] = []
         missing_terms = 0
@@ -92,7 +100,7 @@ class TotalsApi(ApiComponent):
             "deals": [self.shown_deal(deal) for deal in deals[:API_LIST_MAX]],
         }
 
-    async def owed(self) -> Json:
+    async def owed(self) -> OwedJson:
         node = self._node
         debts = [
             (own_trade, debt)
@@ -108,14 +116,15 @@ class TotalsApi(ApiComponent):
                 )
         debts.sort(key=lambda pair: (not pair[1].is_due, pair[0].propose.at_ms, pair[0].id))
         return {
-            **{side: _money_json(by_currency) for side, by_currency in sums.items()},
+            "to_you": _money_json(sums["to_you"]),
+            "by_you": _money_json(sums["by_you"]),
             "debts": [self._debt_json(trade, debt) for trade, debt in debts[:API_LIST_MAX]],
         }
 
     def own_trades(self) -> AsyncIterator[Trade]:
         return own_trades(self._node)
 
-    def _debt_json(self, trade: Trade, debt: Debt) -> Json:
+    def _debt_json(self, trade: Trade, debt: Debt) -> OwedPaymentJson:
         is_creditor = debt.creditor in self._node.circle.own
         short_id = trade.id.hex()[:8]
         if debt.is_refund and not is_creditor:
@@ -141,17 +150,17 @@ class TotalsApi(ApiComponent):
         refunds = refunds_of(node.messenger, trade)
         return deals_in(trade, terms, node.circle.own, node.chains.reader.record, refunds)
 
-    def deals_of(self, trade: str) -> list[Json]:
+    def deals_of(self, trade: str) -> list[DealJson]:
         """Return the user's payments, gifts, loans and swaps in the trade with this full hex id."""
         deals = self.deals_in(self._node.desk.trade(bytes.fromhex(trade)))
         return [self.shown_deal(deal) for deal in deals]
 
-    def shown_deal(self, deal: TradeDeal) -> Json:
+    def shown_deal(self, deal: TradeDeal) -> DealJson:
         """Return a trade outcome as JSON, with the names of the listing and the other party."""
         listing = said_in(self._node.chains.reader.record(deal.lot))
         return {
             "trade": deal.trade.hex(),
-            "kind": str(deal.kind),
+            "kind": deal.kind.value,
             "at_ms": deal.at_ms,
             **self._author_json(deal.other),
             "name": listing.name if listing else None,
@@ -171,7 +180,7 @@ class TotalsApi(ApiComponent):
         listing = said_in(self._node.chains.reader.record(lot))
         return listing.name if listing else None
 
-    def _author_json(self, author: bytes) -> Json:
+    def _author_json(self, author: bytes) -> TradingPartnerJson:
         return {"author": author.hex(), "author_name": self._node.names.of(author)}
 
 
@@ -183,17 +192,25 @@ def month_of(at_ms: int, zone: tzinfo) -> str:
         return "9999-12"
 
 
-def _totals_json(sums: Totals) -> Json:
+def _totals_json(sums: Totals) -> DealSumsJson:
     return {
         "earned": _money_json(sums.earned),
         "spent": _money_json(sums.spent),
         "saved": _money_json(sums.saved),
-        "counts": {str(kind): sums.counts[kind] for kind in DealKind},
+        "counts": {
+            "earned": sums.counts[DealKind.EARNED],
+            "spent": sums.counts[DealKind.SPENT],
+            "gave": sums.counts[DealKind.GAVE],
+            "got": sums.counts[DealKind.GOT],
+            "lent": sums.counts[DealKind.LENT],
+            "borrowed": sums.counts[DealKind.BORROWED],
+            "swapped": sums.counts[DealKind.SWAPPED],
+        },
         "uncompared": sums.uncompared,
     }
 
 
-def _money_json(sums: Counter[str]) -> list[Json]:
+def _money_json(sums: Counter[str]) -> list[MoneySumJson]:
     return [{"minor": minor, "currency": currency} for currency, minor in sorted(sums.items())]
 
 

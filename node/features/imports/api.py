@@ -12,14 +12,21 @@ from __future__ import annotations
 import os
 from collections.abc import AsyncIterable  # needed at run time: routes are bound from annotations
 from functools import partial
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Literal
 
 from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
+from passby.node.features.imports.responses import (
+    FileComparisonJson,
+    FinishedImportJson,
+    ItemImportJson,
+    UndoneImportJson,
+)
 from passby.node.home.shell_quoting import shell_path
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
+from passby.node.parsing.json_value import SchemaOf
 from passby.node.parsing.typed_text import escape_undecodable
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -72,29 +79,37 @@ class ImportsFeature(NodeFeature):
         follows: Annotated[tuple[Source, ...], Meta(max_length=FILES_FOLLOWED_MAX)] = (),
         run: Run = "",
         dry_run: bool = False,  # noqa: FBT001, FBT002
-    ) -> Json:
-        """Compare a file's row keys with earlier imports, or close the listings of removed rows.
+    ) -> FileComparisonJson | FinishedImportJson:
+        """Compare a file with earlier imports, or close the listings of its removed rows.
 
-        Clients call this before they send any rows. The response names the earlier files that this
-        file replaces (`follows`) and the open listings whose rows were removed (`missing`). It also
-        reports whether most rows were imported before (`known`) and how many more rows the node can
-        track (`room`).
+        To keep your listings in sync with a file:
 
-        To close the listings of removed rows, clients call it again with `whole` after the last
-        row. The response then has the number of closed listings (`ended`) instead.
+        - Call this route to see what the import would affect. It fails if the file would exceed the
+          number of rows that the node can track.
+        - Send all rows to `POST /v1/lots`, with the file's name in `source` and a key for each row
+          in `keys`. The node recognises rows by their keys, so it creates no duplicates.
+        - Call this route again with `whole`. The response then has only `rows` and `ended`.
+
+        Give all requests of one import the same `run`, so that they are undone together.
 
         Args:
-            source: the name of the file.
-            keys: the keys of all rows in the file.
-            whole: close the listings whose rows are no longer in the file.
-            follows: with `whole`, the earlier files that this file replaces.
-            run: with `whole`, the ID of the import. Changes with the same ID are undone together.
-            dry_run: with `whole`, report the result without changing anything.
+            source: The name of the file.
+            keys: One identifying string for each row, such as its article number.
+            whole: Close the listings whose rows are no longer in the file.
+            follows: With `whole`, the earlier files that this file replaces.
+            run: With `whole`, the name of the import.
+            dry_run: With `whole`, report the result without changing anything.
         """
         if not whole:
             beginning = await self._stock.begin(source, keys)
             is_known, room = await self._stock.known(keys)
-            return {"rows": len(keys), **beginning._asdict(), "known": is_known, "room": room}
+            return {
+                "rows": len(keys),
+                "follows": beginning.follows,
+                "missing": beginning.missing,
+                "known": is_known,
+                "room": room,
+            }
         _clear_idempotency_key()
         results = await self._stock.sync(
             source, [], whole=True, still=keys, follows=follows, run=run, is_dry=dry_run
@@ -102,10 +117,15 @@ class ImportsFeature(NodeFeature):
         return {"rows": len(keys), "ended": sum("ended" in result for result in results)}
 
     @route("POST /v1/imports/undo")
-    async def undo(self, run: Run = "", dry_run: bool = False) -> Json:  # noqa: FBT001, FBT002
+    async def undo(self, run: Run = "", dry_run: bool = False) -> UndoneImportJson:  # noqa: FBT001, FBT002
         """Undo the most recent import of listings.
 
-        If `run` is given, the request is refused unless the most recent import has that ID.
+        The node keeps undo data for the 100,000 most recently imported rows.
+
+        Args:
+            run: The name of the import that you intend to undo, as a safety check. The request is
+                refused if the most recent import has another name.
+            dry_run: Report the result without changing anything.
         """
         _clear_idempotency_key()
         return await self._undo.undo(run, is_dry=dry_run)
@@ -117,9 +137,19 @@ class ImportsFeature(NodeFeature):
         name: str = "",
         dry_run: bool = False,  # noqa: FBT001, FBT002
         currency: str | None = None,
-        dates: str | None = None,
-    ) -> Json:
-        """Import inventory items from another program's export file, or from a ZIP of several."""
+        dates: Annotated[str, SchemaOf(Literal["day", "month"])] | None = None,
+    ) -> ItemImportJson:
+        """Import items from a spreadsheet or from another inventory program's export.
+
+        Items that were imported before are not added again.
+
+        Args:
+            export: The file, or a ZIP archive of several files.
+            name: The file's name.
+            dry_run: Report the result without storing anything.
+            currency: The currency of prices that do not state one.
+            dates: Whether the day or the month comes first in an ambiguous date such as 03/04/2024.
+        """
         from passby.node.features.imports.item_import import take_things
 
         return await take_things(

@@ -17,6 +17,8 @@ from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import Session, clean, command, export_all, run_instead, used_alone
 from passby.node.cli.option_parsers import change, measure_of
 from passby.node.cli.text_streams import use_utf8_output
+from passby.node.features.imports.api import ImportsFeature
+from passby.node.features.imports.responses import UndoneImportJson
 from passby.node.home.shell_quoting import shell_path
 from passby.node.parsing.times import from_ms, local_zone, parse_until, parse_window
 from passby.node.parsing.typed_text import escape_undecodable
@@ -359,16 +361,16 @@ def take_back(session: Session, *, is_dry: bool, is_agreed: bool = False) -> Non
 
     Asks for confirmation first in an interactive session, unless `is_dry` or `is_agreed` is set.
     """
-    request: dict[str, Any] = {"dry_run": is_dry}
+    run = ""
     if session.can_ask and not (is_dry or is_agreed):
-        plan = session.post("/v1/imports/undo", {"dry_run": True})
+        plan = session.call(ImportsFeature.undo, dry_run=True)
         click.confirm(_undo_prompt(plan), abort=True)
-        request["run"] = plan["run"]
-    response = session.post("/v1/imports/undo", request)
+        run = plan["run"]
+    response = session.call(ImportsFeature.undo, run, dry_run=is_dry)
     session.out(response, lambda: _undo_report(response))
 
 
-def _undo_prompt(plan: dict[str, Any]) -> str:
+def _undo_prompt(plan: UndoneImportJson) -> str:
     return _(
         "This takes back {which}: {closed} to end, {listed} to come back, {amount} to get the old"
         " amount. Go on?",
@@ -377,7 +379,7 @@ def _undo_prompt(plan: dict[str, Any]) -> str:
     )
 
 
-def _describe_import(response: dict[str, Any]) -> str:
+def _describe_import(response: UndoneImportJson) -> str:
     """Describe the import in an undo response, such as "the import of stock.csv, 14:02:10"."""
     when = formatting.moment(response["at_ms"]) if response["at_ms"] else "?"
     if not response["file"]:
@@ -385,13 +387,13 @@ def _describe_import(response: dict[str, Any]) -> str:
     return _("the import of {file}, {at}", file=clean(Path(response["file"]).name), at=when)
 
 
-def _format_counts(response: dict[str, Any]) -> dict[str, str]:
+def _format_counts(response: UndoneImportJson) -> dict[str, str]:
     return {
         name: formatting.count(response[name], "lot") for name in ("closed", "listed", "amount")
     }
 
 
-def _undo_report(response: dict[str, Any]) -> list[str]:
+def _undo_report(response: UndoneImportJson) -> list[str]:
     counts = {"which": _describe_import(response), **_format_counts(response)}
     if response["dry_run"]:
         lines = [

@@ -20,6 +20,7 @@ from passby.ledger.open_lots import cell_until, said_in
 from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
 from passby.node.features.imports.listing_sync import StockFiles
+from passby.node.features.imports.responses import UndoneImportJson, UnrevertedListingJson
 from passby.node.features.imports.row_tracking import TrackedRows
 from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
@@ -30,7 +31,6 @@ from passby.node.market.listing_edit_entries import (
     listing_of,
     replacing,
 )
-from passby.node.parsing.json_value import Json
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import LocalError, RefusedError
@@ -63,7 +63,7 @@ class _Reversal(NamedTuple):
     row: ListedRow | None
     drafts: list[Draft]
     done: Sequence[str]
-    kept: Json | None
+    kept: UnrevertedListingJson | None
 
 
 class ImportUndo:
@@ -75,13 +75,8 @@ class ImportUndo:
         self._chains = node.chains
         self._successors = Successors(node.chains)
 
-    async def undo(self, run: str = "", *, is_dry: bool) -> Json:
+    async def undo(self, run: str = "", *, is_dry: bool) -> UndoneImportJson:
         """Undo the most recent import and return a summary for the API response.
-
-        The summary counts the listings that were `closed`, were `listed` again, or had their
-        `amount` restored. `kept` lists those that could not be fully reverted, with the quantities
-        `sold` and `promised` or another reason (`why`). `run`, `file` and `at_ms` identify the
-        import. `file` is "" if the import did not track its rows.
 
         Args:
             run: the ID of the import to undo, or "" for the most recent one. Prevents a repeated
@@ -92,7 +87,7 @@ class ImportUndo:
             RefusedError: there is no import to undo, or the most recent import is not `run`.
         """
         counts = {"closed": 0, "listed": 0, "amount": 0}
-        unreverted: list[Json] = []
+        unreverted: list[UnrevertedListingJson] = []
         async with self._chains.moving_stock:
             last_run, steps_by_number = self._chains.reader.last_import()
             steps = list(steps_by_number.items())[::-1]
@@ -110,8 +105,16 @@ class ImportUndo:
                     for action in reversal.done:
                         counts[action] += 1
         first_step = next(step for step in steps_by_number.values() if step.is_seen)
-        import_info: Json = {"run": last_run, "file": first_step.source, "at_ms": first_step.at_ms}
-        return {**counts, "kept": unreverted, "dry_run": is_dry, **import_info}
+        return {
+            "closed": counts["closed"],
+            "listed": counts["listed"],
+            "amount": counts["amount"],
+            "kept": unreverted,
+            "dry_run": is_dry,
+            "run": last_run,
+            "file": first_step.source,
+            "at_ms": first_step.at_ms,
+        }
 
     async def _write(self, reversals: Sequence[_Reversal]) -> None:
         def note(records: Sequence[Record]) -> NoteChanges:
@@ -234,7 +237,7 @@ class ImportUndo:
 
     def _not_undone_json(
         self, newest: Record | None, gone: _SoldAndReserved, why: str, before: ListedRow | None
-    ) -> Json | None:
+    ) -> UnrevertedListingJson | None:
         if not why and not any(gone):
             return None
         record = newest or (self._chains.reader.record(before.lot) if before else None)

@@ -7,14 +7,16 @@ import re
 import zipfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import click
 
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, taken_photos, unreadable
 from passby.node.cli.framework import Session, clean, command, used_alone
+from passby.node.features.imports.responses import ItemImportJson
 from passby.node.features.items.document_commands import document_in, take_in_document
+from passby.node.features.items.responses import UndoneItemImportJson
 from passby.node.home.shell_quoting import shell_path
 from passby.node.parsing.typed_text import escape_undecodable
 from passby.protocol.errors import Exit, UsageError
@@ -83,7 +85,7 @@ def thing_import(
     name, data = _load_export(session, files, key_file, at_home=at_home)
     if len(paths) == 1 and paths[0].suffix.lower() == ".csv" and paths[0].is_file() and not dry_run:
         data = _upload_photos(session, paths[0], data)
-    response = session.client.call(
+    response: ItemImportJson = session.client.call(
         "POST",
         "/v1/things/import",
         body=data,
@@ -153,7 +155,7 @@ def _read_bytes(path: Path) -> bytes:
         raise unreadable(path, error) from error
 
 
-def _report_lines(session: Session, response: dict[str, Any], *, is_dry: bool) -> list[str]:
+def _report_lines(session: Session, response: ItemImportJson, *, is_dry: bool) -> list[str]:
     """Return the output lines that summarise an inventory export and the result of importing it."""
     program = response["program"] or _("A table of your own")
     things = gettext_plural(response["things"], "{number} thing", "{number} things")
@@ -192,7 +194,7 @@ def _report_lines(session: Session, response: dict[str, Any], *, is_dry: bool) -
 
 
 def _undo_import(session: Session, *, is_dry: bool) -> int:
-    response = session.client.call(
+    response: UndoneItemImportJson = session.client.call(
         "POST", "/v1/things/import/undo", body=b"", query={"dry_run": int(is_dry)}
     )
 

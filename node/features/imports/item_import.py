@@ -6,9 +6,7 @@ from collections.abc import AsyncIterable
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
 
-import msgspec
 import trio
 
 from passby.node.api.route_registration import whole_body
@@ -20,12 +18,12 @@ from passby.node.features.imports.readers.inventory.detect_format import (
 )
 from passby.node.features.imports.readers.inventory.tables import EXPORT_NAME_MAX, EXPORT_SHOWN
 from passby.node.features.imports.readers.lot_draft import ReadOptions
+from passby.node.features.imports.responses import ItemImportJson
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.document_import_export import ThingImports
-from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.features.items.serialization import item_draft_json
 from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.import_file_helpers import IMPORT_FILE_MAX
-from passby.node.parsing.json_value import Json, to_jsonable
 from passby.node.parsing.prices import decimals_of
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
@@ -39,7 +37,7 @@ async def take_things(
     is_dry: bool = False,
     currency: str | None = None,
     dates: str | None = None,
-) -> Json:
+) -> ItemImportJson:
     """Add the new items in an export file to the inventory, and return a summary of the file.
 
     Args:
@@ -67,7 +65,9 @@ async def take_things(
         "new": len(new_items),
         "added": len(added),
         "gone": parsed.gone,
-        "examples": [_example_json(draft) for draft in (new_items or parsed.things)[:EXPORT_SHOWN]],
+        "examples": [
+            item_draft_json(draft) for draft in (new_items or parsed.things)[:EXPORT_SHOWN]
+        ],
         "unread": len(parsed.unread),
         "faults": [
             {"line": bad_row.line, "reason": bad_row.reason}
@@ -103,8 +103,3 @@ def _parse_export(data: bytes, name: str, reading: ReadOptions) -> ThingsRead:
         path.write_bytes(data)
         del data
         return read_things(unpacked_files(path, folder), reading)
-
-
-def _example_json(draft: ThingDraft) -> Json:
-    fields: Any = msgspec.to_builtins(draft, builtin_types=(bytes,))
-    return {name: to_jsonable(fields[name]) for name in ("product", "amount", "notes")}

@@ -15,14 +15,19 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import StrEnum
 from fractions import Fraction
 from itertools import groupby
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.features.items.inventory import Inventory, OwnThing
+from passby.node.features.items.responses import (
+    FigureEntryJson,
+    ItemAccountJson,
+    ItemFigureJson,
+    ItemTotalsJson,
+)
 from passby.node.features.items.standards.gs1_barcodes import minted_product
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import from_ms, local_zone
 from passby.protocol.entry import Record
 from passby.protocol.errors import UsageError
@@ -243,7 +248,7 @@ async def thing_account(
     thing: str | None,
     maker: str | None,
     figure: str | None,
-) -> Json:
+) -> ItemAccountJson:
     """Return totals of the items that the user made, acquired, repaired and so on, as JSON.
 
     `mints` are the ledger records in which the user, as a maker, registered batches of serial
@@ -290,7 +295,7 @@ async def thing_account(
 
     years, figure_entries = await things.over_lives(selected, count)
     reported_years = sorted(key for key in years if key is not None and year in {None, key})
-    result: dict[str, Any] = {
+    result: ItemAccountJson = {
         "years": [{"year": key, **_figures_json(years[key])} for key in reported_years],
         "all": _figures_json(years[None]),
     }
@@ -342,11 +347,31 @@ def _counts_for_year(entry: AccountEntry, year: int | None) -> bool:
     return entry.year == year or (year is None and entry.fate not in STANDING)
 
 
-def _figures_json(totals: AccountYear) -> Json:
-    return {fate.value: msgspec.to_builtins(figure) for fate, figure in totals.items()}
+def _figures_json(totals: AccountYear) -> ItemTotalsJson:
+    return {
+        "made": _figure_json(totals[Fate.MADE]),
+        "came": _figure_json(totals[Fate.CAME]),
+        "kept": _figure_json(totals[Fate.KEPT]),
+        "mended": _figure_json(totals[Fate.MENDED]),
+        "handed_on": _figure_json(totals[Fate.HANDED_ON]),
+        "used": _figure_json(totals[Fate.USED]),
+        "recycled": _figure_json(totals[Fate.RECYCLED]),
+        "wasted": _figure_json(totals[Fate.WASTED]),
+        "lost": _figure_json(totals[Fate.LOST]),
+    }
 
 
-def _entry_json(entry: AccountEntry) -> Json:
+def _figure_json(figure: AccountFigure) -> ItemFigureJson:
+    return {
+        "grams": figure.grams,
+        "pieces": figure.pieces,
+        "unweighed": figure.unweighed,
+        "things": figure.things,
+        "unweighed_things": figure.unweighed_things,
+    }
+
+
+def _entry_json(entry: AccountEntry) -> FigureEntryJson:
     return {
         "thing": entry.thing.hex(),
         "name": entry.name,

@@ -16,6 +16,8 @@ from starlette.responses import Response
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.batch_label import batch_label
+from passby.node.features.items.item_fields import product_or_blank
+from passby.node.features.items.responses import ItemJson
 from passby.node.features.items.standards.gs1_barcodes import is_makers_code, read_minted_code
 from passby.node.features.items.standards.item_draft import bought_thing
 from passby.node.features.items.timeline import ItemView, in_short, kept_thing
@@ -29,6 +31,7 @@ from passby.node.web.request_context import Path, RequestContext, shown_error, w
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
+from passby.protocol.units import Unit
 
 
 async def add(visit: RequestContext) -> Response:
@@ -179,8 +182,9 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> Parsed
     new_item = {"product": product, "amount": lot["amount"], "notes": notes}
     if code.minted:
         new_item["code"] = code.minted
-    view = kept_thing(_preview_json(new_item), visit.now_ms, visit.zone)
-    return ParsedItemForm(preview, new_item, view, _summary(view, product, notes), code.known)
+    item = _preview_json(new_item)
+    view = kept_thing(item, visit.now_ms, visit.zone)
+    return ParsedItemForm(preview, new_item, view, _summary(view, item), code.known)
 
 
 class _CodeInfo(NamedTuple):
@@ -216,18 +220,21 @@ async def _parse_code(
         errors["code"] = shown_error(error)
         return _CodeInfo()
     items = [await visit.node.feature(ItemsFeature).get(item_id) for item_id in scan["things"]]
-    matches = tuple((f"/at-home/{item['id']}", item["product"]["name"]) for item in items)
-    facts = scan["facts"] or {}
-    amount_source = scan if scan["amount"] else facts
-    amount_text = (
-        formatting.typed_amount(amount_source["amount"], amount_source["unit"])
-        if amount_source.get("amount")
-        else ""
+    matches = tuple(
+        (f"/at-home/{item['id']}", product_or_blank(item["product"])["name"] or _("Something"))
+        for item in items
     )
+    facts = scan["facts"] or {}
+    amount, unit = (
+        (scan["amount"], scan["unit"])
+        if scan["amount"]
+        else (facts.get("amount"), facts.get("unit"))
+    )
+    amount_text = formatting.typed_amount(amount, unit or Unit.PIECE.value) if amount else ""
     if minted:
         return _CodeInfo(minted, amount_text, text, matches)
-    fields = {name: facts[name] for name in ("name", "brand") if facts.get(name)}
-    fields |= {name: scan[name] for name in _BARCODE_FIELDS if scan[name] is not None}
+    fields = {name: value for name in ("name", "brand") if (value := facts.get(name))}
+    fields |= {name: value for name in _BARCODE_FIELDS if (value := scan.get(name)) is not None}
     return _CodeInfo(fields, amount_text, "", matches)
 
 
@@ -255,23 +262,37 @@ def place_of(typed: str) -> list[str]:
     return [part[:1].upper() + part[1:] for part in parts if part]
 
 
-def _preview_json(new_item: dict[str, Any]) -> dict[str, Any]:
+def _preview_json(new_item: dict[str, Any]) -> ItemJson:
     """Return an unsaved item in the JSON form that the API uses for stored items."""
-    ends_ms = new_item["product"].get("best_before_ms")
+    product, amount = new_item["product"], new_item["amount"]
     return {
-        **new_item,
         "id": "",
-        "whole": new_item["amount"],
-        "best_before_ms": ends_ms,
+        "product": product,
+        "amount": amount,
+        "whole": amount,
+        "owners": 1,
+        "opened_ms": None,
+        "best_before_ms": product.get("best_before_ms"),
         "is_lost": False,
+        "came_by": None,
+        "last": "registered",
+        "is_here": True,
+        "notes": new_item["notes"],
+        "published": None,
     }
 
 
-def _summary(view: ItemView, product: dict[str, Any], notes: dict[str, Any]) -> str:
+def _summary(view: ItemView, item: ItemJson) -> str:
+    product, notes = product_or_blank(item["product"]), item["notes"]
     paid = notes.get("paid_minor")
     price = _("paid {price}", price=formatting.money(paid, notes["currency"])) if paid else ""
-    shown = product | {"batch": batch_label(product)}
-    numbers = (shown.get(name) for name in ("brand", "model", "serial", "batch", "gtin"))
+    numbers = (
+        product.get("brand"),
+        product.get("model"),
+        product.get("serial"),
+        batch_label(product),
+        product.get("gtin"),
+    )
     parts = (view.name, view.left, *numbers, price, view.ends, view.place)
     return ", ".join(part for part in parts if part)
 

@@ -8,22 +8,45 @@ data from Open Food Facts.
 from __future__ import annotations
 
 from collections.abc import AsyncIterable  # The router reads the annotations at runtime.
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Literal
 
 from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
-from passby.node.features.items.request_bodies import AtMs, NewThing
+from passby.node.features.items.request_bodies import AtMs, NewThing, NoteFields, ProductFields
+from passby.node.features.items.responses import (
+    DocumentImportJson,
+    ExportedDocumentJson,
+    ExportedLinkJson,
+    FigureName,
+    ItemAccountJson,
+    ItemDetailJson,
+    ItemIdJson,
+    ItemJson,
+    ItemLabelJson,
+    ItemListJson,
+    ItemRecallJson,
+    ItemWithHistoryJson,
+    OfferHistoryJson,
+    PhotoCodesJson,
+    ProductCodeJson,
+    PublishedItemJson,
+    ScannedLabelJson,
+    UndoneItemImportJson,
+    UserEventKind,
+)
+from passby.node.parsing.json_value import SchemaOf
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 
     from passby.node.api.service import Service
     from passby.node.features.items.provenance_checks import Recalls
-    from passby.node.parsing.json_value import Json
     from passby.node.participant import Participant
     from passby.protocol.entry import Record
     from passby.protocol.item_events import ItemState
+
+_Reader = Annotated[str, SchemaOf(Literal["anybody", "interested", "authority", "owner"])]
 
 
 class ItemsFeature(NodeFeature):
@@ -64,7 +87,7 @@ class ItemsFeature(NodeFeature):
         node.is_warned_of = lambda lot: histories.warned_of(lot)  # noqa: PLW0108
         node.add("histories", histories)
 
-    async def _all_items_json(self) -> AsyncIterator[Json]:
+    async def _all_items_json(self) -> AsyncIterator[ItemWithHistoryJson]:
         from passby.node.features.items.serialization import whole_thing
 
         for item in self.things.every():
@@ -72,13 +95,14 @@ class ItemsFeature(NodeFeature):
 
     @route("GET /v1/things")
     # The boolean is positional (FBT) because it is a parameter of the API request.
-    async def every(self, gone: bool = False, ends_ms: int | None = None) -> Json:  # noqa: FBT001, FBT002
-        """Return the items in the inventory, newest first.
+    async def every(self, gone: bool = False, ends_ms: int | None = None) -> ItemListJson:  # noqa: FBT001, FBT002
+        """List the items in your inventory, newest first.
+
+        An item's data stays on your node until you publish its history or offer the item.
 
         Args:
-            gone: also include items of which nothing is left.
-            ends_ms: include only items whose best-before time is earlier than this, in Unix
-                milliseconds.
+            gone: Also include the items that you no longer have.
+            ends_ms: Return only the items whose best-before date is earlier than this time.
         """
         import trio
 
@@ -96,28 +120,38 @@ class ItemsFeature(NodeFeature):
         return {"things": results}
 
     @route("POST /v1/things")
-    async def add(self, things: list[NewThing]) -> Json:
-        """Add items to the inventory. If any item is invalid, none is added."""
+    async def add(self, things: list[NewThing]) -> ItemListJson:
+        """Add items to your inventory.
+
+        If one item is invalid, none is added.
+
+        Args:
+            things: The items to add, at most 500.
+        """
         from passby.node.features.items.serialization import draft_of, thing_json
 
         added = await self.things.add([draft_of(new_item) for new_item in things])
         return {"things": [thing_json(item) for item in added]}
 
     @route("GET /v1/things/{id}")
-    async def get(self, id: str) -> Json:
-        """Return an item with its full history, provenance checks and recalls."""
+    async def get(self, id: str) -> ItemDetailJson:
+        """Return an item with its history, provenance checks and recalls."""
         from passby.node.features.items.serialization import whole_thing
 
         item = self.things.find(id)
-        details = await whole_thing(self.things, item) | await self._parts.known.of_own(item)
-        days = self.lasts(item.id)
-        return details if days is None else {**details, "lasts": [round(day, 1) for day in days]}
+        details: ItemDetailJson = {
+            **await whole_thing(self.things, item),
+            **await self._parts.known.of_own(item),
+        }
+        if (days := self.lasts(item.id)) is not None:
+            details["lasts"] = [round(day, 1) for day in days]
+        return details
 
     @route("POST /v1/things/{id}/happened")
     async def happened(
         self,
         id: str,
-        kind: str,
+        kind: Annotated[str, SchemaOf(UserEventKind)],
         amount: Annotated[int, Meta(ge=0)] = 0,
         at_ms: AtMs | None = None,
         text: str | None = None,
@@ -125,12 +159,23 @@ class ItemsFeature(NodeFeature):
         value: int | None = None,
         unit: str | None = None,
         thing: str | None = None,
-        product: dict[str, Any] | None = None,
-    ) -> Json:
-        """Record an event in an item's history and return the updated item.
+        product: ProductFields | None = None,
+    ) -> ItemWithHistoryJson:
+        """Add an event to an item's history.
 
-        For a "described" event, `product` holds the description fields to change. For any other
-        kind, `text`, `what`, `value`, `unit` and `thing` are the details of the event.
+        Args:
+            kind: What happened. `part_in` and `part_out` mean that a part was installed or removed,
+                `wasted` that the item was thrown away, `handed_on` that it was given or sold
+                outside passby, and `described` that its description changed.
+            amount: The amount of the item that the event affects, such as the amount used.
+            at_ms: When the event happened. The default is now.
+            text: A description of the event.
+            what: The quantity that was measured, the name of the part, or the material that the
+                item was recycled into.
+            value: For a `measured` event, the measured value.
+            unit: For a `measured` event, the unit of `value`.
+            thing: For `part_in` or `part_out`, the id of the part if it is a separate item.
+            product: For a `described` event, the fields of the description to change.
         """
         from passby.node.features.items.serialization import happened_so, whole_thing
 
@@ -143,60 +188,78 @@ class ItemsFeature(NodeFeature):
         return await whole_thing(self.things, updated)
 
     @route("POST /v1/things/{id}/take-back")
-    async def take_back(self, id: str) -> Json:
-        """Undo the event that was last recorded for an item and return the updated item."""
+    async def take_back(self, id: str) -> ItemWithHistoryJson:
+        """Delete the last event in an item's history.
+
+        This works only while no other node knows about that event.
+        """
         from passby.node.features.items.serialization import whole_thing
 
         return await whole_thing(self.things, await self.things.take_back(self.things.find(id)))
 
     @route("POST /v1/things/{id}/note")
-    async def note(self, id: str, notes: dict[str, Any]) -> Json:
-        """Update the given fields of an item's private notes and return the updated item."""
+    async def note(self, id: str, notes: NoteFields) -> ItemJson:
+        """Change your private notes on an item.
+
+        Args:
+            notes: The fields to change. The others keep their values.
+        """
         from passby.node.features.items.serialization import notes_of, thing_json
 
         item = self.things.find(id)
         return thing_json(await self.things.note(item, notes_of(item.notes, notes)))
 
     @route("POST /v1/things/{id}/split")
-    async def split(self, id: str, amount: Annotated[int, Meta(ge=1)]) -> Json:
-        """Split `amount` off an item into a separate item and return the new item."""
+    async def split(self, id: str, amount: Annotated[int, Meta(ge=1)]) -> ItemJson:
+        """Move part of an item into a new item, and return the new item.
+
+        Args:
+            amount: The amount to move, such as 2 kg out of a 10 kg sack.
+        """
         from passby.node.features.items.serialization import thing_json
 
         return thing_json(await self.things.split(self.things.find(id), amount))
 
     @route("POST /v1/things/{id}/merge")
-    async def merge(self, id: str, other: str) -> Json:
-        """Merge the item `other` into this item and return the result, which has a new id."""
+    async def merge(self, id: str, other: str) -> ItemJson:
+        """Combine two items into one, which gets a new id.
+
+        Args:
+            other: The id of the item whose whole amount is added to this one.
+        """
         from passby.node.features.items.serialization import thing_json
 
         target, source = self.things.find(id), self.things.find(other)
         return thing_json(await self.things.merge(target, source))
 
     @route("POST /v1/things/{id}/forget")
-    async def forget(self, id: str) -> Json:
-        """Permanently delete an item with its history and notes from this node."""
+    async def forget(self, id: str) -> ItemIdJson:
+        """Permanently delete an item with its history and notes from your node."""
         item = self.things.find(id)
         await self.things.forget([item])
         return {"id": item.id.hex()}
 
     @route("POST /v1/things/{id}/publish")
-    async def publish(self, id: str) -> Json:
-        """Timestamp an item's history by publishing the hash of its latest event in the ledger.
+    async def publish(self, id: str) -> PublishedItemJson:
+        """Record the current state of an item's history in the ledger, for use in an offer.
 
-        Returns the item's id and the id of the ledger entry, to which an offer can refer.
+        From then on, anyone who knows the entry's id can fetch the history from your node, even
+        before you offer the item. Your private notes are not included.
         """
         item = self.things.find(id)
         return {"id": item.id.hex(), "entry": (await self.things.publish(item)).hex()}
 
     @route("GET /v1/lots/{id}/history")
     # The boolean is positional (FBT) because it is a parameter of the API request.
-    async def on_offer(self, id: str, anyway: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Return the verified history of an offered item, or the reason why it is invalid.
+    async def on_offer(self, id: str, anyway: bool = False) -> OfferHistoryJson:  # noqa: FBT001, FBT002
+        """Fetch and verify the item history that a seller has attached to an offer.
+
+        If verification fails, the response has only `fault` and `recalls`.
 
         Args:
-            id: the id of the offer.
-            anyway: if the offer has no history or no peer supplies it, return only the recalls
-                instead of an error.
+            id: The id of the offer.
+            anyway: If the offer has no history or no peer supplies it, return `is_away` and
+                `recalls` instead of an error.
         """
         from passby.node.api.ledger import find_lot
         from passby.protocol.errors import RefusedError
@@ -211,7 +274,7 @@ class ItemsFeature(NodeFeature):
             "It comes once its lister is here.",
         )
 
-    def recalls_of(self, life: ItemState) -> list[Json]:
+    def recalls_of(self, life: ItemState) -> list[ItemRecallJson]:
         """Return the product recalls that apply to an item, most urgent first.
 
         `life` is the item's current state.
@@ -224,18 +287,16 @@ class ItemsFeature(NodeFeature):
         year: int | None = None,
         thing: str | None = None,
         maker: str | None = None,
-        figure: str | None = None,
-    ) -> Json:
-        """Return totals of the items made, acquired, kept, repaired, passed on or disposed of.
+        figure: Annotated[str, SchemaOf(FigureName)] | None = None,
+    ) -> ItemAccountJson:
+        """Return totals of the items that you made, acquired, kept, repaired or disposed of.
 
         Args:
-            year: limit the yearly totals and the entries to this year. The all-time totals are
-                always included.
-            thing: the id of one item to report on, including its time with previous owners. None
-                reports on all items.
-            maker: count only items of this brand, or of the maker with this key. Ignored if `thing`
-                is given.
-            figure: the name of a total whose individual entries are also returned, newest first.
+            year: Limit `years` and `entries` to this year. The all-time totals are always included.
+            thing: The id of one item to report on, including its time with previous owners.
+            maker: Count only the items of this brand, or of the maker with this public key. Ignored
+                if `thing` is given.
+            figure: The name of one total, such as `recycled`, whose items are listed in `entries`.
         """
         from passby.node.features.items.acquisition_disposal_totals import thing_account
 
@@ -256,65 +317,95 @@ class ItemsFeature(NodeFeature):
     async def export(
         self,
         id: str,
-        form: str = "epcis",
+        form: Annotated[str, SchemaOf(Literal["epcis", "untp", "link"])] = "epcis",
         host: str | None = None,
         signed: bool = False,  # noqa: FBT001, FBT002
-        reader: str | None = None,
-    ) -> Json:
-        """Export an item as an EPCIS document, a product passport or a link.
+        reader: _Reader | None = None,
+    ) -> ExportedDocumentJson | ExportedLinkJson:
+        """Export an item in a standard supply-chain format.
 
         Args:
-            id: the item's id, or a unique prefix of it.
-            form: "epcis" for its history, "untp" for a product passport, or "link" for a URL.
-            host: the base URL of the link, such as "https://ada.example". None uses GS1's resolver,
-                which requires the item to have a GTIN.
-            signed: include signatures that prove the document. They reveal the owners' chains.
-            reader: the audience of a battery passport, a `BatteryReader` value. None means the
-                public.
+            form: `epcis` exports the history as GS1 EPCIS 2.0 events, `untp` a product passport in
+                the UN Transparency Protocol 0.7 format, and `link` a GS1 Digital Link.
+            host: The base URL of the link, such as `https://ada.example`. The default is GS1's
+                resolver, which requires the item to have a GTIN.
+            signed: Include the signatures that authenticate the history. They reveal the device
+                keys of the item's owners, and therefore which chains are theirs.
+            reader: The audience of a battery passport, which decides the fields that it has. The
+                default is `anybody`. `interested` is someone with a legitimate interest, such as a
+                repairer.
         """
         return await self._parts.documents.export(
             id, form, host or None, signed=signed, reader=reader or None
         )
 
     @route("POST /v1/things/documents")
-    async def take_in(self, document: Any, dry_run: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Import the items in an EPCIS document or a product passport, skipping known items."""
+    async def take_in(
+        self, document: Annotated[object, SchemaOf(dict[str, object] | str)], dry_run: bool = False
+    ) -> DocumentImportJson:
+        """Import the items in a supply-chain document, skipping those imported before.
+
+        Args:
+            document: An EPCIS document, or a product passport in the UNTP or Battery Pass format.
+                If it is wrapped in a signed token, send the token as a string.
+            dry_run: Report the result without storing anything.
+        """
         return await self._parts.documents.take_in(document, is_dry=dry_run)
 
     @route("POST /v1/things/import/undo")
-    async def undo_import(self, nothing: AsyncIterable[bytes], dry_run: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Undo the last import. Items that have been published or have newer events are kept."""
+    async def undo_import(
+        self, nothing: AsyncIterable[bytes], dry_run: bool = False
+    ) -> UndoneItemImportJson:
+        """Undo the last import of items.
+
+        Items that have been published or have newer events are kept.
+
+        Args:
+            nothing: The request body, which is ignored.
+            dry_run: Report the result without deleting anything.
+        """
         del nothing
         return await self._parts.documents.undo(is_dry=dry_run)
 
     @route("GET /v1/code")
-    async def code(self, text: str = "", photo: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Decode a barcode's text and return its fields, matching items and product data.
+    async def code(self, text: str = "", photo: bool = False) -> ProductCodeJson:  # noqa: FBT001, FBT002
+        """Decode a product's barcode or QR code, and find the matching items in your inventory.
 
-        Product data is looked up in Open Food Facts only if the `food_facts` setting is on.
+        The node looks the product up in Open Food Facts only if the `food_facts` setting is on.
 
         Args:
-            text: the scanned or typed code.
-            photo: also download the product's photo and store it for a day, so that it can be added
+            text: The scanned or typed code: the digits of a barcode, a link, or a code in a GS1
+                format.
+            photo: Also download the product's photo and store it for a day, so that you can add it
                 to an item's notes.
         """
         return await self._parts.codes.said(text, with_photo=photo)
 
     @route("POST /v1/code")
-    async def codes_in(self, picture: AsyncIterable[bytes], photo: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Decode all barcodes in a photo and return their contents, the most central first."""
+    async def codes_in(self, picture: AsyncIterable[bytes], photo: bool = False) -> PhotoCodesJson:  # noqa: FBT001, FBT002
+        """Find and decode all barcodes and QR codes in a photo.
+
+        Args:
+            picture: The photo file, which the node does not store.
+            photo: Also download a photo of each product from Open Food Facts.
+        """
         return await self._parts.codes.in_photo(picture, with_photo=photo)
 
     @route("GET /v1/things/{id}/label")
-    async def label(self, id: str, host: str | None = None) -> Json:
-        """Return the link for an item's QR label, based on `host` or on this node's LAN address."""
+    async def label(self, id: str, host: str | None = None) -> ItemLabelJson:
+        """Return the link to print as a QR code on an item.
+
+        Args:
+            host: The address at which other people reach your web app. The default is your address
+                on the local network.
+        """
         return self._parts.scanned.label(id, host or None)
 
     @route("GET /v1/scanned")
-    async def scanned(self, link: str = "") -> Json:
-        """Return the item that a scanned label identifies, and the details that others may see.
+    async def scanned(self, link: str = "") -> ScannedLabelJson:
+        """Look up one of your items by the link in its QR code.
 
-        `thing` is null if the link matches no item. `shown` is also null if the owner shares
-        nothing.
+        Args:
+            link: The link that was read from the QR code.
         """
         return await self._parts.scanned.scanned(link, self.recalls_of)

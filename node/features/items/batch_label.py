@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
+
+from passby.node.features.items.product_json import ProductJson
 
 _NAME_CHARS_MAX: Final = 40
 """Maximum number of characters of the product name in a placeholder batch."""
@@ -13,7 +15,7 @@ def placeholder_batch(name: str) -> str:
     return name[:_NAME_CHARS_MAX].strip()
 
 
-def batch_label(product: dict[str, Any]) -> str:
+def batch_label(product: ProductJson) -> str:
     """Return the batch to display for a product's API JSON, or "" for none or a placeholder."""
-    batch: str = product.get("batch") or ""
+    batch = product.get("batch") or ""
     return "" if batch == placeholder_batch(product.get("name") or "") else batch

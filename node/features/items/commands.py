@@ -21,6 +21,7 @@ from passby.node.cli.option_parsers import amount_option, in_unit
 from passby.node.cli.price_prompt import suggestion_options
 from passby.node.cli.resolve_names import NamedThing, is_named, thing_in
 from passby.node.cli.sentence_confirmation import previewed
+from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.document_commands import thing_export, thing_label
 from passby.node.features.items.edit_commands import (
     thing_add,
@@ -46,8 +47,10 @@ from passby.node.features.items.input_vocabulary import (
     LEFT,
     YESTERDAY,
 )
+from passby.node.features.items.item_fields import product_or_blank, recalls_only
 from passby.node.features.items.link_offer import check_not_listed, thing_link
 from passby.node.features.items.provenance_text import offer_text
+from passby.node.features.items.responses import ItemStateJson
 from passby.node.features.items.terminal_output import name_of, unit_of
 from passby.node.features.items.view_commands import (
     check_free,
@@ -140,9 +143,9 @@ def _publish_offer(
     lend: bool | None = None,
 ) -> None:
     target, amount = _resolve_item_and_amount(session, typed)
-    item = session.get(f"/v1/things/{target.id}")
+    item = session.call(ItemsFeature.get, target.id)
     question, anyway = _("Offer it all the same? The offer says so."), options.pop("anyway", False)
-    confirm_warnings(session, {"recalls": item["recalls"]}, question, anyway=bool(anyway))
+    confirm_warnings(session, recalls_only(item["recalls"]), question, anyway=bool(anyway))
     if amount and not options["amount"]:
         options["amount"] = f"{amount} {SYMBOL[Unit(unit_of(item))]}"
     rest, person = _extract_recipient(
@@ -189,10 +192,13 @@ def _publish_offer(
         check_free(session, item, in_unit(typed_amount, unit_of(item)) if typed_amount else 1)
 
     def publish_history() -> dict[str, Any]:
-        return {"thing": session.post(f"/v1/things/{target.id}/publish")["entry"]}
+        return {"thing": session.call(ItemsFeature.publish, target.id)["entry"]}
 
-    product, keys = item["product"], _OFFER_FIELDS + (() if options.get("fits") else ("fits",))
-    options["defaults"] = {key: product[key] for key in keys if product.get(key)}
+    product, keys = (
+        product_or_blank(item["product"]),
+        _OFFER_FIELDS + (() if options.get("fits") else ("fits",)),
+    )
+    options["defaults"] = {key: value for key in keys if (value := product.get(key))}
     options["name"] = words
     post_lot(session, "offer", price, options, otherwise=otherwise, lend=lend, more=publish_history)
     if person:
@@ -215,7 +221,7 @@ def _resolve_item_and_amount(session: Session, typed: Sequence[str]) -> tuple[Na
     is_half, words = half_first(" ".join(typed).split())
     if is_half:
         target = thing_in(session, "owned", words)
-        return target, half_of(session, session.get(f"/v1/things/{target.id}"))
+        return target, half_of(session, session.call(ItemsFeature.get, target.id))
     try:
         target = thing_in(session, "owned", words)
     except LocalError as error:
@@ -223,12 +229,12 @@ def _resolve_item_and_amount(session: Session, typed: Sequence[str]) -> tuple[Na
         if error.exit_code != Exit.REFUSED or amount_text is None:
             raise
         target = thing_in(session, "owned", name_words)
-        item = session.get(f"/v1/things/{target.id}")
+        item = session.call(ItemsFeature.get, target.id)
         return target, in_unit(amount_option(session, amount_text, None), unit_of(item))
     is_half, rest = half_first(target.rest)
     if not is_half:
         return target, 0
-    return target._replace(rest=rest), half_of(session, session.get(f"/v1/things/{target.id}"))
+    return target._replace(rest=rest), half_of(session, session.call(ItemsFeature.get, target.id))
 
 
 def _descriptive_words(
@@ -260,7 +266,7 @@ def _extract_recipient(session: Session, words: list[str]) -> tuple[list[str], s
     return words, ""
 
 
-def _full_amount(item: dict[str, Any], sentence: Sentence) -> str | None:
+def _full_amount(item: ItemStateJson, sentence: Sentence) -> str | None:
     """Return the item's full quantity as text, or None if the sentence already gives an amount."""
     from passby.node.parsing.offer_sentence import ONE
 

@@ -11,8 +11,11 @@ from starlette.responses import Response
 from passby.node.features.items.add_page import known_places, place_of
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.batch_label import batch_label
+from passby.node.features.items.item_fields import event_details, product_or_blank
 from passby.node.features.items.offer_price import item_suggestion
+from passby.node.features.items.product_json import ItemNotesJson, ProductJson
 from passby.node.features.items.provenance_text import cautions, levels, offer_text, recalled_text
+from passby.node.features.items.responses import ItemDetailJson
 from passby.node.features.items.standards.battery_passport import battery_by_reader
 from passby.node.features.items.timeline import (
     FULL,
@@ -92,14 +95,14 @@ async def at_home(visit: RequestContext) -> Response:
         life=life_view(with_recalls(item, item["recalls"]), visit.now_ms, visit.zone),
         told=await visit.render_slot("thing-told", thing=item),
         recalled=recalled_text(item),
-        cautions=cautions({**item, "recalls": ()}),  # The makers feature shows recalls itself.
+        cautions=cautions({**item, "recalls": []}),  # The makers feature shows recalls itself.
         signed=list(levels(item, partial(day_of, visit))),
         beside_left=await visit.render_slot("thing-left", thing=item),
         short=in_short(item) if item["owners"] > 1 else "",
         facts=list(_facts(visit, item)),
-        battery=battery_by_reader((item["product"] or {}).get("battery", {})),
+        battery=battery_by_reader(product_or_blank(item["product"]).get("battery", {})),
         product=item["product"] or {},
-        good=_day(visit, (item["product"] or {}).get("best_before_ms")),
+        good=_day(visit, product_or_blank(item["product"]).get("best_before_ms")),
         notes=item["notes"],
         tags=", ".join(item["notes"].get("tags", ())),
         pictures=visit.form["pictures"].split() if "pictures" in visit.form else photos,
@@ -189,12 +192,12 @@ async def note(visit: RequestContext) -> Response:
     if visit.refused_photo:
         raise visit.refused_photo
     if "name" in form:  # The description of an item that is gone cannot be edited.
-        await _update_description(visit, item["product"] or {})
+        await _update_description(visit, product_or_blank(item["product"]))
     await visit.do(_items_api(visit).note, visit.part("id"), notes=notes)
     return visit.redirect(f"/at-home/{item['id']}?done=noted")
 
 
-async def _update_description(visit: RequestContext, current: dict[str, Any]) -> None:
+async def _update_description(visit: RequestContext, current: ProductJson) -> None:
     """Record a "described" event if the form differs from the item's current description."""
     product: dict[str, Any] = {
         name: visit.form.get(name, "").strip() or None for name in _DESCRIPTION_FIELDS
@@ -226,7 +229,7 @@ def _items_api(visit: RequestContext) -> ItemsFeature:
     return visit.node.feature(ItemsFeature)
 
 
-async def _requested_item(visit: RequestContext) -> dict[str, Any]:
+async def _requested_item(visit: RequestContext) -> ItemDetailJson:
     return await _items_api(visit).get(visit.part("id"))
 
 
@@ -237,16 +240,16 @@ async def _apply_and_redirect(
     return visit.redirect(f"/at-home/{visit.part('id')}?done={done}")
 
 
-async def _parse_amount(visit: RequestContext, item: dict[str, Any], typed: str) -> int:
+async def _parse_amount(visit: RequestContext, item: ItemDetailJson, typed: str) -> int:
     """Parse "all", "half" or an amount such as "200 ml" into a quantity in the item's unit.
 
     Raises:
         UsageError: the amount is invalid, has a different unit or exceeds the item's quantity.
     """
-    available: int = item["amount"]
+    available = item["amount"]
     if typed in {"all", "half"}:
         return available if typed == "all" else max(available // 2, 1)
-    name = (item["product"] or {}).get("name") or "-"
+    name = product_or_blank(item["product"]).get("name") or "-"
     parsed = await visit.call(visit.node.understood.lot, words=name, amount=typed or "?")
     if error := parsed.get("faults", {}).get("amount"):
         raise UsageError(error["message"], _("Write it like this: 3, a dozen, 200 ml"))
@@ -258,7 +261,7 @@ async def _parse_amount(visit: RequestContext, item: dict[str, Any], typed: str)
     return amount
 
 
-def _fill_levels(item: dict[str, Any]) -> Iterator[FillLevel]:
+def _fill_levels(item: ItemDetailJson) -> Iterator[FillLevel]:
     """Yield the fill levels that the user can pick to say how much of an item is left.
 
     Only levels below the current quantity are yielded, and only for items measured in ml or grams.
@@ -272,10 +275,10 @@ def _fill_levels(item: dict[str, Any]) -> Iterator[FillLevel]:
             yield FillLevel(remaining, level_of(remaining, whole), text)
 
 
-def _facts(visit: RequestContext, item: dict[str, Any]) -> Iterator[ThingFact]:
-    product, notes = item["product"] or {}, item["notes"]
+def _facts(visit: RequestContext, item: ItemDetailJson) -> Iterator[ThingFact]:
+    product, notes = product_or_blank(item["product"]), item["notes"]
     rows = (
-        (_("Maker"), " ".join(part for part in map(product.get, ("brand", "model")) if part)),
+        (_("Maker"), " ".join(filter(None, (product.get("brand"), product.get("model"))))),
         (_("Serial number"), product.get("serial")),
         (_("Batch"), batch_label(product)),
         (_("Bar code"), product.get("gtin")),
@@ -297,7 +300,7 @@ def _facts(visit: RequestContext, item: dict[str, Any]) -> Iterator[ThingFact]:
     yield from (ThingFact(name, value) for name, value in notes.get("fields", {}).items())
 
 
-def _price_paid(notes: dict[str, Any]) -> str:
+def _price_paid(notes: ItemNotesJson) -> str:
     minor = notes.get("paid_minor")
     return formatting.money(minor, notes.get("currency") or "EUR") if minor else ""
 
@@ -306,9 +309,9 @@ def _day(visit: RequestContext, at_ms: int | None) -> str:
     return formatting.last_day(at_ms, visit.now_ms, visit.zone) if at_ms else ""
 
 
-def _can_be_opened(item: dict[str, Any], view: ItemView) -> bool:
+def _can_be_opened(item: ItemDetailJson, view: ItemView) -> bool:
     """Return whether an item is unopened packaged goods, for which the opening date matters."""
-    product = item["product"] or {}
+    product = product_or_blank(item["product"])
     return (
         bool(unit_of(item) in VESSELS or product.get("opened_for_s") or view.ends)
         and not item["opened_ms"]
@@ -340,7 +343,7 @@ async def offers_of(visit: RequestContext, thing: str) -> list[dict[str, Any]]:
 
 
 def too_much_offered(
-    thing: dict[str, Any], lots: list[dict[str, Any]]
+    thing: ItemDetailJson, lots: list[dict[str, Any]]
 ) -> list[tuple[dict[str, Any], int]]:
     """Return the offers that promise more of an item than the user has left.
 
@@ -363,7 +366,7 @@ def too_much_offered(
     return excessive
 
 
-async def offer_what_is_left(visit: RequestContext, thing: dict[str, Any]) -> None:
+async def offer_what_is_left(visit: RequestContext, thing: ItemDetailJson) -> None:
     """Reduce or close an item's offers so that they do not exceed the quantity left."""
     for lot, allowed in too_much_offered(thing, await offers_of(visit, thing["id"])):
         if allowed:
@@ -374,7 +377,7 @@ async def offer_what_is_left(visit: RequestContext, thing: dict[str, Any]) -> No
 
 async def offer_thing(
     visit: RequestContext,
-    thing: dict[str, Any],
+    thing: ItemDetailJson,
     way: str,
     amount: int,
     price: str,
@@ -391,7 +394,7 @@ async def offer_thing(
     """
     if (recalled := recalled_text(thing)) and "anyway" not in visit.form:
         raise UsageError(recalled, _("On its page you can offer it all the same."))
-    product, unit = thing["product"] or {}, unit_of(thing)
+    product, unit = product_or_blank(thing["product"]), unit_of(thing)
     name = product.get("name") or _("Something")
     terms = {"minor": 0, "per_amount": amount, "currency": "EUR"}
     if price.strip() and way != "give":
@@ -417,7 +420,7 @@ async def offer_thing(
         ],
         "thing": entry,
         "fits": list(compatible_models(name)),
-        **{field: product[field] for field in _OFFER_FIELDS if product.get(field)},
+        **{field: value for field in _OFFER_FIELDS if (value := product.get(field))},
     }
     if fits := visit.form.get("fits", "").strip():
         lot["fits"] = list(targets_in(f"{name} fits {fits}", explicit_only=True) or [fits])
@@ -426,7 +429,7 @@ async def offer_thing(
     return await visit.put_up(lot)
 
 
-def _history_summary(visit: RequestContext, item: dict[str, Any]) -> str:
+def _history_summary(visit: RequestContext, item: ItemDetailJson) -> str:
     """Return when an item was opened and what was repaired, for the text of its offer.
 
     It is meant for readers who do not have the item's history.
@@ -438,7 +441,7 @@ def _history_summary(visit: RequestContext, item: dict[str, Any]) -> str:
     parts += [
         _("Mended: {what}.", what=text.rstrip("."))
         for event in item["events"]
-        if event["kind"] == "repaired" and (text := (event["said"] or {}).get("text"))
+        if event["kind"] == "repaired" and (text := (event_details(event) or {}).get("text"))
     ]
     return " ".join(parts)
 

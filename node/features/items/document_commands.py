@@ -18,6 +18,9 @@ from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.peers import check_picture, save_qr
 from passby.node.cli.resolve_names import which
 from passby.node.cli.text_streams import use_utf8_output
+from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.product_json import ItemNotesJson, ScannedPart
+from passby.node.features.items.responses import DocumentImportJson, ItemLabelJson
 from passby.node.features.items.terminal_output import much_of, name_of
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -68,13 +71,7 @@ def thing_export(
     """
     words, path = _split_output_path(thing)
     item_id = which(session, "owned", words)
-    response = session.get(
-        f"/v1/things/{item_id}/document",
-        form=form,
-        host=host,
-        signed=int(signed) or None,
-        reader=reader,
-    )
+    response = session.call(ItemsFeature.export, item_id, form, host, signed, reader)
     if "link" in response:
         text = response["link"]
     else:
@@ -180,7 +177,7 @@ _PEEK_BYTES: Final = 64
 """Number of leading bytes searched for the "{" of a JSON document, in any text encoding."""
 
 
-def take_in_document(session: Session, path: Path, document: Any, *, is_dry: bool) -> None:
+def take_in_document(session: Session, path: Path, document: object, *, is_dry: bool) -> None:
     """Import the items in an EPCIS document or a product passport and print the result.
 
     With `is_dry`, only print the items that would be imported.
@@ -188,7 +185,7 @@ def take_in_document(session: Session, path: Path, document: Any, *, is_dry: boo
     Raises:
         LocalError: the document contains no usable item.
     """
-    response = session.post("/v1/things/documents", {"document": document, "dry_run": is_dry})
+    response = session.call(ItemsFeature.take_in, document, dry_run=is_dry)
     if not response["things"] and not response["known"]:
         reasons = [rejection["reason"] for rejection in response["refused"]]
         if response["gone"]:
@@ -199,7 +196,7 @@ def take_in_document(session: Session, path: Path, document: Any, *, is_dry: boo
     session.out(response, lambda: _import_lines(session, response, is_dry=is_dry))
 
 
-def _import_lines(session: Session, response: dict[str, Any], *, is_dry: bool) -> list[str]:
+def _import_lines(session: Session, response: DocumentImportJson, *, is_dry: bool) -> list[str]:
     new_items, known = response["things"], response["known"]
     lines = [
         _("Nothing is kept yet. The same without --dry-run keeps it.")
@@ -212,7 +209,9 @@ def _import_lines(session: Session, response: dict[str, Any], *, is_dry: bool) -
     ]
     for item in new_items:
         summary = ", ".join(filter(None, (name_of(item), much_of(item))))
-        lines.append(f"  {summary}" if is_dry else f"  {formatting.short(item['id'])}  {summary}")
+        lines.append(
+            f"  {formatting.short(item['id'])}  {summary}" if item["id"] else f"  {summary}"
+        )
     if response["signature"]:
         lines.append(click.style(response["signature"], bold=response["is_broken"]))
     if known:
@@ -236,16 +235,16 @@ def _import_lines(session: Session, response: dict[str, Any], *, is_dry: bool) -
 
 # `thing label`: create a QR label for an item and choose the details that scanning it reveals.
 
-_SHAREABLE_DETAILS: Final = (
-    "name",
-    "best-before",
-    "repairs",
-    "recalls",
-    "battery",
-    "give-back",
-    "offer",
-)
-"""Details that a label can reveal. The API uses the same names with underscores for dashes."""
+_SHAREABLE_DETAILS: Final[dict[str, ScannedPart]] = {
+    "name": "name",
+    "best-before": "best_before",
+    "repairs": "repairs",
+    "recalls": "recalls",
+    "battery": "battery",
+    "give-back": "give_back",
+    "offer": "offer",
+}
+"""Maps each value of `--show` to the API's name for the detail that a label reveals."""
 _NOTHING: Final = "nothing"
 
 
@@ -288,13 +287,13 @@ def thing_label(
     check_picture(picture, session.line("thing label bike --save bike.svg"))
     shown = _parse_show_option(parts)
     item_id = which(session, "owned", thing)
-    label = session.get(f"/v1/things/{item_id}/label", host=host)
+    label = session.call(ItemsFeature.label, item_id, host)
     if shown is not None or found is not None:
         visible = list(label["shown"]) if shown is None else shown
-        notes: dict[str, Any] = {"scan_shows": visible}
+        notes: ItemNotesJson = {"scan_shows": visible}
         if found is not None:
             notes |= {"give_back": found, "scan_shows": [*visible, *_give_back_if_missing(visible)]}
-        session.post(f"/v1/things/{item_id}/note", {"notes": notes})
+        session.call(ItemsFeature.note, item_id, notes)
         label["shown"] = notes["scan_shows"]
     link = clean(label["link"])
     if picture is not None:
@@ -308,7 +307,7 @@ def thing_label(
         segno.make(link, error="m").terminal(compact=True)
 
 
-def _give_back_if_missing(shown: list[str]) -> list[str]:
+def _give_back_if_missing(shown: list[ScannedPart]) -> list[ScannedPart]:
     """Return `["give_back"]` if it is missing from the details that a label scan reveals.
 
     Without it in `shown`, someone who finds the item cannot see the owner's return instructions.
@@ -316,7 +315,7 @@ def _give_back_if_missing(shown: list[str]) -> list[str]:
     return [] if "give_back" in shown else ["give_back"]
 
 
-def _parse_show_option(typed: str | None) -> list[str] | None:
+def _parse_show_option(typed: str | None) -> list[ScannedPart] | None:
     """Parse `--show`, the item details that a label scan reveals, into their API names.
 
     Returns None if the option was not given.
@@ -330,10 +329,10 @@ def _parse_show_option(typed: str | None) -> list[str] | None:
             _("Others cannot be shown “{what}”.", what=unknown[0][:40]),
             _("There are: {names}", names=", ".join((*_SHAREABLE_DETAILS, _NOTHING))),
         )
-    return [part.replace("-", "_") for part in dict.fromkeys(chosen)]
+    return [_SHAREABLE_DETAILS[part] for part in dict.fromkeys(chosen)]
 
 
-def _label_lines(session: Session, label: dict[str, Any]) -> list[str]:
+def _label_lines(session: Session, label: ItemLabelJson) -> list[str]:
     """Return lines that explain where a label's link works and which details others see."""
     reach = (
         _("It works for phones in your home network, while your node runs at this address.")

@@ -6,13 +6,23 @@ This module also matches scanned codes against the inventory, and undoes imports
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 
 from passby.ledger.item_provenance import check, read_history
 from passby.node.features.items.inventory import THINGS_ADDED_MAX, Inventory, OwnThing
-from passby.node.features.items.serialization import thing_json
+from passby.node.features.items.responses import (
+    DecodedCodeJson,
+    DocumentImportJson,
+    ExportedDocumentJson,
+    ExportedLinkJson,
+    ItemJson,
+    NamedItemJson,
+    PreviewedItemJson,
+    UndoneItemImportJson,
+)
+from passby.node.features.items.serialization import item_draft_json, thing_json
 from passby.node.features.items.standards.battery_passport import (
     BatteryReader,
     battery_draft,
@@ -44,7 +54,7 @@ from passby.node.features.items.standards.product_passport import (
     product_passport,
     read_passport,
 )
-from passby.node.parsing.json_value import Json, to_jsonable
+from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.protocol.entry import HASH_BYTES
@@ -74,7 +84,7 @@ class ThingDocuments:
         *,
         signed: bool = False,
         reader: str | None = None,
-    ) -> Json:
+    ) -> ExportedDocumentJson | ExportedLinkJson:
         """Export an item as a document or a link. See `ItemsFeature.export` for the parameters."""
         item = self._things.find(thing)
         match form:
@@ -123,7 +133,7 @@ class ThingDocuments:
             host = f"https://{host}"
         return thing_link(host or HOST, product, item.id, self._node.clock(), local_zone())
 
-    async def take_in(self, document: Any, *, is_dry: bool = False) -> Json:
+    async def take_in(self, document: object, *, is_dry: bool = False) -> DocumentImportJson:
         """Import the items in an EPCIS document, a product passport or a battery passport.
 
         Items that were imported from the same source before are skipped and listed under `known`.
@@ -140,6 +150,7 @@ class ThingDocuments:
             by_source[draft.notes.source].id for draft in drafts if draft.notes.source in by_source
         ]
         new_drafts = self._imports.new(drafts)
+        results: list[ItemJson | PreviewedItemJson]
         if is_dry:
             results = [_draft_json(draft) for draft in new_drafts]
         else:
@@ -156,7 +167,7 @@ class ThingDocuments:
             ],
         }
 
-    async def undo(self, *, is_dry: bool = False) -> Json:
+    async def undo(self, *, is_dry: bool = False) -> UndoneItemImportJson:
         """Undo the last import. Items that have been published or have newer events are kept."""
         result = await self._imports.take_back(is_dry=is_dry)
         return {"erased": len(result.erased), "kept": [_id_and_name(item) for item in result.kept]}
@@ -189,7 +200,7 @@ class ThingDocuments:
             )
         return [draft_of(content.steps), *content.drafts], content.refused, envelope
 
-    def scanned(self, text: str) -> Json:
+    def scanned(self, text: str) -> DecodedCodeJson:
         """Decode a scanned or typed code and return its fields and the ids of matching items."""
         product = read_minted_code(text).product if is_makers_code(text) else None
         code = (
@@ -241,13 +252,11 @@ def _reader(name: str | None) -> BatteryReader:
     return BatteryReader(name)
 
 
-def _draft_json(draft: ThingDraft) -> Json:
-    draft_json = msgspec.to_builtins(draft, builtin_types=(bytes,))
-    fields = {name: to_jsonable(draft_json[name]) for name in ("product", "amount", "notes")}
-    return {"id": None, "whole": draft.amount, **fields}
+def _draft_json(draft: ThingDraft) -> PreviewedItemJson:
+    return {"id": None, "whole": draft.amount, **item_draft_json(draft)}
 
 
-def _id_and_name(thing: OwnThing) -> Json:
+def _id_and_name(thing: OwnThing) -> NamedItemJson:
     return {"id": thing.id.hex(), "name": thing.life.product.name if thing.life.product else None}
 
 

@@ -18,7 +18,17 @@ from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.lot_input import read_words, until_clear
 from passby.node.cli.option_parsers import measure_option
 from passby.node.cli.resolve_names import thing_in, which
+from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.input_vocabulary import FILLING, OF, TOWARDS
+from passby.node.features.items.product_json import ItemNotesJson
+from passby.node.features.items.request_bodies import NewThing
+from passby.node.features.items.responses import (
+    ItemJson,
+    PhotoCodeJson,
+    PhotoCodesJson,
+    ProductCodeJson,
+    ProductFactsJson,
+)
 from passby.node.features.items.standards.item_draft import bought_thing
 from passby.node.features.items.terminal_output import fact_lines, much_of, name_of
 from passby.node.home.shell_quoting import shell_word
@@ -56,7 +66,7 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
     weight, where it lies, what it cost. Nobody else sees any of it, and nothing is put on offer.
     """
     if from_code := _item_from_code(session, " ".join(what).split()):
-        (item,) = session.post("/v1/things", {"things": [from_code]})["things"]
+        (item,) = session.call(ItemsFeature.add, [from_code])["things"]
         session.out(item, lambda: written_lines(session, item))
         return
     parsed = _parse_description(session, what, measure)
@@ -65,13 +75,13 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
     new_items = [
         _new_item(session, parsed, name, measure) for name in _split_item_names(parsed.rest)
     ]
-    items = session.post("/v1/things", {"things": new_items})["things"]
+    items = session.call(ItemsFeature.add, new_items)["things"]
     session.out_each(
         items, lambda: [line for added in items for line in written_lines(session, added)]
     )
 
 
-def _item_from_code(session: Session, words: Sequence[str]) -> dict[str, Any] | None:
+def _item_from_code(session: Session, words: Sequence[str]) -> NewThing | None:
     """Return a new item from a maker's code or GS1 link among the words, or None without one.
 
     The other words become a note if the code is maker-signed, and the item's name otherwise.
@@ -84,8 +94,8 @@ def _item_from_code(session: Session, words: Sequence[str]) -> dict[str, Any] | 
         return None
     rest = " ".join(word for word in words if word != code)
     if is_makers_code(code):
-        return {"code": code, **({"notes": {"text": rest}} if rest else {})}
-    scan = session.get("/v1/code", text=code)
+        return NewThing(code=code, notes={"text": rest} if rest else {})
+    scan = session.call(ItemsFeature.code, code)
     if not rest and not scan["facts"]:
         raise UsageError(
             "It is not known what this is called.",
@@ -94,7 +104,9 @@ def _item_from_code(session: Session, words: Sequence[str]) -> dict[str, Any] | 
                 command=session.line(f"thing add jam {shell_word(code)}"),
             ),
         )
-    return _item_from_scan(scan | {"facts": {"name": rest.strip(" ,")} if rest else scan["facts"]})
+    if rest:
+        scan["facts"] = {"name": rest.strip(" ,")}
+    return _item_from_scan(scan)
 
 
 def _split_item_names(text: str) -> list[str]:
@@ -126,9 +138,7 @@ def _is_amount(part: str) -> bool:
     )
 
 
-def _new_item(
-    session: Session, parsed: ParsedItem, text: str, measure: str | None
-) -> dict[str, Any]:
+def _new_item(session: Session, parsed: ParsedItem, text: str, measure: str | None) -> NewThing:
     """Build the API request body for one new item from its name and the parsed details."""
     from passby.node.parsing.item_description import name_and_notes
     from passby.node.parsing.sentence_to_lot import lot_name
@@ -147,10 +157,10 @@ def _new_item(
         notes["text"] = note_text
     if sentence.price is not None and "paid_minor" not in notes:
         notes |= {"paid_minor": sentence.price.minor, "currency": sentence.price.currency}
-    return {"product": product, "amount": sentence.amount.value, "notes": notes}
+    return NewThing(product, amount=sentence.amount.value, notes=notes)
 
 
-def written_lines(session: Session, thing: dict[str, Any]) -> list[str]:
+def written_lines(session: Session, thing: ItemJson) -> list[str]:
     """Return the lines that confirm a newly added item and suggest follow-up commands."""
     amount_text, short_id = much_of(thing), formatting.short(thing["id"])
     summary = name_of(thing) + (f", {amount_text}" if amount_text else "")
@@ -200,23 +210,28 @@ def _update_item(session: Session, typed: Sequence[str], measure: str | None) ->
     while target.rest and target.rest[0].casefold() in TOWARDS:
         target = target._replace(rest=target.rest[1:])
     if not target.rest:
-        raise UsageError(
-            "What is there to say about it?",
-            session.line(f"thing note {formatting.short(target.id)} {_('it is in the cellar')}"),
-        )
+        raise _nothing_to_note(session, target.id)
     parsed = _parse_description(session, target.rest, measure, is_named=False)
     product, notes = dict(parsed.product), dict(parsed.notes)
     if parsed.name:
         product["name"] = parsed.name
     if parsed.rest.casefold() not in FILLING:
         notes["text"] = parsed.rest
-    response: dict[str, Any] = {}
+    response = None
     if notes:
-        response = session.post(f"/v1/things/{target.id}/note", {"notes": notes})
+        response = session.call(ItemsFeature.note, target.id, notes)
     if product:
-        body = {"kind": "described", "product": product}
-        response = session.post(f"/v1/things/{target.id}/happened", body)
+        response = session.call(ItemsFeature.happened, target.id, "described", product=product)
+    if response is None:
+        raise _nothing_to_note(session, target.id)
     session.out(response, lambda: [name_of(response), *fact_lines(response)])
+
+
+def _nothing_to_note(session: Session, item_id: str) -> UsageError:
+    return UsageError(
+        "What is there to say about it?",
+        session.line(f"thing note {formatting.short(item_id)} {_('it is in the cellar')}"),
+    )
 
 
 def _parse_description(
@@ -246,7 +261,7 @@ def thing_forget(session: Session, *, thing: tuple[str, ...], yes: bool) -> None
     item_id = which(session, "owned", thing)
     name = clean(" ".join(thing))
     if not yes:
-        item = session.get(f"/v1/things/{item_id}")
+        item = session.call(ItemsFeature.get, item_id)
         name = name_of(item)
         question = _("Erase “{name}” with its history, for good?", name=name)
         if not session.can_ask:
@@ -254,7 +269,7 @@ def thing_forget(session: Session, *, thing: tuple[str, ...], yes: bool) -> None
                 question, session.line(f"thing forget {formatting.short(item_id)} --yes")
             )
         click.confirm(question, abort=True)
-    response = session.post(f"/v1/things/{item_id}/forget")
+    response = session.call(ItemsFeature.forget, item_id)
     session.out(response, lambda: [_("“{name}” is forgotten here.", name=name)])
 
 
@@ -267,7 +282,7 @@ def thing_keep(session: Session, *, trade: tuple[str, ...]) -> None:
     """Write down what you got in a trade, with its price and day."""
     trade_json = session.get(f"/v1/trades/{which(session, 'kept', trade)}")
     source = f"trade {trade_json['id']}"
-    items = session.get("/v1/things", gone=1)["things"]
+    items = session.call(ItemsFeature.every, gone=True)["things"]
     # An item that came with a history is added automatically.
     is_in_inventory = bool(trade_json["keep"] and trade_json["keep"]["thing"])
     if is_in_inventory or any(item["notes"].get("source") == source for item in items):
@@ -277,18 +292,18 @@ def thing_keep(session: Session, *, trade: tuple[str, ...]) -> None:
     ]
     if trade_json["role"] != "taker" or not new_items:
         raise RefusedError("Nothing has come to you by this trade.", session.line("trade list"))
-    response = session.post("/v1/things", {"things": new_items})
+    response = session.call(ItemsFeature.add, new_items)
     session.out(
         response,
         lambda: [line for item in response["things"] for line in written_lines(session, item)],
     )
 
 
-def _item_from_leg(session: Session, trade: dict[str, Any], leg: dict[str, Any]) -> dict[str, Any]:
+def _item_from_leg(session: Session, trade: dict[str, Any], leg: dict[str, Any]) -> NewThing:
     lot: dict[str, Any] = {}
     with suppress(LocalError):  # The offer may have ended and no longer be stored.
         lot = session.get(f"/v1/lots/{leg['first']}")
-    return bought_thing(trade, leg, lot)
+    return NewThing(**bought_thing(trade, leg, lot))
 
 
 # `thing scan`: decode a barcode from a photo or from typed digits.
@@ -322,12 +337,14 @@ def thing_scan(session: Session, *, code: tuple[str, ...], keep: bool) -> None:
             photo = path.read_bytes()
         except OSError as error:
             raise unreadable(path, error) from error
-        query = {"photo": int(keep)}
-        scans = session.client.call("POST", "/v1/code", body=photo, query=query)["codes"]
+        in_photo: PhotoCodesJson = session.client.call(
+            "POST", "/v1/code", body=photo, query={"photo": keep}
+        )
+        scans = in_photo["codes"]
     else:
-        scans = [{"text": typed, **session.get("/v1/code", text=typed, photo=int(keep))}]
+        scans = [{"text": typed, **session.call(ItemsFeature.code, typed, photo=keep)}]
     for scan in scans if name else ():
-        scan["facts"] = {**(scan["facts"] or {}), "name": name}
+        scan["facts"] = scan["facts"] | {"name": name} if scan["facts"] else {"name": name}
     added = _add_scanned(session, scans) if keep else []
     session.out(
         {"codes": scans, "things": added} if keep else {"codes": scans},
@@ -335,7 +352,7 @@ def thing_scan(session: Session, *, code: tuple[str, ...], keep: bool) -> None:
     )
 
 
-def _add_scanned(session: Session, scans: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def _add_scanned(session: Session, scans: list[PhotoCodeJson]) -> list[ItemJson]:
     """Add the scanned products whose names are known to the inventory and return the items.
 
     Raises:
@@ -351,23 +368,20 @@ def _add_scanned(session: Session, scans: list[dict[str, Any]]) -> list[dict[str
             ),
         )
     new_items = [
-        {"code": scan["text"]} if scan["name"] else _item_from_scan(scan) for scan in named_scans
+        NewThing(code=scan["text"]) if scan["name"] else _item_from_scan(scan)
+        for scan in named_scans
     ]
-    items: list[dict[str, Any]] = session.post("/v1/things", {"things": new_items})["things"]
-    return items
+    return session.call(ItemsFeature.add, new_items)["things"]
 
 
-def _item_from_scan(scan: dict[str, Any]) -> dict[str, Any]:
+def _item_from_scan(scan: ProductCodeJson) -> NewThing:
     """Build the API request body for a new item from a scanned code that is not maker-signed."""
-    amount = scan["amount"] or scan["facts"].get("amount") or 1
-    return {
-        "product": _product_from_scan(scan),
-        "amount": amount,
-        "notes": _notes_from_facts(scan["facts"]),
-    }
+    facts = scan["facts"] or {}
+    amount = scan["amount"] or facts.get("amount") or 1
+    return NewThing(_product_from_scan(scan, facts), amount=amount, notes=_notes_from_facts(facts))
 
 
-def _notes_from_facts(facts: dict[str, Any]) -> dict[str, Any]:
+def _notes_from_facts(facts: ProductFactsJson) -> ItemNotesJson:
     """Return item notes with a product's tags and photo, and credit to Open Food Facts."""
     photo = [facts["photo"]] if "photo" in facts else []
     # If the name is the only fact, it came from the user and needs no credit.
@@ -380,9 +394,10 @@ def _notes_from_facts(facts: dict[str, Any]) -> dict[str, Any]:
 _PHOTO_CREDIT: Final = "Open Food Facts, CC BY-SA 3.0"
 
 
-def _product_from_scan(scan: dict[str, Any]) -> dict[str, Any]:
-    facts = scan["facts"]
-    fields = {name: scan[name] for name in ("gtin", "batch", "serial", "made_ms", "best_before_ms")}
+def _product_from_scan(scan: ProductCodeJson, facts: ProductFactsJson) -> dict[str, object]:
+    fields = {
+        name: scan.get(name) for name in ("gtin", "batch", "serial", "made_ms", "best_before_ms")
+    }
     return {
         **{name: value for name, value in fields.items() if value is not None},
         "name": facts["name"],
@@ -392,7 +407,7 @@ def _product_from_scan(scan: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-def _scan_lines(scan: dict[str, Any], *, is_kept: bool) -> list[str]:
+def _scan_lines(scan: PhotoCodeJson, *, is_kept: bool) -> list[str]:
     facts = scan["facts"] or {}
     unit, amount = scan["unit"] or facts.get("unit"), scan["amount"] or facts.get("amount")
     best_before_ms = scan["best_before_ms"]

@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from fractions import Fraction
-from typing import Any, Final
+from typing import Final, TypedDict
 
 import click
 
@@ -20,6 +20,7 @@ from passby.node.cli.framework import Command, F, Session, command
 from passby.node.cli.lots import close_if_sure
 from passby.node.cli.option_parsers import amount_option, in_unit, measure_of
 from passby.node.cli.resolve_names import NamedThing, is_named, thing_in, which
+from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.input_vocabulary import (
     ALL,
     BEFORE_HALF,
@@ -32,6 +33,7 @@ from passby.node.features.items.input_vocabulary import (
     THOUSANDTHS,
     YESTERDAY,
 )
+from passby.node.features.items.responses import ItemStateJson, ItemWithHistoryJson, UserEventKind
 from passby.node.features.items.terminal_output import (
     event_words,
     history_lines,
@@ -49,6 +51,17 @@ _PRICE_PREPOSITIONS: Final = frozenset({"for", "für", "voor", "pour", "por"})
 """The word "for" in five languages, which introduces a price."""
 _AMOUNT_WORDS_MAX: Final = 5
 """Maximum number of words in an amount, as in "two and a half litres"."""
+
+
+class EventFields(TypedDict, total=False):
+    """The arguments of `ItemsFeature.happened` that describe an event, apart from its kind."""
+
+    amount: int
+    at_ms: int
+    text: str
+    what: str
+    value: int
+    unit: str
 
 
 def _event_command(name: str, *examples: str) -> Callable[[F], Command]:
@@ -103,13 +116,13 @@ def _parse_past_date(text: str) -> int:
     return start_ms
 
 
-def _record_event(session: Session, thing: str, body: dict[str, Any]) -> None:
+def _record_event(session: Session, thing: str, kind: UserEventKind, fields: EventFields) -> None:
     """Record an event through the API and print the item's new state."""
-    response = session.post(f"/v1/things/{thing}/happened", body)
+    response = session.call(ItemsFeature.happened, thing, kind, **fields)
     session.out(response, lambda: _confirmation_lines(session, response))
 
 
-def _confirmation_lines(session: Session, item: dict[str, Any]) -> list[str]:
+def _confirmation_lines(session: Session, item: ItemWithHistoryJson) -> list[str]:
     # Events are listed in the order of recording, so the new one is last even if it is backdated.
     event_text = event_words(item["events"][-1], unit_of(item))
     short_id = formatting.short(item["id"])
@@ -126,10 +139,10 @@ def _confirmation_lines(session: Session, item: dict[str, Any]) -> list[str]:
     ]
 
 
-def _event_body(words: Sequence[str], **more: Any) -> dict[str, Any]:
-    """Return the keyword arguments as a request body, with any leftover words as `text`."""
+def _with_text(words: Sequence[str], fields: EventFields) -> EventFields:
+    """Return an event's fields, with any leftover words as `text`."""
     text = " ".join(words).strip(" ,;:")
-    return {**more, **({"text": text} if text else {})}
+    return {**fields, "text": text} if text else fields
 
 
 # --- amounts -------------------------------------------------------------------------------
@@ -146,7 +159,7 @@ def half_first(words: Sequence[str]) -> tuple[bool, list[str]]:
     return True, list(rest[1:] if rest[:1] and rest[0].casefold() in OF else rest)
 
 
-def half_of(session: Session, thing: dict[str, Any]) -> int:
+def half_of(session: Session, thing: ItemStateJson) -> int:
     """Return half of an item's quantity, rounded down.
 
     Raises:
@@ -157,7 +170,7 @@ def half_of(session: Session, thing: dict[str, Any]) -> int:
             _("There is only one {name}.", name=name_of(thing)),
             session.line(f"thing show {formatting.short(thing['id'])}"),
         )
-    return int(thing["amount"] // 2)
+    return thing["amount"] // 2
 
 
 def split_leading_amount(session: Session, typed: Sequence[str]) -> tuple[str | None, list[str]]:
@@ -214,7 +227,7 @@ def _parse_item_and_amount(
         rest = rest[1:]
     if amount_text is None and rest:
         if (word := rest[0].casefold().strip(",")) in ALL | EMPTY:
-            item = session.get(f"/v1/things/{target.id}")
+            item = session.call(ItemsFeature.get, target.id)
             # An empty battery still exists, but an empty bottle of oil is used up.
             still_exists = word in EMPTY and unit_of(item) == "H87"
             return target, 0 if still_exists else item["amount"], rest if still_exists else rest[1:]
@@ -223,10 +236,10 @@ def _parse_item_and_amount(
         elif not is_half:
             is_half, rest = half_first(rest)
     if is_half:
-        return target, half_of(session, session.get(f"/v1/things/{target.id}")), rest
+        return target, half_of(session, session.call(ItemsFeature.get, target.id)), rest
     if amount_text is None:
         return target, 0, rest
-    item = session.get(f"/v1/things/{target.id}")
+    item = session.call(ItemsFeature.get, target.id)
     amount = in_unit(amount_option(session, amount_text, None), unit_of(item))
     if amount > item["amount"]:
         left = formatting.amount(item["amount"], unit_of(item))
@@ -241,17 +254,17 @@ def _parse_item_and_amount(
 
 
 @_event_command("open", "passby thing open brake fluid", "passby thing open jam --when yesterday")
-def thing_open(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_open(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note that you have opened something.
 
     It may keep less long from then on.
     """
     target = thing_in(session, "owned", typed)
-    _record_event(session, target.id, _event_body(target.rest, kind="opened", **more))
+    _record_event(session, target.id, "opened", _with_text(target.rest, more))
 
 
 @_event_command("use", "passby thing use oil 200 ml", "passby thing use oil all")
-def thing_use(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_use(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note how much of something you have used.
 
     `all` means that nothing is left. You can also say how much is left: jam 2 left.
@@ -264,31 +277,31 @@ def thing_use(session: Session, typed: Sequence[str], more: dict[str, Any]) -> N
         return
     target, amount, rest = _parse_item_and_amount(session, typed)
     if amount and len(rest) == 1 and rest[0].casefold() in LEFT:
-        available = session.get(f"/v1/things/{target.id}")["amount"]
+        available = session.call(ItemsFeature.get, target.id)["amount"]
         if amount == available:
             show_thing(session, target.id)  # Nothing was used, so there is no event.
             return
         amount, rest = available - amount, []
-    _record_event(session, target.id, _event_body(rest, kind="used", amount=amount, **more))
+    _record_event(session, target.id, "used", _with_text(rest, {**more, "amount": amount}))
 
 
 @_event_command("mend", "passby thing mend bike new chain, by Farid")
-def thing_mend(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_mend(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note what was repaired, and who did it."""
     target = thing_in(session, "owned", typed)
-    _record_event(session, target.id, _event_body(target.rest, kind="repaired", **more))
+    _record_event(session, target.id, "repaired", _with_text(target.rest, more))
 
 
 @_event_command(
     "measure", "passby thing measure battery charge 80 %", "passby thing measure car 84000 km"
 )
-def thing_measure(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_measure(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note what you have measured.
 
     Say what it is, the number and its unit: charge 80 %.
     """
     target = thing_in(session, "owned", typed)
-    _record_event(session, target.id, {"kind": "measured", **measured(target.rest), **more})
+    _record_event(session, target.id, "measured", measured(target.rest) | more)
 
 
 _SPACED_NUMBER: Final = re.compile(r"(?<!\S)\d{1,3}(?:\s\d{3})+(?!\d)")
@@ -297,7 +310,7 @@ _NUMBER_AND_UNIT: Final = re.compile(r"(\d[\d.,'’]*)([^\d.,'’].*)")
 _DISTANCE_UNIT: Final = re.compile(r"km|kilomet\w+|mi|miles?|meilen?")
 
 
-def measured(words: Sequence[str]) -> dict[str, Any]:
+def measured(words: Sequence[str]) -> EventFields:
     """Parse a measurement such as "charge 80 %" into the event fields `what`, `value`, `unit`.
 
     Values must be integers, so a decimal is converted to a unit a thousand times smaller if there
@@ -321,11 +334,12 @@ def measured(words: Sequence[str]) -> dict[str, Any]:
         value, unit = round(number * 1000), THOUSANDTHS[unit.casefold()]
     if value is None:
         return {"text": " ".join(tokens)}
-    return {
-        "value": value,
-        **({"what": quantity_name} if quantity_name else {}),
-        **({"unit": unit} if unit else {}),
-    }
+    fields: EventFields = {"value": value}
+    if quantity_name:
+        fields["what"] = quantity_name
+    if unit:
+        fields["unit"] = unit
+    return fields
 
 
 def _reading(digits: str, unit: str) -> Fraction | None:
@@ -345,20 +359,22 @@ def _split_number_and_unit(word: str) -> list[str]:
 
 
 @_event_command("put", "passby thing put new battery in car", "passby thing put car new battery")
-def thing_put(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_put(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note that a part was put in."""
-    _record_part_change(session, typed, {"kind": "part_in", **more})
+    _record_part_change(session, typed, "part_in", more)
 
 
 @_event_command(
     "take", "passby thing take old battery out of car", "passby thing take car old battery"
 )
-def thing_take(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_take(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note that a part was taken out."""
-    _record_part_change(session, typed, {"kind": "part_out", **more})
+    _record_part_change(session, typed, "part_out", more)
 
 
-def _record_part_change(session: Session, typed: Sequence[str], body: dict[str, Any]) -> None:
+def _record_part_change(
+    session: Session, typed: Sequence[str], kind: UserEventKind, more: EventFields
+) -> None:
     """Record that a component was fitted to or removed from an item.
 
     The typed words name both, as in "battery in car" or "car battery".
@@ -371,7 +387,7 @@ def _record_part_change(session: Session, typed: Sequence[str], body: dict[str, 
         item_id, part = target.id, target.rest
     if not part:
         raise UsageError("Which part?", session.line("thing put new battery in car"))
-    _record_event(session, item_id, {**body, "what": " ".join(part)})
+    _record_event(session, item_id, kind, {**more, "what": " ".join(part)})
 
 
 def _split_at_connector(typed: Sequence[str]) -> tuple[list[str], list[str]]:
@@ -387,52 +403,52 @@ def _split_at_connector(typed: Sequence[str]) -> tuple[list[str], list[str]]:
 
 
 @_event_command("lose", "passby thing lose umbrella")
-def thing_lose(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_lose(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note that something is lost or stolen."""
     target = thing_in(session, "owned", typed)
-    _record_event(session, target.id, _event_body(target.rest, kind="lost", **more))
+    _record_event(session, target.id, "lost", _with_text(target.rest, more))
 
 
 @_event_command("find", "passby thing find umbrella")
-def thing_find(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_find(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note that something lost is here again.
 
     What is not lost is looked for, and shown with where it lies.
     """
-    if not any(item["is_lost"] for item in session.get("/v1/things")["things"]):
+    if not any(item["is_lost"] for item in session.call(ItemsFeature.every)["things"]):
         show_found(session, typed)
         return
     target = thing_in(session, "missing", typed)
-    if not session.get(f"/v1/things/{target.id}")["is_lost"]:
+    if not session.call(ItemsFeature.get, target.id)["is_lost"]:
         show_thing(session, target.id)
         return
-    _record_event(session, target.id, _event_body(target.rest, kind="found", **more))
+    _record_event(session, target.id, "found", _with_text(target.rest, more))
 
 
 @_event_command("recycle", "passby thing recycle old radio at the recycling yard")
-def thing_recycle(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_recycle(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note that something was recycled.
 
     All of it, unless you say how much.
     """
     target, amount, rest = _parse_item_and_amount(session, typed)
-    _record_event(session, target.id, _event_body(rest, kind="recycled", amount=amount, **more))
+    _record_event(session, target.id, "recycled", _with_text(rest, {**more, "amount": amount}))
 
 
 @_event_command(
     "throw-away", "passby thing throw-away milk 200 ml", "passby thing throw-away old radio"
 )
-def thing_throw_away(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_throw_away(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note that something is broken or went to waste.
 
     All of it, unless you say how much.
     """
     target, amount, rest = _parse_item_and_amount(session, typed)
-    _record_event(session, target.id, _event_body(rest, kind="wasted", amount=amount, **more))
+    _record_event(session, target.id, "wasted", _with_text(rest, {**more, "amount": amount}))
 
 
 @_event_command("sold", "passby thing sold bike 40 euro", "passby thing sold 2 chairs for 15 euro")
-def thing_sold(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
+def thing_sold(session: Session, typed: Sequence[str], more: EventFields) -> None:
     """Note what you sold or gave away without passby.
 
     All of it, unless you say how much. You can also say: passby thing gave lamp to my sister
@@ -440,7 +456,7 @@ def thing_sold(session: Session, typed: Sequence[str], more: dict[str, Any]) -> 
     words, price = _split_price(" ".join(typed).split())
     target, amount, rest = _parse_item_and_amount(session, words)
     _record_event(
-        session, target.id, _event_body([*rest, *price], kind="handed_on", amount=amount, **more)
+        session, target.id, "handed_on", _with_text([*rest, *price], {**more, "amount": amount})
     )
 
 
@@ -472,7 +488,7 @@ def _split_price(words: list[str]) -> tuple[list[str], list[str]]:
 @click.argument("thing", nargs=-1)
 def thing_undo(session: Session, *, thing: tuple[str, ...]) -> None:
     """Take back what you noted last, unless others have seen it."""
-    response = session.post(f"/v1/things/{which(session, 'owned', thing)}/take-back")
+    response = session.call(ItemsFeature.take_back, which(session, "owned", thing))
     session.out(response, lambda: [name_of(response), *history_lines(response)])
 
 
@@ -483,7 +499,7 @@ def thing_split(session: Session, *, thing: tuple[str, ...]) -> None:
     target, amount, __ = _parse_item_and_amount(session, thing)
     if not amount:
         raise UsageError("How much of it?", session.line("thing split oil 200 ml"))
-    new_item = session.post(f"/v1/things/{target.id}/split", {"amount": amount})
+    new_item = session.call(ItemsFeature.split, target.id, amount)
     session.out(
         new_item,
         lambda: [
@@ -512,7 +528,7 @@ def thing_merge(session: Session, *, things: tuple[str, ...]) -> None:
         which(session, "owned", source_words),
         which(session, "owned", target_words),
     )
-    response = session.post(f"/v1/things/{target_id}/merge", {"other": source_id})
+    response = session.call(ItemsFeature.merge, target_id, source_id)
     session.out(
         response,
         lambda: [_("{name}: {much} now.", name=name_of(response), much=much_of(response))],

@@ -9,7 +9,10 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean, command
 from passby.node.cli.resolve_names import which
+from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.item_fields import recalls_only
 from passby.node.features.items.provenance_text import offer_text
+from passby.node.features.items.responses import ItemJson
 from passby.node.features.items.terminal_output import name_of, unit_of
 from passby.node.features.items.view_commands import check_free, confirm_warnings, offers_of
 from passby.protocol.errors import RefusedError, UsageError
@@ -29,7 +32,7 @@ def thing_link(
     session: Session, *, thing: tuple[str, ...], offer: str | None, anyway: bool, yes: bool
 ) -> None:
     """Add an item's history to an existing offer."""
-    item = session.get(f"/v1/things/{which(session, 'owned', thing)}")
+    item = session.call(ItemsFeature.get, which(session, "owned", thing))
     lot_id = which(session, "offer", offer) if offer else _plain_offer_id(session, item)
     lot = session.get(f"/v1/lots/{lot_id}")
     if lot["thing"]:
@@ -39,19 +42,19 @@ def thing_link(
     if not lot["lent_s"]:
         check_free(session, item, lot["remaining"])
     question = _("Offer it all the same? The offer says so.")
-    confirm_warnings(session, {"recalls": item["recalls"]}, question, anyway=anyway)
+    confirm_warnings(session, recalls_only(item["recalls"]), question, anyway=anyway)
     if session.can_ask and not yes:
         fields = [(_("item"), name_of(item)), (_("listing"), clean(lot["name"] or "?"))]
         click.echo("\n".join(formatting.facts(fields)))
         agree(_("Publish this item's history with the offer?"))
-    entry = session.post(f"/v1/things/{item['id']}/publish")["entry"]
+    entry = session.call(ItemsFeature.publish, item["id"])["entry"]
     changes = {"thing": entry, "text": offer_text(item, lot["text"])}
     response = session.post(f"/v1/lots/{lot['id']}/edit", {"changes": changes})
     done = _("The offer now shows the history of {name}.", name=name_of(item))
     session.out(response, lambda: [done])
 
 
-def _plain_offer_id(session: Session, item: dict[str, Any]) -> str:
+def _plain_offer_id(session: Session, item: ItemJson) -> str:
     """Return the id of the only offer that has the item's name and no history."""
     offers = _plain_offers(session, item)
     if len(offers) != 1:
@@ -62,7 +65,7 @@ def _plain_offer_id(session: Session, item: dict[str, Any]) -> str:
     return str(offers[0]["id"])
 
 
-def _plain_offers(session: Session, item: dict[str, Any]) -> list[dict[str, Any]]:
+def _plain_offers(session: Session, item: ItemJson) -> list[dict[str, Any]]:
     lots = session.get("/v1/book", own=1, side="offer", limit=_OFFERS_MAX)["lots"]
     return [
         lot
@@ -71,7 +74,7 @@ def _plain_offers(session: Session, item: dict[str, Any]) -> list[dict[str, Any]
     ]
 
 
-def _link_line(item: dict[str, Any], lot: dict[str, Any]) -> str:
+def _link_line(item: ItemJson, lot: dict[str, Any]) -> str:
     return f"thing link {formatting.short(item['id'])} --offer {formatting.short(lot['id'])}"
 
 
@@ -82,7 +85,7 @@ def suggest_link(session: Session, lot: dict[str, Any]) -> None:
     """
     if session.as_json:
         return
-    for item in session.get("/v1/things")["things"]:
+    for item in session.call(ItemsFeature.every)["things"]:
         if item["amount"] and _is_same_name(lot, item) and not offers_of(session, item, lent=True):
             session.note(
                 _(
@@ -93,7 +96,7 @@ def suggest_link(session: Session, lot: dict[str, Any]) -> None:
             )
 
 
-def check_not_listed(session: Session, item: dict[str, Any]) -> None:
+def check_not_listed(session: Session, item: ItemJson) -> None:
     """Raise `RefusedError` if a plain offer of the same name already sells all of `item`."""
     for lot in _plain_offers(session, item):
         if not lot["lent_s"] and lot["remaining"] == item["amount"]:
@@ -106,5 +109,5 @@ def check_not_listed(session: Session, item: dict[str, Any]) -> None:
             )
 
 
-def _is_same_name(lot: dict[str, Any], item: dict[str, Any]) -> bool:
+def _is_same_name(lot: dict[str, Any], item: ItemJson) -> bool:
     return folded(lot["name"] or "") == folded(name_of(item))

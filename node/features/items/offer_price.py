@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
+from passby.node.features.items.item_fields import product_or_blank
+from passby.node.features.items.responses import ItemJson
 from passby.node.features.items.timeline import unit_of
 from passby.node.market.expiry_price import original_share
 
@@ -13,7 +15,7 @@ if TYPE_CHECKING:
 
 
 async def item_suggestion(
-    visit: RequestContext, item: dict[str, Any], amount: int, original_price: str = ""
+    visit: RequestContext, item: ItemJson, amount: int, original_price: str = ""
 ) -> SuggestedPrice | None:
     """Suggest a price for `amount` of an item, or return None if it has no future best-before date.
 
@@ -35,7 +37,7 @@ async def item_suggestion(
     currency = notes.get("currency") or visit.node.config().currency
     if typed := read_original_price(original_price, TypedAmount(item["amount"], unit), currency):
         original_minor, currency = original_share(typed[0], amount, item["amount"]), typed[1]
-    name = (item["product"] or {}).get("name") or "-"
+    name = product_or_blank(item["product"]).get("name") or "-"
     return await visit.node.pricing.suggested(
         SuggestPriceBody(name, item["best_before_ms"], unit, amount, original_minor, currency)
     )

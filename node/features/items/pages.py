@@ -21,7 +21,9 @@ from passby.node.api.service import Service
 from passby.node.features.items import add_page, detail_page, year_summary_page
 from passby.node.features.items.add_page import got_thing
 from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.item_fields import product_or_blank
 from passby.node.features.items.provenance_text import recall_words
+from passby.node.features.items.responses import ItemJson, SharedDetailsJson, SharedRepairJson
 from passby.node.features.items.standards.battery_passport import battery_words
 from passby.node.features.items.standards.digital_link import WebLink, linkset
 from passby.node.features.items.standards.gs1_keys import HOST
@@ -88,7 +90,7 @@ async def label(visit: RequestContext) -> Response:
     with suppress(LocalError):  # The page explains that an address is missing.
         label_info = await visit.node.feature(ItemsFeature).label(item["id"], host=host or None)
     notes, form = item["notes"], visit.form
-    has_battery = "battery" in (item["product"] or {})
+    has_battery = "battery" in product_or_blank(item["product"])
     chosen = {part for part in _parts() if f"show-{part}" in form}
     return await visit.page(
         "label",
@@ -187,7 +189,7 @@ class ScannedPages:
         text = self._templates.get_template("scanned_nothing.html").render(message=message)
         return HTMLResponse(text, status, _HEADERS)
 
-    async def _item_page(self, shown: Json) -> Response:
+    async def _item_page(self, shown: SharedDetailsJson) -> Response:
         now_ms, zone = time.time_ns() // 1_000_000, local_zone()
         description = shown.get("name") or {}
         best_before_ms = shown.get("best_before")
@@ -200,7 +202,7 @@ class ScannedPages:
         text = self._templates.get_template("scanned.html").render(
             name=description.get("name") or _("This has an owner"),
             picture=picture_of(looks_of(description, ())) if description else "",
-            maker=" ".join(part for part in map(description.get, ("brand", "model")) if part),
+            maker=" ".join(filter(None, (description.get("brand"), description.get("model")))),
             good=good_until(best_before_ms, now_ms, zone) if best_before_ms else "",
             repairs=[
                 _repair_row(event, formatting.ago(event["at_ms"], now_ms, zone))
@@ -216,18 +218,18 @@ class ScannedPages:
         return HTMLResponse(text, 200, _HEADERS)
 
 
-def _repair_row(event: dict[str, Any], when: str) -> dict[str, str]:
+def _repair_row(event: SharedRepairJson, when: str) -> dict[str, str]:
     details = event["said"] or {}
     titles = {
         "repaired": _("Mended"),
         "part_in": _("New part"),
         "part_out": _("Part taken out"),
     }
-    text = ", ".join(part for part in map(details.get, ("what", "text")) if part)
+    text = ", ".join(filter(None, (details.get("what"), details.get("text"))))
     return {"title": titles[event["kind"]], "told": text, "when": when}
 
 
-def _links(anchor: str, shown: Json) -> Json:
+def _links(anchor: str, shown: SharedDetailsJson) -> Json:
     """Return a GS1 linkset for an item's public page and its sections, the page itself first."""
     name = (shown.get("name") or {}).get("name", "")
     links = [WebLink("pip", anchor, name or _("This has an owner"), "text/html")]
@@ -286,24 +288,24 @@ async def _inventory_slot(visit: RequestContext) -> Markup:
     )
 
 
-def _room(item: dict[str, Any]) -> str:
+def _room(item: ItemJson) -> str:
     """Return the broadest part of an item's storage location, capitalised, or "" for none."""
-    room: str = next(iter(item["notes"].get("place", ())), "")
+    room = next(iter(item["notes"].get("place", ())), "")
     return room[:1].upper() + room[1:]
 
 
-def _best_before_ms(thing: dict[str, Any]) -> int:
-    return int(thing["best_before_ms"])
+def _best_before_ms(thing: ItemJson) -> int:
+    return thing["best_before_ms"] or 0
 
 
-def _matches_search(item: dict[str, Any], query: str, room: str) -> bool:
+def _matches_search(item: ItemJson, query: str, room: str) -> bool:
     """Return whether an item matches the room filter and contains every word of the search.
 
     The name, brand, model, serial number, GTIN, location, tags and notes are searched.
     """
-    product, notes = item["product"] or {}, item["notes"]
+    product, notes = product_or_blank(item["product"]), item["notes"]
     fields = (
-        *(product.get(name) or "" for name in ("name", "brand", "model", "serial", "gtin")),
+        *(str(product.get(name) or "") for name in ("name", "brand", "model", "serial", "gtin")),
         *notes.get("place", ()),
         *notes.get("tags", ()),
         notes.get("text", ""),
@@ -338,7 +340,7 @@ async def _expiring_slot(visit: RequestContext) -> list[SoonRow]:
     ]
     rows = []
     for item in items:
-        if (best_before_ms := item["best_before_ms"]) > visit.now_ms:
+        if (best_before_ms := _best_before_ms(item)) > visit.now_ms:
             view = kept_thing(item, visit.now_ms, visit.zone)
             rows.append(SoonRow(best_before_ms, view.name, view.ends, view.path, view.picture))
     return rows
@@ -409,7 +411,7 @@ async def _first_barcode(node: Service, photo: AsyncIterable[bytes]) -> str:
         raise UsageError(
             _("No bar code can be seen in this photo."), _("Go nearer, or type its digits.")
         )
-    return str(codes[0]["text"])
+    return codes[0]["text"]
 
 
 BARCODE_READER: Final = _first_barcode

@@ -11,8 +11,13 @@ import trio
 from passby.node.api.route_registration import whole_body
 from passby.node.features.items.document_import_export import ThingDocuments
 from passby.node.features.items.open_food_facts import FoodFacts
+from passby.node.features.items.responses import (
+    PhotoCodeJson,
+    PhotoCodesJson,
+    ProductCodeJson,
+    ProductFactsJson,
+)
 from passby.node.home.config import Config
-from passby.node.parsing.json_value import Json
 from passby.node.pictures.peer_transfer import Pictures, run_image_subprocess
 from passby.node.pictures.refusals import too_many_bytes
 from passby.node.pictures.sandbox import PHOTO_MAX, SHRUNK_AT_ONCE
@@ -35,7 +40,7 @@ class ProductCodes:
         self._config = config
         self._reader = CodeReader()
 
-    async def said(self, text: str, *, with_photo: bool = False) -> Json:
+    async def said(self, text: str, *, with_photo: bool = False) -> ProductCodeJson:
         """Decode a barcode's text and return its fields, with product data under `facts`.
 
         `facts` is None if the `food_facts` setting is off or the lookup finds nothing. `with_photo`
@@ -47,14 +52,16 @@ class ProductCodes:
             facts = await self._facts.about(scan["gtin"], config.language)
         if facts is None:
             return {**scan, "facts": None}
-        facts_json = msgspec.to_builtins(facts)
+        facts_json = msgspec.convert(msgspec.to_builtins(facts), ProductFactsJson)
         photo = await self._facts.photo(facts) if with_photo else None
         if photo is not None:
             with suppress(UsageError):
                 facts_json["photo"] = (await self._pictures.add(photo)).hex()
         return {**scan, "facts": facts_json}
 
-    async def in_photo(self, photo: AsyncIterable[bytes], *, with_photo: bool = False) -> Json:
+    async def in_photo(
+        self, photo: AsyncIterable[bytes], *, with_photo: bool = False
+    ) -> PhotoCodesJson:
         """Decode all barcodes in a photo and return their contents, the most central first.
 
         Codes that are not product codes are skipped.
@@ -63,7 +70,8 @@ class ProductCodes:
             UsageError: the photo is unreadable or contains no product code.
         """
         texts = await self._reader.codes(await whole_body(photo, PHOTO_MAX, too_many_bytes))
-        codes, first_error = [], None
+        codes: list[PhotoCodeJson] = []
+        first_error = None
         for text in texts:
             try:
                 codes.append({"text": text, **await self.said(text, with_photo=with_photo)})

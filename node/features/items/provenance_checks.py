@@ -35,9 +35,16 @@ from passby.ledger.open_lots import said_in
 from passby.node.features.items.history_exchange import HistoryExchange
 from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.provenance_text import cautions, recall_words
+from passby.node.features.items.responses import (
+    AssessmentJson,
+    ItemRecallJson,
+    OfferedItemJson,
+    OfferHistoryJson,
+    ProvenanceJson,
+    RivalOfferJson,
+)
 from passby.node.features.items.serialization import history_json
 from passby.node.market.listing_edit_entries import thing_named
-from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
@@ -127,7 +134,7 @@ class ProvenanceChecker:
             return _("offered twice")
         return _("possibly recalled") if recalls else None
 
-    async def of_offer(self, offer: Record) -> Json:
+    async def of_offer(self, offer: Record) -> OfferHistoryJson:
         """Fetch and verify the history of an offered item, and return the provenance report.
 
         The result always has `recalls`. If the history is invalid, `fault` gives the reason. If
@@ -148,13 +155,14 @@ class ProvenanceChecker:
         history, checked = result
         claim = claim_of(history, checked)
         await self.holders.catch_up()
-        return {
+        report: OfferedItemJson = {
             **history_json(history, checked),
             **self._assessment(checked.life, history.steps, is_from_maker=claim.is_from_maker),
             "rivals": self._rivals_json(claim, offer.entry.author),
         }
+        return report
 
-    async def of_own(self, thing: OwnThing) -> Json:
+    async def of_own(self, thing: OwnThing) -> ProvenanceJson:
         """Return an inventory item's provenance report, with its recalls and duplicate offers.
 
         The report's level is "maker" if the handovers lead back to the maker, "owners" if the item
@@ -192,17 +200,17 @@ class ProvenanceChecker:
 
     def _assessment(
         self, life: ItemState, steps: Sequence[LifeStep], *, is_from_maker: bool
-    ) -> Json:
+    ) -> AssessmentJson:
         maker = life.product.maker if life.product else None
         return {
             "level": "maker" if is_from_maker else "owners" if life.owners > 1 else "told",
-            "maker_name": maker and self._node.names.of(maker),
+            "maker_name": self._node.names.of(maker) if maker else None,
             "maker_is_trusted": maker is not None and self._node.circle.has(maker),
             "is_imported": copy_of(steps) is not None,
             "recalls": self.recalls_of(_recallable(steps), life.opened_ms),
         }
 
-    def _rivals_json(self, claim: Claim, author: bytes) -> list[Json]:
+    def _rivals_json(self, claim: Claim, author: bytes) -> list[RivalOfferJson]:
         return [
             {
                 "lot": rival.lot.hex(),
@@ -212,9 +220,11 @@ class ProvenanceChecker:
             for rival in self.holders.rivals(claim, author)
         ]
 
-    def recalls_of(self, products: Iterable[Product], opened_ms: int | None = None) -> list[Json]:
+    def recalls_of(
+        self, products: Iterable[Product], opened_ms: int | None = None
+    ) -> list[ItemRecallJson]:
         """Return the recalls of any of the products, without duplicates, most urgent first."""
-        recalls = [
+        recalls: list[ItemRecallJson] = [
             {
                 "id": notice.id.hex(),
                 "maker_name": notice.said.maker,
@@ -230,7 +240,7 @@ class ProvenanceChecker:
             key=lambda recall: (recall["is_makers_word"], recall["sure"], recall["at_ms"]),
             reverse=True,
         )
-        by_id: dict[object, Json] = {}
+        by_id: dict[str, ItemRecallJson] = {}
         for recall in recalls:
             by_id.setdefault(recall["id"], recall)
         return list(by_id.values())

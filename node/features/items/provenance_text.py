@@ -8,11 +8,24 @@ level proves and what it does not.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
+from passby.node.features.items.item_fields import product_or_blank
+from passby.node.features.items.responses import (
+    AssessedItemJson,
+    AssessmentJson,
+    InvalidHistoryJson,
+    ItemEventJson,
+    ItemHistoryJson,
+    ItemRecallJson,
+    MissingHistoryJson,
+)
 from passby.node.parsing.unit_table import SYMBOLS
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
+
+ProvenanceReport = AssessedItemJson | InvalidHistoryJson | MissingHistoryJson
+"""What the API reports about an owned or offered item, from which its warnings are derived."""
 
 
 class Caution(NamedTuple):
@@ -22,18 +35,27 @@ class Caution(NamedTuple):
     is_grave: bool
 
 
-def cautions(found: dict[str, Any]) -> list[Caution]:
+def cautions(found: ProvenanceReport) -> list[Caution]:
     """Return the warnings in an item's provenance report from the API, serious ones first."""
     return sorted(_iter_cautions(found), key=lambda caution: not caution.is_grave)
 
 
-def _iter_cautions(report: dict[str, Any]) -> Iterator[Caution]:
+def _iter_cautions(report: ProvenanceReport) -> Iterator[Caution]:
     for recall in report.get("recalls", ()):
         yield Caution(recall_words(recall), recall["is_makers_word"])
     if report.get("fault"):
         yield Caution(_("What is said of its life is false."), is_grave=True)
+    if "product" in report:
+        yield from _identity_cautions(report)
+    if report.get("is_away"):
+        text = _("Its history cannot be had now, so nobody has looked for recalls of it.")
+        yield Caution(text, is_grave=False)
+
+
+def _identity_cautions(report: AssessedItemJson) -> Iterator[Caution]:
+    """Yield the warnings about a forged serial number and about other offers of the same item."""
     if report.get("serial_is_true") is False:
-        serial = report["product"].get("serial", "?")
+        serial = product_or_blank(report["product"]).get("serial", "?")
         text = _("Its maker never gave out serial number {number}.", number=serial)
         yield Caution(text, is_grave=True)
     if unrefuted := [rival for rival in report.get("rivals", ()) if not rival["is_outdone"]]:
@@ -50,12 +72,9 @@ def _iter_cautions(report: dict[str, Any]) -> Iterator[Caution]:
             who=report["rivals"][0]["author_name"] or _("A neighbour"),
         )
         yield Caution(text, is_grave=False)
-    if report.get("is_away"):
-        text = _("Its history cannot be had now, so nobody has looked for recalls of it.")
-        yield Caution(text, is_grave=False)
 
 
-def recall_words(recall: dict[str, Any]) -> str:
+def recall_words(recall: ItemRecallJson) -> str:
     """Return a sentence that gives a recall's issuer, how certainly it applies, and its text."""
     values = {"maker": recall["maker_name"], "text": recall["text"]}
     if not recall["is_makers_word"]:
@@ -68,14 +87,14 @@ def recall_words(recall: dict[str, Any]) -> str:
     return _("{maker} recalls some of these: {text}", **values)
 
 
-def recalled_text(thing: dict[str, Any]) -> str:
+def recalled_text(thing: AssessmentJson) -> str:
     """Return the recall text that an offer must include, or "" if the maker issued no recall."""
     return next(
         (recall_words(recall) for recall in thing["recalls"] if recall["is_makers_word"]), ""
     )
 
 
-def offer_text(thing: dict[str, Any], text: str | None) -> str | None:
+def offer_text(thing: AssessmentJson, text: str | None) -> str | None:
     """Return an offer's text, prefixed with the maker's recall if any. None if that is empty."""
     return " ".join(filter(None, (recalled_text(thing)[:_RECALL_CHARS_MAX], text))) or None
 
@@ -84,26 +103,29 @@ _RECALL_CHARS_MAX: Final = 400
 """Maximum characters of recall text in an offer, which leaves room for the seller's own text."""
 
 
-def is_second_hand(item: dict[str, Any]) -> bool:
+def is_second_hand(item: ItemHistoryJson) -> bool:
     """Return whether an item had an owner before its history began, given its API JSON."""
     descriptions = (item["product"], *(event["said"] for event in item.get("events", ())))
     return any(description and description.get("second_hand") for description in descriptions)
 
 
-def owners_text(item: dict[str, Any]) -> str:
+def owners_text(item: ItemHistoryJson) -> str:
     """Return how many owners an item has had, such as "2 owners", given its API JSON."""
     if is_second_hand(item):
         return _("at least {number} owners", number=item["owners"] + 1)
     return gettext_plural(item["owners"], "{number} owner", "{number} owners")
 
 
-def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
+def levels(found: AssessedItemJson, day: Callable[[int], str]) -> Iterator[str]:
     """Yield sentences that explain which parts of an item's history are signed, and by whom.
 
     `found` is the item's API JSON with its provenance report. `day` formats a Unix time in
     milliseconds as a date.
     """
-    product, signed_times = found["product"] or {}, [proof["at_ms"] for proof in found["proven"]]
+    product, signed_times = (
+        product_or_blank(found["product"]),
+        [proof["at_ms"] for proof in found["proven"]],
+    )
     if found["serial_is_true"]:
         maker = found["maker_name"] or product.get("maker", "?")[:8]
         values = {"maker": maker, "number": product["serial"]}
@@ -145,7 +167,7 @@ def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
         yield _("Only told: what it is, and its serial number. Nobody has checked that.")
     else:
         yield _("Only told: what it is, and what it is like. Nobody has checked that.")
-    if found["rivals"] and not cautions({**found, "recalls": ()}):
+    if found["rivals"] and not cautions({**found, "recalls": []}):
         yield _("Somebody else offers the same, but this offer shows its way from the maker.")
 
 
@@ -174,6 +196,6 @@ def measure_words(value: float, unit: str | None) -> str:
     return f"{value} {_UNIT_SYMBOLS.get(unit or '', unit or '')}".strip()
 
 
-def in_order(events: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+def in_order(events: Sequence[ItemEventJson]) -> list[ItemEventJson]:
     """Return events sorted by date, except that the event that created the item stays first."""
     return [*events[:1], *sorted(events[1:], key=lambda event: event["at_ms"])]

@@ -12,7 +12,16 @@ import msgspec
 
 from passby.geo.book_lots import Side
 from passby.node.features.items.inventory import Inventory, OwnThing
-from passby.node.features.items.serialization import events_of
+from passby.node.features.items.item_fields import event_details
+from passby.node.features.items.product_json import BatteryJson
+from passby.node.features.items.responses import (
+    ItemLabelJson,
+    ItemRecallJson,
+    ScannedLabelJson,
+    SharedDetailsJson,
+    SharedNameJson,
+)
+from passby.node.features.items.serialization import events_of, product_json
 from passby.node.features.items.standards.battery_passport import BatteryReader, view
 from passby.node.features.items.standards.digital_link import thing_link
 from passby.node.features.items.standards.epcis_vocabulary import is_gs1_text
@@ -20,7 +29,6 @@ from passby.node.features.items.standards.gs1_barcodes import ScannedCode, read_
 from passby.node.features.items.standards.item_draft import ScannedPart
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.market.listing_edit_entries import thing_named
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.protocol.errors import RefusedError, UsageError
@@ -44,7 +52,7 @@ class ScannedThings:
         self._things = things
         self._sessions = passes
 
-    def label(self, thing: str, host: str | None = None) -> Json:
+    def label(self, thing: str, host: str | None = None) -> ItemLabelJson:
         """Return the link for an item's QR label, with the details that a scan reveals.
 
         A GS1 link identifies a single item only if it has both a GTIN and a serial number. If
@@ -73,7 +81,9 @@ class ScannedThings:
             "shown": list(item.notes.scan_shows),
         }
 
-    async def scanned(self, link: str, recalls_of: Callable[[ItemState], list[Json]]) -> Json:
+    async def scanned(
+        self, link: str, recalls_of: Callable[[ItemState], list[ItemRecallJson]]
+    ) -> ScannedLabelJson:
         """Return the item that a scanned link identifies, and the details that others may see.
 
         `thing` is None if the link matches no item that is still in the inventory. `shown` is also
@@ -104,23 +114,21 @@ class ScannedThings:
         self,
         item: OwnThing,
         shared: set[ScannedPart],
-        recalls_of: Callable[[ItemState], list[Json]],
-    ) -> Json:
+        recalls_of: Callable[[ItemState], list[ItemRecallJson]],
+    ) -> SharedDetailsJson:
         life, notes = item.life, item.notes
         product = life.product
-        details: Json = {}
+        details: SharedDetailsJson = {}
         if "name" in shared and product is not None:
-            description = {
-                name: getattr(product, name) for name in ("name", "brand", "model", "category")
-            }
-            details["name"] = {name: value for name, value in description.items() if value}
+            details["name"] = msgspec.convert(product_json(product), SharedNameJson)
         if "best_before" in shared and life.best_before_ms:
             details["best_before"] = life.best_before_ms
         if "repairs" in shared:
             steps = await self._things.steps(item)
             repairs = events_of([step for step in steps if step.event.kind in _REPAIR_KINDS])
             details["repairs"] = [
-                {name: event[name] for name in ("kind", "at_ms", "said")} for event in repairs
+                {"kind": event["kind"], "at_ms": event["at_ms"], "said": event_details(event)}
+                for event in repairs
             ]
         if "recalls" in shared:
             details["recalls"] = recalls_of(life)
@@ -128,7 +136,7 @@ class ScannedThings:
             details["give_back"] = notes.give_back
         if "battery" in shared and product is not None and product.battery is not None:
             fields = msgspec.to_builtins(product.battery)
-            details["battery"] = view(fields, BatteryReader.ANYBODY)
+            details["battery"] = msgspec.convert(view(fields, BatteryReader.ANYBODY), BatteryJson)
         if "offer" in shared and (lot := await self._open_offer_id(item)):
             details["offer"] = lot
         return details

@@ -2,14 +2,31 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final, TypeGuard
 
 import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import clean
 from passby.node.features.items.batch_label import batch_label
-from passby.node.features.items.provenance_text import cautions, levels, measure_words
+from passby.node.features.items.item_fields import event_details, product_or_blank
+from passby.node.features.items.product_json import ItemNotesJson, ProductJson
+from passby.node.features.items.provenance_text import (
+    ProvenanceReport,
+    cautions,
+    levels,
+    measure_words,
+)
+from passby.node.features.items.responses import (
+    AssessedItemJson,
+    ItemEventJson,
+    ItemHistoryJson,
+    ItemJson,
+    ItemStateJson,
+    ItemWithHistoryJson,
+    OfferedItemJson,
+    PreviewedItemJson,
+)
 from passby.node.parsing.times import from_ms, local_zone
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
@@ -19,26 +36,26 @@ _PIECE: Final = "H87"
 _EVENT_LABELS: Final = lines_of(_TABLES["did"])
 
 
-def name_of(thing: dict[str, Any]) -> str:
+def name_of(thing: ItemStateJson | PreviewedItemJson) -> str:
     """Return an item's name, sanitised for the terminal, or "?" if it has none."""
-    return clean((thing["product"] or {}).get("name") or "?")
+    return clean(product_or_blank(thing["product"]).get("name") or "?")
 
 
-def unit_of(thing: dict[str, Any]) -> str:
+def unit_of(thing: ItemStateJson | PreviewedItemJson) -> str:
     """Return the code of an item's unit. The default is "H87" (piece)."""
-    return str((thing["product"] or {}).get("unit", _PIECE))
+    return product_or_blank(thing["product"]).get("unit", _PIECE)
 
 
-def much_of(thing: dict[str, Any]) -> str:
+def much_of(thing: ItemStateJson | PreviewedItemJson) -> str:
     """Return an item's formatted quantity, or "" if it is a single piece."""
     if unit_of(thing) == _PIECE and thing["amount"] == thing["whole"] == 1:
         return ""
     return formatting.amount(thing["amount"], unit_of(thing))
 
 
-def event_words(event: dict[str, Any], unit: str) -> str:
+def event_words(event: ItemEventJson, unit: str) -> str:
     """Return a one-line description of an item event, with its amount and details."""
-    details = event["said"] or {}
+    details = event_details(event) or {}
     is_single = unit == _PIECE and event["amount"] == 1
     amount_text = (
         formatting.amount(event["amount"], unit) if event["amount"] and not is_single else ""
@@ -58,7 +75,7 @@ def event_words(event: dict[str, Any], unit: str) -> str:
     )
 
 
-def history_lines(thing: dict[str, Any]) -> list[str]:
+def history_lines(thing: ItemWithHistoryJson | OfferedItemJson) -> list[str]:
     """Return a line for each of an item's events, oldest first, then its provenance lines."""
     unit, events = unit_of(thing), thing["events"]
     last_received = next((event for event in reversed(events) if event["kind"] == "received"), None)
@@ -74,14 +91,20 @@ def history_lines(thing: dict[str, Any]) -> list[str]:
     return [*lines, *level_lines(thing)]
 
 
-def level_lines(thing: dict[str, Any]) -> list[str]:
+def level_lines(thing: ItemHistoryJson | ProvenanceReport) -> list[str]:
     """Return lines on who signed which parts of an item's history, if its JSON has a `level`."""
     return (
-        [f"  {clean(line)}" for line in levels(thing, formatting.day)] if "level" in thing else []
+        [f"  {clean(line)}" for line in levels(thing, formatting.day)]
+        if _is_assessed(thing)
+        else []
     )
 
 
-def caution_lines(thing: dict[str, Any]) -> list[str]:
+def _is_assessed(thing: ItemHistoryJson | ProvenanceReport) -> TypeGuard[AssessedItemJson]:
+    return "level" in thing
+
+
+def caution_lines(thing: ProvenanceReport) -> list[str]:
     """Return a line for each warning about an item, with serious ones first and in bold."""
     return [
         click.style(f"! {clean(caution.text)}", bold=caution.is_grave)
@@ -89,16 +112,17 @@ def caution_lines(thing: dict[str, Any]) -> list[str]:
     ]
 
 
-def fact_lines(thing: dict[str, Any]) -> list[str]:
+def fact_lines(thing: ItemJson | OfferedItemJson) -> list[str]:
     """Return labelled lines with an item's quantity, description and private notes."""
-    product, notes = thing["product"] or {}, thing.get("notes") or {}
+    product = product_or_blank(thing["product"])
+    notes: ItemNotesJson = thing["notes"] if "notes" in thing else {}  # noqa: SIM401
     left, whole = much_of(thing), formatting.amount(thing["whole"], unit_of(thing))
     paid = notes.get("paid_minor")
     bought = [
         "" if paid is None else formatting.money(paid, notes.get("currency") or "EUR"),
         clean(notes.get("bought_at") or ""),
         # "In 2019" is stored as 1 January, so show only the year for that date.
-        _day_or_year(notes["bought_ms"]) if notes.get("bought_ms") else "",
+        _day_or_year(bought_ms) if (bought_ms := notes.get("bought_ms")) else "",
     ]
     grams, best_before_ms = product.get("grams"), thing["best_before_ms"]
     best_before_text = (
@@ -137,13 +161,13 @@ def fact_lines(thing: dict[str, Any]) -> list[str]:
     )
 
 
-def _battery_facts(product: dict[str, Any]) -> list[tuple[str, str]]:
+def _battery_facts(product: ProductJson) -> list[tuple[str, str]]:
     from passby.node.features.items.standards.battery_passport import battery_words
 
     return [(name, clean(value)) for name, value in battery_words(product.get("battery") or {})]
 
 
-def standing(thing: dict[str, Any]) -> str:
+def standing(thing: ItemStateJson) -> str:
     """Return an item's status, such as "used up", "lost" or "open", or "" if there is none."""
     if not thing["amount"]:
         return _(_GONE_LABELS.get(thing["last"], "gone"))

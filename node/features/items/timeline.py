@@ -16,6 +16,8 @@ from typing import Any, Final, NamedTuple
 import trio
 
 from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.item_fields import event_details, product_or_blank
+from passby.node.features.items.product_json import ItemNotesJson, ProductJson
 from passby.node.features.items.provenance_text import (
     Caution,
     cautions,
@@ -23,6 +25,16 @@ from passby.node.features.items.provenance_text import (
     levels,
     measure_words,
     owners_text,
+)
+from passby.node.features.items.responses import (
+    AssessedItemJson,
+    ItemEventJson,
+    ItemHistoryJson,
+    ItemJson,
+    ItemRecallJson,
+    ItemStateJson,
+    OfferHistoryJson,
+    SharedNameJson,
 )
 from passby.node.market.name_classifier import category_of_name
 from passby.node.parsing.display_formatting import integer
@@ -105,7 +117,7 @@ def day_of(visit: RequestContext, at_ms: int | None) -> str:
     return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone) if at_ms else ""
 
 
-def life_view(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> LifeView:
+def life_view(thing: ItemHistoryJson, now_ms: int, zone: tzinfo) -> LifeView:
     """Build the timeline for an item from its API JSON, which must include `events`."""
     moments = tuple(_moments(thing, now_ms, zone))
     drawn = [moment for kind, moment in moments if kind not in _LIST_ONLY_KINDS]
@@ -114,23 +126,27 @@ def life_view(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> LifeView:
     return LifeView(tuple(drawn), tuple(moment for _, moment in moments))
 
 
-def with_recalls(thing: dict[str, Any], recalls: Sequence[dict[str, Any]]) -> dict[str, Any]:
+def with_recalls(thing: ItemHistoryJson, recalls: Sequence[ItemRecallJson]) -> ItemHistoryJson:
     """Return an item's JSON with its events sorted by date and its maker's recalls inserted."""
     events = in_order(thing["events"])
     for recall in (recall for recall in recalls if recall["is_makers_word"]):
-        details = {"text": recall["maker_name"]}
-        event = {"kind": "recalled", "said": details, "amount": 0, "refs": [], "signed_by": None}
+        event: ItemEventJson = {
+            "id": recall["id"],
+            "kind": "recalled",
+            "at_ms": recall["at_ms"],
+            "amount": 0,
+            "refs": [],
+            "said": {"text": recall["maker_name"]},
+            "signed_by": None,
+        }
         later_indexes = (
             index for index, other in enumerate(events) if other["at_ms"] > recall["at_ms"]
         )
-        events.insert(
-            max(next(later_indexes, len(events)), 1),
-            {**event, "id": recall["id"], "at_ms": recall["at_ms"]},
-        )
+        events.insert(max(next(later_indexes, len(events)), 1), event)
     return {**thing, "events": events}
 
 
-def in_short(thing: dict[str, Any]) -> str:
+def in_short(thing: AssessedItemJson) -> str:
     """Summarise an item's history in a few words, such as "2 owners, opened, mended once"."""
     kinds = [event["kind"] for event in thing["events"]]
     repairs = kinds.count("repaired")
@@ -153,12 +169,12 @@ def in_short(thing: dict[str, Any]) -> str:
     )
 
 
-def _moments(item: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[tuple[str, Moment]]:
+def _moments(item: ItemHistoryJson, now_ms: int, zone: tzinfo) -> Iterator[tuple[str, Moment]]:
     """Yield the kind and display data (`Moment`) of each event in an item's timeline.
 
     Consecutive "used" events are combined.
     """
-    unit = (item["product"] or {}).get("unit", Unit.PIECE.value)
+    unit = product_or_blank(item["product"]).get("unit", Unit.PIECE.value)
     amount = whole = 0
     for kind, group in groupby(item["events"], key=lambda event: event["kind"]):
         events = list(group)
@@ -191,7 +207,7 @@ def _moments(item: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[tuple[
             )
 
 
-def _title(kind: str, events: Sequence[dict[str, Any]]) -> str:
+def _title(kind: str, events: Sequence[ItemEventJson]) -> str:
     if kind == "used" and len(events) > 1:
         return gettext_plural(len(events), "Used once", "Used {number} times")
     titles = {
@@ -219,13 +235,13 @@ def _title(kind: str, events: Sequence[dict[str, Any]]) -> str:
     return titles.get(kind, kind)
 
 
-def _detail(kind: str, event: dict[str, Any], amount: int, unit: str) -> str:
+def _detail(kind: str, event: ItemEventJson, amount: int, unit: str) -> str:
     """Return the detail text of an event in an item's timeline.
 
     It has the event's amount and details, and a note if the person who did the work signed the
     event.
     """
-    details = event["said"] or {}
+    details = event_details(event) or {}
     parts = []
     if amount and not (unit == Unit.PIECE.value and amount == 1):
         parts.append(formatting.amount(amount, unit))
@@ -275,10 +291,10 @@ async def history_of(visit: RequestContext, lot: dict[str, Any]) -> OfferHistory
     page then renders without the history and repeats the request with the query parameter `whole`,
     which removes the timeout.
     """
-    report = None
+    report: OfferHistoryJson | None = None
     with trio.move_on_after(float("inf") if "whole" in visit.query else HISTORY_WITHIN_S):
         report = await visit.node.feature(ItemsFeature).on_offer(lot["id"], anyway=True)
-    warnings = cautions(report or {"is_away": True})
+    warnings = cautions(report or {"is_away": True, "recalls": []})
     make_history = partial(
         OfferHistory, warning=warnings[0].text if warnings else "", cautions=warnings
     )
@@ -286,7 +302,7 @@ async def history_of(visit: RequestContext, lot: dict[str, Any]) -> OfferHistory
         return make_history("coming")
     if "is_away" in report:
         return make_history("away" if report["is_away"] else "none")
-    if report["fault"]:
+    if "product" not in report:
         return make_history("false", report["fault"])
     checked_text = gettext_plural(
         report["signatures"],
@@ -298,9 +314,7 @@ async def history_of(visit: RequestContext, lot: dict[str, Any]) -> OfferHistory
         levels=list(levels(report, partial(day_of, visit))),
         short=in_short(report),
         life=life_view(with_recalls(report, report["recalls"]), visit.now_ms, visit.zone),
-        thing=kept_thing(
-            {**report, "notes": {"pictures": lot["pictures"]}}, visit.now_ms, visit.zone
-        ),
+        thing=item_view(report, {"pictures": lot["pictures"]}, visit.now_ms, visit.zone),
         facts=(Fact("check", checked_text),),
     )
 
@@ -376,9 +390,14 @@ class ItemView(NamedTuple):
         return False
 
 
-def kept_thing(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> ItemView:
-    """Build the view model of an item from its API JSON."""
-    product, notes = thing["product"] or {}, thing.get("notes") or {}
+def kept_thing(thing: ItemJson, now_ms: int, zone: tzinfo) -> ItemView:
+    """Build the view model of an inventory item from its API JSON."""
+    return item_view(thing, thing.get("notes") or {}, now_ms, zone)
+
+
+def item_view(thing: ItemStateJson, notes: ItemNotesJson, now_ms: int, zone: tzinfo) -> ItemView:
+    """Build the view model of any item, with the location and photos in `notes`."""
+    product = product_or_blank(thing["product"])
     looks = looks_of(product, notes.get("pictures", ()))
     place = [f"{part[0].upper()}{part[1:]}" for part in notes.get("place", ()) if part]
     ends_ms, unit = thing["best_before_ms"], unit_of(thing)
@@ -399,12 +418,12 @@ def kept_thing(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> ItemView:
         much=amount_of(thing["amount"], unit) if left else "",
         left=left,
         ends=good_until(ends_ms, now_ms, zone) if ends_ms else "",
-        ends_soon=bool(ends_ms) and ends_ms < now_ms + _SOON_MS,
+        ends_soon=ends_ms is not None and 0 < ends_ms < now_ms + _SOON_MS,
         is_lost=thing["is_lost"],
     )
 
 
-def looks_of(product: dict[str, Any], pictures: Iterable[str]) -> dict[str, Any]:
+def looks_of(product: ProductJson | SharedNameJson, pictures: Iterable[str]) -> dict[str, Any]:
     """Return an item's name, category and stored photos, from which its picture is chosen.
 
     The result has the listing fields that `picture_of`, `sketch_of` and `photos_of` read.
@@ -417,10 +436,9 @@ def looks_of(product: dict[str, Any], pictures: Iterable[str]) -> dict[str, Any]
     }
 
 
-def unit_of(thing: dict[str, Any]) -> str:
+def unit_of(thing: ItemStateJson) -> str:
     """Return the code of an item's unit. The default is "H87" (piece)."""
-    unit: str = (thing["product"] or {}).get("unit", Unit.PIECE.value)
-    return unit
+    return product_or_blank(thing["product"]).get("unit", Unit.PIECE.value)
 
 
 def level_of(amount: int, whole: int) -> int:
@@ -438,7 +456,7 @@ def amount_of(amount: int, unit: str) -> str:
     return formatting.amount(amount, unit)
 
 
-def left_of(thing: dict[str, Any]) -> str:
+def left_of(thing: ItemStateJson) -> str:
     """Format an item's quantity, as in "300 ml of 900 ml" or "3 pieces". "" for a single piece."""
     left, whole, unit = thing["amount"], thing["whole"], unit_of(thing)
     if unit == Unit.PIECE.value and max(left, whole) == 1:

@@ -6,6 +6,7 @@ This module also has the checks that the CLI runs before an item is bought or of
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, Final
 
 import click
@@ -14,7 +15,22 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.option_parsers import limit_option
 from passby.node.cli.resolve_names import which
-from passby.node.features.items.provenance_text import cautions, is_second_hand, owners_text
+from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.item_fields import product_or_blank, recalls_only
+from passby.node.features.items.provenance_text import (
+    ProvenanceReport,
+    cautions,
+    is_second_hand,
+    owners_text,
+)
+from passby.node.features.items.responses import (
+    FigureName,
+    ItemAccountJson,
+    ItemFigureJson,
+    ItemJson,
+    ItemTotalsJson,
+    OfferedItemJson,
+)
 from passby.node.features.items.terminal_output import (
     caution_lines,
     fact_lines,
@@ -44,7 +60,7 @@ def thing_list(
 
     With WORDS, what has them in its name, place or notes.
     """
-    items = session.get("/v1/things", gone=int(gone))["things"]
+    items = session.call(ItemsFeature.every, gone=gone)["things"]
     matches = _filter_by_words(items, words)
     if warranty:
         now_ms = formatting.now_ms()
@@ -57,19 +73,19 @@ def thing_list(
     session.out({"things": matches}, lambda: _table_lines(session, items, matches, limit))
 
 
-def _warranty_ms(item: dict[str, Any]) -> int:
+def _warranty_ms(item: ItemJson) -> int:
     """Return the end of an item's warranty in Unix milliseconds, or 0 if none is recorded."""
-    return (item["product"] or {}).get("warranty_until_ms") or 0
+    return product_or_blank(item["product"]).get("warranty_until_ms") or 0
 
 
-def _filter_by_words(items: list[dict[str, Any]], words: Sequence[str]) -> list[dict[str, Any]]:
+def _filter_by_words(items: list[ItemJson], words: Sequence[str]) -> list[ItemJson]:
     terms = folded(" ".join(words)).split()
     return [item for item in items if all(word in _search_text(item) for word in terms)]
 
 
 def show_found(session: Session, words: Sequence[str]) -> None:
     """Search the inventory for the words. Print a single match in full, or several as a table."""
-    items = session.get("/v1/things")["things"]
+    items = session.call(ItemsFeature.every)["things"]
     matches = _filter_by_words(items, words)
     if len(matches) == 1:
         show_thing(session, matches[0]["id"])
@@ -77,9 +93,9 @@ def show_found(session: Session, words: Sequence[str]) -> None:
     session.out({"things": matches}, lambda: _table_lines(session, items, matches, len(matches)))
 
 
-def _search_text(item: dict[str, Any]) -> str:
+def _search_text(item: ItemJson) -> str:
     """Return an item's searchable text, normalised: its description, location, tags and note."""
-    product, notes = item["product"] or {}, item["notes"]
+    product, notes = product_or_blank(item["product"]), item["notes"]
     product_fields = [
         product.get(key) for key in ("name", "brand", "model", "serial", "batch", "category")
     ]
@@ -87,16 +103,16 @@ def _search_text(item: dict[str, Any]) -> str:
     return folded(" ".join(str(value) for value in (*product_fields, *note_fields) if value))
 
 
-def _is_recalled(session: Session, item: dict[str, Any]) -> bool:
-    if not item["amount"] or not (item["product"] or {}).get("maker"):
+def _is_recalled(session: Session, item: ItemJson) -> bool:
+    if not item["amount"] or not product_or_blank(item["product"]).get("maker"):
         return False
     return any(
-        recall["is_makers_word"] for recall in session.get(f"/v1/things/{item['id']}")["recalls"]
+        recall["is_makers_word"] for recall in session.call(ItemsFeature.get, item["id"])["recalls"]
     )
 
 
 def _table_lines(
-    session: Session, items: list[dict[str, Any]], matches: list[dict[str, Any]], limit: int
+    session: Session, items: list[ItemJson], matches: list[ItemJson], limit: int
 ) -> list[str]:
     if not items:
         return [
@@ -140,7 +156,7 @@ def thing_show(session: Session, *, thing: tuple[str, ...]) -> None:
 
 def show_thing(session: Session, identity: str) -> None:
     """Print an inventory item with its warnings, details and history. `identity` is its id."""
-    item = session.get(f"/v1/things/{identity}")
+    item = session.call(ItemsFeature.get, identity)
     state = standing(item)
     title = click.style(name_of(item), bold=True) + (f" ({state})" if state else "")
     session.out(
@@ -162,20 +178,21 @@ def thing_history(session: Session, *, offer: tuple[str, ...]) -> None:
             raise
         show_thing(session, which(session, "owned", offer))
         return
-    report = session.get(f"/v1/lots/{lot}/history", anyway=1)
+    report = session.call(ItemsFeature.on_offer, lot, anyway=True)
     if "is_away" in report:
-        for line in caution_lines({"recalls": report["recalls"]}):
+        for line in caution_lines(recalls_only(report["recalls"])):
             session.note(line)
-        report = session.get(f"/v1/lots/{lot}/history")  # raises an error that explains why
-    if report.get("fault"):
+        report = session.call(ItemsFeature.on_offer, lot)  # raises an error that explains why
+    assert "is_away" not in report, "the node reports a missing history only with `anyway`"
+    if "product" not in report:
         raise RefusedError(
             _("The history of this is false: {why}.", why=clean(report["fault"])),
             "Do not rely on what is said of it.",
         )
-    session.out(report, lambda: _offer_history_lines(report))
+    session.out(report, partial(_offer_history_lines, report))
 
 
-def _offer_history_lines(report: dict[str, Any]) -> list[str]:
+def _offer_history_lines(report: OfferedItemJson) -> list[str]:
     owners = gettext_plural(report["owners"], "one owner on record", "{number} owners on record")
     if is_second_hand(report):
         owners = owners_text(report)
@@ -194,8 +211,8 @@ def before_asking(session: Session, lot: str, *, anyway: bool) -> list[str]:
     Raises:
         UsageError: confirmation is needed and the session is not interactive.
     """
-    report = session.get(f"/v1/lots/{lot}/history", anyway=1)
-    if session.as_json:
+    report = session.call(ItemsFeature.on_offer, lot, anyway=True)
+    if session.as_json and "rivals" in report:
         # Anyone can list a duplicate, which must not block scripts. They can read the listing's
         # `warning` field instead.
         report["rivals"] = []
@@ -208,7 +225,12 @@ def before_asking(session: Session, lot: str, *, anyway: bool) -> list[str]:
 
 
 def confirm_warnings(
-    session: Session, found: dict[str, Any], question: str, *, anyway: bool, is_buying: bool = False
+    session: Session,
+    found: ProvenanceReport,
+    question: str,
+    *,
+    anyway: bool,
+    is_buying: bool = False,
 ) -> None:
     """Print an item's warnings, and prompt with `question` if any is serious.
 
@@ -232,9 +254,7 @@ def confirm_warnings(
 # Checks that the user's offers for an item do not exceed its quantity.
 
 
-def offers_of(
-    session: Session, thing: dict[str, Any], *, lent: bool = False
-) -> list[dict[str, Any]]:
+def offers_of(session: Session, thing: ItemJson, *, lent: bool = False) -> list[dict[str, Any]]:
     """Return this device's open offers to sell or give away an item.
 
     Args:
@@ -255,7 +275,7 @@ def offers_of(
     return offers
 
 
-def check_free(session: Session, thing: dict[str, Any], amount: int) -> None:
+def check_free(session: Session, thing: ItemJson, amount: int) -> None:
     """Raise `RefusedError` if existing offers plus `amount` would exceed an item's quantity.
 
     Offers to lend the item do not count. Does nothing if the item has no other offers.
@@ -269,7 +289,7 @@ def check_free(session: Session, thing: dict[str, Any], amount: int) -> None:
         )
 
 
-def too_much_offered(session: Session, thing: dict[str, Any]) -> list[tuple[str, str]]:
+def too_much_offered(session: Session, thing: ItemJson) -> list[tuple[str, str]]:
     """Return hints for editing or closing offers that exceed an item's remaining quantity.
 
     Each hint is a label and a command line. The list is empty if the offers do not exceed it.
@@ -291,7 +311,7 @@ def too_much_offered(session: Session, thing: dict[str, Any]) -> list[tuple[str,
 
 # `thing account`: totals, by weight and count, of the items kept, repaired and disposed of.
 
-FIGURES: Final = {
+FIGURES: Final[dict[FigureName, str]] = {
     "made": "put into the world",
     "came": "came to you",
     "kept": "kept in use",
@@ -304,7 +324,13 @@ FIGURES: Final = {
 }
 """Maps each lifecycle total to its label, in display order."""
 
-_SUMMARY_FIGURES: Final = ("kept", "mended", "handed_on", "recycled", "wasted")
+_SUMMARY_FIGURES: Final[tuple[FigureName, ...]] = (
+    "kept",
+    "mended",
+    "handed_on",
+    "recycled",
+    "wasted",
+)
 """The totals that are included in the one-line summary."""
 
 
@@ -335,18 +361,18 @@ def thing_account(
     Of THING, all of its life counts, also with former owners.
     """
     item_id = which(session, "owned", thing) if thing else None
-    totals = session.get("/v1/things/account", year=year, thing=item_id, maker=maker, figure=each)
+    totals = session.call(ItemsFeature.account, year=year, thing=item_id, maker=maker, figure=each)
     session.out(totals, lambda: _account_lines(session, totals, year))
 
 
-def _account_lines(session: Session, totals: dict[str, Any], year: int | None) -> list[str]:
+def _account_lines(session: Session, totals: ItemAccountJson, year: int | None) -> list[str]:
     years = [row for row in totals["years"] if any(row[key]["pieces"] for key in FIGURES)]
     if not years:
         return [
             _("Nothing is written down for that."),
             _("Write down what you have: {command}", command=session.line("thing add bike")),
         ]
-    columns = [(str(row["year"]), row) for row in years]
+    columns: list[tuple[str, ItemTotalsJson]] = [(str(row["year"]), row) for row in years]
     if year is None and len(years) > 1:
         columns.append((_("in all"), totals["all"]))
     rows = [
@@ -383,8 +409,8 @@ def account_line(session: Session, from_ms: int, until_ms: int) -> list[str]:
 
     first, last = (moment(at_ms, local_zone()).year for at_ms in (from_ms, until_ms - 1))
     year = first if first == last else None
-    totals = session.get("/v1/things/account", year=year)
-    figures = totals["all"] if year is None else next(iter(totals["years"]), {})
+    totals = session.call(ItemsFeature.account, year=year)
+    figures = totals["all"] if year is None else next(iter(totals["years"]), None)
     parts = [
         _("{what} {much}", what=_(FIGURES[key]), much=much(figures[key]))
         for key in _SUMMARY_FIGURES
@@ -399,7 +425,7 @@ def account_line(session: Session, from_ms: int, until_ms: int) -> list[str]:
     ]
 
 
-def much(figure: dict[str, int]) -> str:
+def much(figure: ItemFigureJson) -> str:
     """Format a total of items, such as those recycled: "14 kg" or "14 kg and 3 things".
 
     Items are counted ("3 things") only if their weight is unknown.

@@ -8,11 +8,12 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from datetime import datetime
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from starlette.responses import Response
 
 from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.responses import FigureEntryJson, FigureName, ItemAccountJson
 from passby.node.parsing.display_formatting import integer
 from passby.node.web import formatting
 from passby.node.web.http_base import make_environment
@@ -21,7 +22,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 _YEAR: Final = re.compile(r"[0-9]{4}")
-_FIGURES: Final = ("kept", "handed_on", "mended", "recycled", "wasted")
+_FIGURES: Final[tuple[FigureName, ...]] = ("kept", "handed_on", "mended", "recycled", "wasted")
 """The totals shown in the yearly picture, from the top floor to the ground floor."""
 _ALWAYS_SHOWN: Final = frozenset({"kept", "wasted"})
 """Totals that the SVG file shows even when zero: having thrown nothing away is worth showing."""
@@ -86,7 +87,7 @@ def _parse_year(visit: RequestContext, typed: str) -> int:
     return int(typed) if _YEAR.fullmatch(typed) else now.year
 
 
-def _floors(totals: dict[str, Any], selected_year: int) -> list[YearFloor]:
+def _floors(totals: ItemAccountJson, selected_year: int) -> list[YearFloor]:
     """Return a year's item totals as the floors of the house drawn in the yearly summary.
 
     A total that no item contributes to is zero.
@@ -98,14 +99,12 @@ def _floors(totals: dict[str, Any], selected_year: int) -> list[YearFloor]:
         "recycled": _("recycled"),
         "wasted": _("thrown away"),
     }
-    figures: dict[str, Any] = next(
-        (row for row in totals["years"] if row["year"] == selected_year), {}
-    )
-    zero = {"things": 0, "grams": 0}
+    figures = next((row for row in totals["years"] if row["year"] == selected_year), None)
+    if figures is None:
+        return [YearFloor(name, 0, names[name], "") for name in _FIGURES]
     return [
-        YearFloor(name, figure["things"], names[name], _weight(figure["grams"]))
+        YearFloor(name, figures[name]["things"], names[name], _weight(figures[name]["grams"]))
         for name in _FIGURES
-        for figure in [figures.get(name, zero)]
     ]
 
 
@@ -113,19 +112,19 @@ def _weight(grams: int) -> str:
     return formatting.amount(grams, Unit.GRAM.value) if grams else ""
 
 
-def _entry_name(entry: dict[str, Any]) -> str:
+def _entry_name(entry: FigureEntryJson) -> str:
     """Return an item's name for the yearly summary, after any count above one: "380 screws"."""
     name, amount = entry["name"] or _("Something"), entry["amount"]
     return f"{integer(amount)} {name}" if entry["unit"] == Unit.PIECE.value and amount > 1 else name
 
 
-def _entry_amount(entry: dict[str, Any]) -> str:
+def _entry_amount(entry: FigureEntryJson) -> str:
     """Return an item's formatted amount for the yearly summary, or "" if counted in pieces."""
     is_counted = entry["unit"] == Unit.PIECE.value or not entry["amount"]
     return "" if is_counted else formatting.amount(entry["amount"], entry["unit"])
 
 
-def _entry_date(visit: RequestContext, entry: dict[str, Any]) -> str:
+def _entry_date(visit: RequestContext, entry: FigureEntryJson) -> str:
     return formatting.last_day(entry["at_ms"], visit.now_ms, visit.zone)
 
 

@@ -13,21 +13,22 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.learning.responses import (
+    AboutKind,
+    JudgedAnswer,
+    Learnt,
+    NextHour,
+    NextPlace,
+    Suited,
+    UsualPrice,
+    WantedKind,
+)
 from passby.protocol.errors import UsageError
 
 if TYPE_CHECKING:
     from passby.geo.book_lots import BookLot
     from passby.node.api.service import Service
-    from passby.node.features.learning.responses import (
-        AboutKind,
-        Learnt,
-        NextHour,
-        NextPlace,
-        Suited,
-        UsualPrice,
-        WantedKind,
-    )
-    from passby.node.features.learning.trained_models import KindDemand
+    from passby.node.features.learning.trained_models import KindDemand, ModelEvaluation
 
 SUITED_MAX: Final = 8
 """Maximum number of recommended offers. More than a screenful would be just another list."""
@@ -52,9 +53,10 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned")
     async def report(self) -> Learnt:
-        """Return the demand forecasts, and each model's evaluation against simple baselines."""
-        import msgspec
+        """Return the demand forecasts, and an evaluation of each model against simple baselines.
 
+        Your node trains the models on its own copy of the ledger, and the results never leave it.
+        """
         from passby.geo.ride_matching import is_way
 
         learned, components = self._parts.learner.learned, self._parts
@@ -62,7 +64,7 @@ class LearningFeature(NodeFeature):
         return {
             "at_ms": learned.at_ms or None,
             "deeds": learned.rows,
-            "models": [msgspec.to_builtins(evaluation) for evaluation in evaluations],
+            "models": [_evaluation_json(evaluation) for evaluation in evaluations],
             "wanted": [_demand(demand) for demand in learned.demand if not is_way(demand.kind)][
                 :_FORECASTS_MAX
             ],
@@ -85,10 +87,13 @@ class LearningFeature(NodeFeature):
         days: int = 7,
         per_amount: int | None = None,
     ) -> AboutKind:
-        """Return the expected demand and a price suggestion for goods that the user plans to offer.
+        """Return the expected demand and a price suggestion for goods that you plan to offer.
+
+        Probabilities range from 0 to 1. A value is null if it is unknown, or if the model predicts
+        no better than a simple guess.
 
         Args:
-            name: the name of the goods.
+            name: the name of the goods. It is required.
             unit: the unit code, such as "H87" (piece). Defaults to the unit in which such goods are
                 most often offered.
             currency: the currency of the prices. Defaults to the node's currency.
@@ -158,10 +163,10 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned/next-hour")
     async def next_hour(self) -> NextHour:
-        """Return the places where the user may be in an hour, with the nearest offers to each.
+        """Predict from your location history where you may be in an hour.
 
-        Each place has up to `SUITED_MAX` of other people's open offers, however far away they are.
-        The user's home cell is left out.
+        Each place comes with the eight nearest open offers of other people, however far away they
+        are. Your home cell is left out.
         """
         from passby.geo.book_lots import Side
         from passby.geo.cells import cell_text, parent_at
@@ -189,10 +194,10 @@ class LearningFeature(NodeFeature):
 
     @route("GET /v1/learned/suited")
     async def suited(self) -> Suited:
-        """Return up to `SUITED_MAX` recommended open offers, best first, each with its reasons.
+        """Recommend up to eight open offers, best first, each with its reasons.
 
-        The candidates are other people's newest offers within the configured radius, except rides.
-        Only the nearest candidate of each product type is included.
+        The candidates are other people's newest offers within your radius, except rides. Only the
+        nearest offer of each product type is included.
         """
         from passby.geo.book_lots import Side
         from passby.geo.product_kinds import base_kind
@@ -230,6 +235,16 @@ class LearningFeature(NodeFeature):
                 for probability, reasons, lot in best
             ]
         }
+
+
+def _evaluation_json(evaluation: ModelEvaluation) -> JudgedAnswer:
+    return {
+        "question": evaluation.question,
+        "measure": evaluation.measure,
+        "results": evaluation.results,
+        "used": evaluation.used,
+        "seen": evaluation.seen,
+    }
 
 
 def _demand(one: KindDemand) -> WantedKind:

@@ -7,6 +7,7 @@ from typing import Any, Final
 from markupsafe import Markup
 from starlette.responses import Response
 
+from passby.node.features.items.responses import ItemDetailJson
 from passby.node.features.learning.api import LearningFeature
 from passby.node.features.learning.report_text import (
     MODELS,
@@ -161,7 +162,7 @@ async def _price_advice(visit: RequestContext, lot: dict[str, Any]) -> list[str]
 PATHS: Final[list[Path]] = [("GET", "/wanted", wanted), ("POST", "/wanted", again)]
 
 
-async def _depletion_slot(visit: RequestContext, thing: dict[str, Any]) -> Markup:
+async def _depletion_slot(visit: RequestContext, thing: ItemDetailJson) -> Markup:
     """Render the forecast of when an inventory item will run out."""
     days = thing.get("lasts") if thing["is_here"] else None
     return visit.piece("lasts", lasts=lasts_words(RunsOut(*days)) if days else "")

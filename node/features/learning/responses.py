@@ -1,4 +1,4 @@
-"""Response types of the predictions API (see docs/reference/api/predictions.md)."""
+"""Response types of the predictions API."""
 
 from __future__ import annotations
 
@@ -10,9 +10,12 @@ from passby.node.parsing.json_value import Json
 class WantedKind(TypedDict):
     """The local demand forecast for one product type.
 
-    `week` is the expected number of requests next week, and `low` and `high` bound its 90%
-    interval. `people` counts the requesters of the last four weeks. `weekday` is the peak day
-    (Monday is 0), or None if no day stands out.
+    Attributes:
+        kind, name: The product type's identifier and display name.
+        week: The expected number of requests next week.
+        low, high: The bounds of the 90% interval of `week`.
+        people: The number of people who requested it in the last four weeks.
+        weekday: The day with the most requests (Monday is 0), or null if no day stands out.
     """
 
     kind: str
@@ -25,7 +28,18 @@ class WantedKind(TypedDict):
 
 
 class JudgedAnswer(TypedDict):
-    """The scores of a model and its baselines on one prediction task, and which one is used."""
+    """The scores of a model and its baselines on one prediction task.
+
+    Attributes:
+        question: The task: `demand`, `price` (whether goods sell at a given price), `advice`
+            (recommendations) or `ways` (your next location).
+        measure: The metric, such as `log loss`.
+        results: The score of each method. The key `model` is the trained model, and the other keys
+            are simple baselines.
+        used: The name of the method that the node uses for this task.
+        seen: The amount of data in the evaluation: days for `demand`, and test cases for the
+            others.
+    """
 
     question: str
     measure: str
@@ -35,7 +49,18 @@ class JudgedAnswer(TypedDict):
 
 
 class Learnt(TypedDict):
-    """The training report: demand forecasts, and each model's evaluation against its baselines."""
+    """The demand forecasts, and an evaluation of each model against its baselines.
+
+    Attributes:
+        at_ms: When the node last trained its models, or null.
+        deeds: The number of market events, such as offers and requests, in the training data.
+        models: One evaluation per prediction task.
+        wanted: The demand forecast for each product type.
+        cells: The number of requests in each H3 cell during the last twelve weeks.
+        looked_for: For each category, the number of searches that a typical neighbour made in the
+            previous period of twelve weeks. It is empty unless at least five people have shared
+            their counts.
+    """
 
     at_ms: int | None
     deeds: int
@@ -46,10 +71,15 @@ class Learnt(TypedDict):
 
 
 class UsualPrice(TypedDict):
-    """A price suggestion: the typical price and range, and the probabilities of selling.
+    """A price suggestion, with the probabilities of selling.
 
-    `goes` is the probability of selling at the typical price. `falling_goes` is the probability
-    with the day-by-day prices in `falling_minor`.
+    Attributes:
+        usual_minor: The median price of such goods, in minor units.
+        low_minor, high_minor: The ends of the typical price range.
+        offers, people: The number of offers and of different sellers behind the suggestion.
+        goes: The probability that the goods sell at the median price within `days`, or null.
+        falling_minor: An alternative to a fixed price: one price per day, falling over time.
+        falling_goes: The probability that the goods sell within `days` at those prices, or null.
     """
 
     usual_minor: int
@@ -63,7 +93,16 @@ class UsualPrice(TypedDict):
 
 
 class AboutKind(TypedDict):
-    """The expected demand and the price suggestion for one product type."""
+    """The expected demand and the price suggestion for one product type.
+
+    Attributes:
+        kind: The product type that the node recognised from the name.
+        currency, unit, per_amount: The currency of the prices, and the unit code and amount that
+            each price is for.
+        wanted: The forecast of local demand, or null.
+        gift_goes: The probability that someone takes the goods today if they are free, or null.
+        price: The price suggestion, or null.
+    """
 
     kind: str
     currency: str
@@ -75,10 +114,11 @@ class AboutKind(TypedDict):
 
 
 class Reasons(TypedDict):
-    """The reasons why an offer is recommended to the user.
+    """The reasons why an offer is recommended.
 
-    `because` names the user's own product types that led to it. `is_habit` is true if the only
-    reason is that the user has acquired this product type before.
+    Attributes:
+        because: The product types that you have had before and that led to the recommendation.
+        is_habit: True if the only reason is that you have acquired the same product type before.
     """
 
     because: list[str]
@@ -86,20 +126,35 @@ class Reasons(TypedDict):
 
 
 class SuitedOffer(Reasons):
-    """A recommended offer, with the probability that the user wants it and the reasons."""
+    """A recommended offer.
+
+    Attributes:
+        lot: The offer.
+        chance: The estimated probability that you want it.
+    """
 
     lot: Json
     chance: float
 
 
 class Suited(TypedDict):
-    """The open offers recommended to the user, best first."""
+    """The open offers recommended to you.
+
+    Attributes:
+        offers: The recommendations, best first.
+    """
 
     offers: list[SuitedOffer]
 
 
 class NextPlace(TypedDict):
-    """A place where the user may be in an hour, with its probability and the offers near it."""
+    """A place where you may be in an hour.
+
+    Attributes:
+        cell, near: The place's H3 cell and name.
+        chance: The probability that you will be there.
+        offers: The open offers nearest to the place.
+    """
 
     cell: str
     near: str
@@ -108,6 +163,10 @@ class NextPlace(TypedDict):
 
 
 class NextHour(TypedDict):
-    """The places where the user is likely to be in an hour."""
+    """The places where you are likely to be in an hour.
+
+    Attributes:
+        places: The places, except your home.
+    """
 
     places: list[NextPlace]

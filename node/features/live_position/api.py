@@ -48,7 +48,13 @@ class LivePositionFeature(NodeFeature):
 
     @route("GET /v1/position")
     async def show(self, limit: int = _PICKUPS_DEFAULT) -> LiveJson:
-        """Return the current position, and the wanted offers ahead of it or near it."""
+        """Return your position, and the wanted offers ahead of it or near it.
+
+        The node holds the position in memory only.
+
+        Args:
+            limit: The maximum number of offers.
+        """
         position, trip = self.trip.position(), self._rides.live()
         if position is None:
             return {"position": None, "pickups": []}
@@ -75,10 +81,19 @@ class LivePositionFeature(NodeFeature):
         accuracy_m: Annotated[float, Meta(ge=0)] | None = None,
         age_ms: Annotated[int, Meta(ge=0)] = 0,
     ) -> LiveJson:
-        """Report the user's position, and return the same as `GET /v1/position`.
+        """Report your position, and return the same as `GET /v1/position`.
 
-        A missing heading or speed is derived from earlier positions. `age_ms` is the time since the
-        position was measured. A position that is older than the current one is ignored.
+        A position that is more than 10 minutes old, or older than the current one, is ignored.
+        Unless both the heading and the speed are given, the node derives them from earlier
+        positions.
+
+        Args:
+            latitude: The latitude in degrees.
+            longitude: The longitude in degrees.
+            heading_deg: The direction of travel, clockwise from north.
+            speed_km_h: The speed.
+            accuracy_m: The radius of uncertainty. More than 1,000 is refused.
+            age_ms: The time since the position was measured.
         """
         fix = Fix(latitude, longitude, self._clock() - age_ms, accuracy_m, heading_deg, speed_km_h)
         if self.trip.report(fix) == "imprecise":
@@ -102,7 +117,29 @@ class LivePositionFeature(NodeFeature):
     async def create_token(
         self, name: Annotated[str, Meta(max_length=TOKEN_NAME_MAX)] = ""
     ) -> NewTokenJson:
-        """Create a position token. This response is the only one that contains its secret."""
+        """Create a token with which the OwnTracks app can report your position.
+
+        A node can have eight tokens. This response is the only one that contains the secret.
+
+        The web app, not the API socket, accepts OwnTracks messages as `POST` requests to
+        `/owntracks/KEY`. `KEY` is the first eight hex digits of the device's public key, and a host
+        forwards the path to the guest who has that key. The password of the Basic authentication
+        must be a position token. The username, the query string and the `X-Limit-U` and `X-Limit-D`
+        headers are ignored. From a `location` message, the node reads `lat`, `lon` and `tst`, and
+        also `acc`, `vel` and `cog` if present. It responds with:
+
+        - 200: the message was used or ignored. The body is always `[]`.
+        - 401: the token is missing, wrong or revoked.
+        - 403: the request came neither over HTTPS nor from the same machine.
+        - 429: the token has exceeded 2 messages per second, after a burst of 200.
+
+        The node ignores empty and malformed bodies, bodies over 16 KiB, other message types and
+        unusable positions. It does not reject them, because the app may retry a rejected message
+        and hold back the rest of its queue.
+
+        Args:
+            name: The name of the phone.
+        """
         token, secret = self.tokens.create(" ".join(name.split()) or _("Phone"), self._clock())
         sessions = self._node.passes
         origin = sessions.home_origin() if sessions.is_secure_at_home else None

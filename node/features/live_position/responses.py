@@ -8,7 +8,14 @@ from passby.node.features.routes.responses import PickupJson
 
 
 class PositionJson(TypedDict):
-    """The current position. `heading_deg` and `speed_km_h` are None while standing still."""
+    """Your live position.
+
+    Attributes:
+        latitude, longitude: The coordinates in degrees.
+        at_ms, expires_ms: When the position was measured, and when the node forgets it.
+        heading_deg, speed_km_h: The direction, clockwise from north, and the speed. Both are null
+            while you stand still.
+    """
 
     latitude: float
     longitude: float
@@ -19,7 +26,12 @@ class PositionJson(TypedDict):
 
 
 class LiveJson(TypedDict):
-    """The current position, if any, and the wanted offers ahead of it or near it."""
+    """Your position, and the wanted offers ahead of it or near it.
+
+    Attributes:
+        position: Your position, or null if the node has none.
+        pickups: The offers that match a saved search or an open request, soonest first.
+    """
 
     position: PositionJson | None
     pickups: list[PickupJson]
@@ -29,8 +41,11 @@ class TokenJson(TypedDict):
     """A position token, without its secret.
 
     Attributes:
-        last_used_ms: when it last sent a position since the node started, or None.
-        last_result: "accepted", or why that position was ignored, or None.
+        id, name, created_ms: The token's id, name and time of creation.
+        last_used_ms: When the token last sent a position, or null if it has not since the node
+            started.
+        last_result: Null, `accepted`, or why that position was ignored: `old`, `future`,
+            `imprecise` or `encrypted`.
     """
 
     id: str
@@ -41,7 +56,11 @@ class TokenJson(TypedDict):
 
 
 class TokenListJson(TypedDict):
-    """The position tokens, oldest first."""
+    """Your position tokens.
+
+    Attributes:
+        tokens: The tokens, oldest first.
+    """
 
     tokens: list[TokenJson]
 
@@ -50,9 +69,10 @@ class NewTokenJson(TypedDict):
     """A new position token, with the settings for OwnTracks.
 
     Attributes:
-        url: the endpoint's URL, or None if the web app is off. It is a loopback URL, which no phone
-            can reach, unless HTTPS is set up.
-        password: the token's secret.
+        id, name: The token's id and name.
+        url: The URL of the OwnTracks endpoint, or null if the web app is off. It is a loopback URL,
+            which no phone can reach, unless HTTPS is set up.
+        username, password: The credentials for OwnTracks. The password cannot be retrieved later.
     """
 
     id: str

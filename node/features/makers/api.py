@@ -10,11 +10,32 @@ which every node replicates (see `notice_replication.py`).
 from __future__ import annotations
 
 from itertools import islice
-from typing import TYPE_CHECKING, Annotated, Any, TypedDict
+from typing import TYPE_CHECKING, Annotated
 
 from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.items.request_bodies import ProductFields
+from passby.node.features.makers.responses import (
+    AffectedItemJson,
+    MadeItemsJson,
+    MakerJson,
+    MakerMuteJson,
+    MakerNoticeJson,
+    MakerNoticeListJson,
+    MintDetailJson,
+    MintJson,
+    MintListJson,
+    MutedMakersJson,
+    NoticeContentJson,
+    NoticeKindName,
+    OwnNoticeJson,
+    OwnNoticeListJson,
+    PublishedRefill,
+    RepliedAnswerJson,
+    SentAnswerJson,
+    SerialCodeListJson,
+)
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -24,7 +45,6 @@ if TYPE_CHECKING:
     from passby.node.features.makers.notice_matching import NoticeMatch
     from passby.node.features.makers.owner_answers import GivenAnswer
     from passby.node.features.makers.owner_contact import MakerContact
-    from passby.node.parsing.json_value import Json
     from passby.node.participant import Participant
     from passby.protocol.entry import Record
     from passby.protocol.maker_notice import NoticeFit, SignedNotice
@@ -32,14 +52,6 @@ if TYPE_CHECKING:
 _CODES_PAGE_SIZE = 50
 REFILL_STOCK = 100
 """Default number of refills in the listing behind a refill offer."""
-
-
-class PublishedRefill(TypedDict):
-    """A refill offer that this node has published or ended."""
-
-    notice: str
-    lot: str
-    text: str
 
 
 class MakersFeature(NodeFeature):
@@ -82,10 +94,14 @@ class MakersFeature(NodeFeature):
     # --- as an owner -------------------------------------------------------------------------
 
     @route("GET /v1/maker-notices")
-    async def notices(self, thing: str = "") -> Json:
-        """List the maker notices that apply to the user's items, most urgent first.
+    async def notices(self, thing: str = "") -> MakerNoticeListJson:
+        """List the notices from makers that apply to your items, most urgent first.
 
-        If `thing` is given, only the notices for that item are returned.
+        Every node stores each notice and checks locally whether it applies, so makers do not learn
+        who owns their products.
+
+        Args:
+            thing: Return only the notices that apply to the item with this id.
         """
         concerned = self._makers.concerned
         concerns = await (
@@ -94,10 +110,16 @@ class MakersFeature(NodeFeature):
         return {"notices": [self._concern_json(concern) for concern in concerns]}
 
     @route("POST /v1/maker-notices/{id}/answer")
-    async def answer(self, id: str, thing: str, text: str) -> Json:
-        """Send an anonymous answer to the maker notice whose ID starts with `id`.
+    async def answer(self, id: str, thing: str, text: str) -> MakerNoticeJson:
+        """Send the maker an anonymous response to a notice.
 
-        `thing` names the user's item, to which the notice must apply.
+        You can respond once for each item that the notice applies to. The maker does not learn your
+        name or which node is yours, but all your responses about one item use the same pseudonym.
+
+        Args:
+            id: The notice's id, or a prefix of it.
+            thing: The id of the item that the notice applies to.
+            text: The text of your response.
         """
         for concern in await self._makers.concerned.every():
             if id and concern.notice.id.hex().startswith(id.lower()):
@@ -114,14 +136,21 @@ class MakersFeature(NodeFeature):
         return self._concern_json(concern)
 
     @route("GET /v1/muted-makers")
-    async def muted(self) -> Json:
-        """List the makers that the user has muted."""
+    async def muted(self) -> MutedMakersJson:
+        """List the makers that you have muted."""
         return {"makers": [self._maker_json(author) for author in self._makers.muted()]}
 
     @route("POST /v1/muted-makers")
     # `muted` is a positional boolean because it is an API parameter.
-    async def mute(self, maker: str, muted: bool = True) -> Json:  # noqa: FBT001, FBT002
-        """Mute or unmute the maker whose public key starts with the hex prefix `maker`."""
+    async def mute(self, maker: str, muted: bool = True) -> MakerMuteJson:  # noqa: FBT001, FBT002
+        """Mute or unmute a maker.
+
+        You get no notifications from a muted maker, not even for recalls.
+
+        Args:
+            maker: The maker's public key, or a unique prefix of it.
+            muted: False unmutes the maker.
+        """
         senders = {notice.author for notice in self._makers.notices} | {*self._makers.muted()}
         matches = [sender for sender in senders if sender.hex().startswith(maker.lower())]
         if len(matches) != 1 or not maker:
@@ -132,11 +161,11 @@ class MakersFeature(NodeFeature):
         await self._makers.mute(matches[0], silent=muted)
         return {**self._maker_json(matches[0]), "muted": muted}
 
-    def _maker_json(self, author: bytes) -> Json:
+    def _maker_json(self, author: bytes) -> MakerJson:
         names = (notice.said.maker for notice in self._makers.notices if notice.author == author)
         return {"maker": author.hex(), "maker_name": next(names, None)}
 
-    def _concern_json(self, concern: NoticeMatch) -> Json:
+    def _concern_json(self, concern: NoticeMatch) -> MakerNoticeJson:
         notice = concern.notice
         return {
             **_notice_json(notice),
@@ -147,7 +176,7 @@ class MakersFeature(NodeFeature):
             ],
         }
 
-    def _item_json(self, notice: SignedNotice, thing: OwnThing, fit: NoticeFit) -> Json:
+    def _item_json(self, notice: SignedNotice, thing: OwnThing, fit: NoticeFit) -> AffectedItemJson:
         product = thing.life.product
         return {
             "id": thing.id.hex(),
@@ -160,17 +189,14 @@ class MakersFeature(NodeFeature):
     # --- as a maker --------------------------------------------------------------------------
 
     @route("GET /v1/own-notices")
-    async def own_notices(self) -> Json:
-        """List the stored maker notices that this device published, newest first.
-
-        Each comes with the count of affected owners and with the owners' answers.
-        """
+    async def own_notices(self) -> OwnNoticeListJson:
+        """List the notices that you have published as a maker and that are still in effect."""
         return {"notices": [self._own_notice_json(notice) for notice in self._makers.own()]}
 
     @route("POST /v1/own-notices")
     async def notify(
         self,
-        kind: str,
+        kind: NoticeKindName,
         text: str,
         maker: str | None = None,
         gtin: str | None = None,
@@ -182,12 +208,25 @@ class MakersFeature(NodeFeature):
         link: str | None = None,
         until_ms: int | None = None,
         replaces: tuple[str, ...] = (),
-    ) -> Json:
-        """Publish a maker notice, such as a recall, to the owners of the selected items.
+    ) -> OwnNoticeJson:
+        """Publish a notice, such as a recall, for the owners of a product that you make.
 
-        See `passby.protocol.maker_notice.MakerNotice` for the fields that select items. `until_ms`
-        defaults to the longest allowed lifetime, and `replaces` lists the hex IDs of earlier
-        notices to supersede.
+        The notice spreads to every node.
+
+        Args:
+            kind: The type of notice. `take_back` means that you take the product back, `part` is
+                about a spare part, and `manual` is about the instructions.
+            text: The text of the notice.
+            maker: The maker's name to show. The default is your name.
+            gtin: Restrict the notice to items with this barcode number.
+            batch: Restrict the notice to this production batch.
+            serials: Restrict the notice to a range of serial numbers, as `[first, last]`.
+            made_ms: Restrict the notice to a range of production times, as `[first, last]`.
+            opened: Restrict the notice to opened items.
+            older_than_s: Restrict the notice to items older than this.
+            link: A link to more information.
+            until_ms: When the notice expires. The default is the longest allowed lifetime.
+            replaces: The ids of your earlier notices that this one replaces.
         """
         import msgspec
 
@@ -218,7 +257,7 @@ class MakersFeature(NodeFeature):
             await self._makers.notify(content, until_ms or latest_ms, replaced_ids)
         )
 
-    def _own_notice_json(self, notice: SignedNotice) -> Json:
+    def _own_notice_json(self, notice: SignedNotice) -> OwnNoticeJson:
         count = self._makers.counting.total(notice.id)
         return {
             **_notice_json(notice),
@@ -271,14 +310,20 @@ class MakersFeature(NodeFeature):
 
     @route("POST /v1/own-refills/{id}/stop")
     async def stop_refill(self, id: str) -> PublishedRefill:
-        """End the refill offer whose notice ID starts with `id`, and close its listing."""
+        """End one of your refill offers, notify the owners and close its listing.
+
+        Args:
+            id: The id of the offer's notice, or a prefix of it.
+        """
         return _published_refill(await self._refills.stop(id))
 
     @route("POST /v1/thing-answers/{id}/reply")
-    async def reply(self, id: str, text: str) -> Json:
-        """As a maker, reply to an anonymous owner who answered one of our notices.
+    async def reply(self, id: str, text: str) -> RepliedAnswerJson:
+        """Reply to an owner who responded to one of your notices.
 
-        `id` is a prefix of the ID of that owner's answer.
+        Args:
+            id: The id of the owner's response, or a unique prefix of it.
+            text: The text of your reply.
         """
         answer_ids = [
             key
@@ -294,14 +339,18 @@ class MakersFeature(NodeFeature):
     @route("POST /v1/mints")
     async def mint(
         self,
-        product: dict[str, Any],
+        product: ProductFields,
         serials: tuple[str, ...] = (),
         first: str | None = None,
         last: str | None = None,
-    ) -> Json:
-        """Register serial numbers for a product in one ledger entry (a mint).
+    ) -> MintJson:
+        """Register up to 100,000 serial numbers for a product that you make, in one ledger entry.
 
-        The mint covers `serials` and the inclusive range from `first` to `last`.
+        Args:
+            product: The description of the product.
+            serials: Individual serial numbers.
+            first: The first serial number of a consecutive range, such as `A0001`.
+            last: The last serial number of that range, such as `A9999`.
         """
         from passby.node.features.items.serialization import product_of
         from passby.node.features.makers.serial_number_registration import in_a_row
@@ -313,24 +362,25 @@ class MakersFeature(NodeFeature):
         )
 
     @route("GET /v1/mints")
-    async def mints(self) -> Json:
-        """List the batches of serial numbers (mints) registered on this node, newest first."""
+    async def mints(self) -> MintListJson:
+        """List the batches of serial numbers (mints) that you have registered, newest first."""
         return {"mints": [_mint_json(record) for record in self._makers.minting.entries()]}
 
     @route("GET /v1/mints/{id}")
     # `short` is a positional boolean because it is an API parameter.
-    async def minted(self, id: str, short: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Return one registered batch of serial numbers (a mint) with all of its numbers.
+    async def minted(self, id: str, short: bool = False) -> MintDetailJson:  # noqa: FBT001, FBT002
+        """Return a mint with all its serial numbers.
 
-        With `short`, the response also has each item's short code, provided that this device signed
-        the mint.
+        Args:
+            short: Include a short code for each serial number. This works only on the device that
+                registered the mint.
         """
         import trio
 
         from passby.node.features.items.standards.gs1_barcodes import short_codes
 
         mint, key = self._makers.minting.find(id), self._node.identity.key
-        response = {**_mint_json(mint.record), "serials": list(mint.serials)}
+        response: MintDetailJson = {**_mint_json(mint.record), "serials": list(mint.serials)}
         if short and mint.record.entry.author == key.public:
             response["short"] = await trio.to_thread.run_sync(
                 short_codes, key, mint.record, mint.serials
@@ -338,31 +388,42 @@ class MakersFeature(NodeFeature):
         return response
 
     @route("GET /v1/mints/{id}/codes")
-    async def codes(self, id: str, skip: int = 0, limit: int = _CODES_PAGE_SIZE) -> Json:
-        """Return one page of the item codes of a registered batch of serial numbers (a mint).
+    async def codes(
+        self, id: str, skip: int = 0, limit: int = _CODES_PAGE_SIZE
+    ) -> SerialCodeListJson:
+        """Return the codes to print on the items of a mint.
 
-        Each item has its serial number, link and signed code.
+        Args:
+            skip: The number of codes to skip.
+            limit: The maximum number of codes to return.
         """
         from passby.node.features.items.standards.gs1_barcodes import minted_codes
 
         mint, end = self._makers.minting.find(id), skip + limit
         codes = islice(minted_codes(mint.record, mint.serials), skip, end)
-        columns = ("serial", "link", "code")
-        return {"codes": [dict(zip(columns, row, strict=True)) for row in codes]}
+        return {
+            "codes": [
+                {"serial": serial, "link": link, "code": code} for serial, link, code in codes
+            ]
+        }
 
     @route("POST /v1/mints/{id}/make")
-    async def make(self, id: str, serials: tuple[str, ...], amount: int | None = None) -> Json:
-        """Add items from a registered batch (a mint) to the inventory, by serial number.
+    async def make(
+        self, id: str, serials: tuple[str, ...], amount: int | None = None
+    ) -> MadeItemsJson:
+        """Add items of a mint to your inventory, so that you can offer them with their history.
 
-        `amount` is the content of each item in the product's unit. It defaults to the content
-        stated in the mint.
+        Args:
+            serials: The serial numbers of the items that you have in stock.
+            amount: The contents of each item in the product's unit, such as 500 for a 500 ml
+                bottle. The default is the `content` of the product.
         """
         mint = self._makers.minting.find(id)
         items = await self._makers.minting.make(mint, serials, amount)
         return {"things": [{"id": item.id.hex()} for item in items]}
 
 
-def _notice_json(notice: SignedNotice) -> Json:
+def _notice_json(notice: SignedNotice) -> NoticeContentJson:
     content = notice.said
     return {
         "id": notice.id.hex(),
@@ -375,12 +436,12 @@ def _notice_json(notice: SignedNotice) -> Json:
         "until_ms": notice.until_ms,
         "gtin": content.gtin,
         "batch": content.batch,
-        "serials": content.serials and list(content.serials),
-        "made_ms": content.made_ms and list(content.made_ms),
+        "serials": list(content.serials) if content.serials else None,
+        "made_ms": list(content.made_ms) if content.made_ms else None,
         "opened": content.opened,
         "older_than_s": content.older_than_s,
         "takes_answers": content.box is not None,
-        "refill": content.refill and content.refill.name,
+        "refill": content.refill.name if content.refill else None,
     }
 
 
@@ -390,7 +451,7 @@ def _published_refill(notice: SignedNotice) -> PublishedRefill:
     return {"notice": notice.id.hex(), "lot": terms.lot.hex(), "text": notice.said.text}
 
 
-def _answer_json(answer: GivenAnswer | None) -> Json | None:
+def _answer_json(answer: GivenAnswer | None) -> SentAnswerJson | None:
     if answer is None:
         return None
     return {
@@ -400,18 +461,17 @@ def _answer_json(answer: GivenAnswer | None) -> Json | None:
     }
 
 
-def _mint_json(mint: Record) -> Json:
-    import msgspec
+def _mint_json(mint: Record) -> MintJson:
 
+    from passby.node.features.items.serialization import product_json
     from passby.node.features.items.standards.gs1_barcodes import minted_product
-    from passby.node.parsing.json_value import to_jsonable
     from passby.protocol.entry import encode_record
+    from passby.protocol.trade_model import uint_fact
 
-    product = minted_product(mint)
     return {
         "id": mint.entry.id.hex(),
         "at_ms": mint.entry.at_ms,
-        "count": mint.entry.body.facts[1],
-        "product": to_jsonable(msgspec.to_builtins(product, builtin_types=(bytes,))),
+        "count": uint_fact(mint.entry, 1),
+        "product": product_json(minted_product(mint)),
         "record": encode_record(mint).hex(),
     }

@@ -16,6 +16,7 @@ from passby.node.cli.option_parsers import amount_option, moment_option, typed_g
 from passby.node.cli.sentence_confirmation import previewed
 from passby.node.features.makers.api import MakersFeature
 from passby.node.features.makers.refill_command import maker_refill
+from passby.node.features.makers.responses import MintDetailJson, MintJson, OwnNoticeJson
 from passby.node.home.shell_quoting import shell_word
 from passby.node.parsing.display_formatting import integer
 from passby.node.parsing.times import local_zone
@@ -155,7 +156,7 @@ def maker_mint(
     else:
         path = out or Path(f"{codes[: formatting.SHORT_ID]}-codes.csv")
         _refuse_overwrite(path, told=out is not None)
-    mint = session.get(f"/v1/mints/{session.identity(codes)}", short=1)
+    mint = session.call(MakersFeature.minted, session.identity(codes), short=True)
     _write_codes(mint, path)
     if keep:
         session.call(MakersFeature.make, mint["id"], tuple(mint["serials"]))
@@ -295,7 +296,7 @@ def _read_serials(file: Path) -> list[str]:
     return serials[1:] if serials and serials[0].casefold() in _HEADINGS else serials
 
 
-def _write_codes(mint: dict[str, Any], path: Path) -> None:
+def _write_codes(mint: MintDetailJson, path: Path) -> None:
     """Write a CSV file with the serial number, link, code and short code of each item.
 
     This takes about a second per 10,000 items.
@@ -324,7 +325,7 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
             )
 
 
-def _mint_lines(session: Session, mints: list[dict[str, Any]]) -> list[str]:
+def _mint_lines(session: Session, mints: list[MintJson]) -> list[str]:
     if not mints:
         return [
             _(
@@ -445,7 +446,7 @@ def _extract_batch(
     for key in ("batch", "name"):
         matches = []
         for product in products:
-            name_words = (product.get(key) or "").casefold().split()
+            name_words = str(product.get(key) or "").casefold().split()
             leading_words = [word.casefold().strip(",:.") for word in words[: len(name_words)]]
             if (
                 name_words
@@ -484,7 +485,7 @@ def maker_answers(session: Session, *, answer: str | None, text: tuple[str, ...]
     session.out(response, lambda: _answer_lines(session, response["notices"]))
 
 
-def _answer_lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
+def _answer_lines(session: Session, notices: list[OwnNoticeJson]) -> list[str]:
     if not notices:
         command = session.line("maker notice recall --batch L7 'Do not use it.'")
         return [_("You have sent no notices yet: {command}", command=command)]
@@ -502,7 +503,7 @@ def _answer_lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
     return lines
 
 
-def _owner_count_line(notice: dict[str, Any]) -> str:
+def _owner_count_line(notice: OwnNoticeJson) -> str:
     if notice["off_by"] >= notice["homes"]:
         return _("Too few homes are counted yet to tell how many have such a thing.")
     return _(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 
 import click
 
@@ -10,6 +10,7 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.resolve_names import thing_in, which
 from passby.node.features.makers.api import MakersFeature
+from passby.node.features.makers.responses import AffectedItemJson, MakerNoticeJson
 from passby.node.home.shell_quoting import shell_text
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import UsageError
@@ -36,7 +37,7 @@ def thing_notices(session: Session, *, thing: tuple[str, ...]) -> None:
     session.out(response, lambda: _notice_lines(session, response["notices"]))
 
 
-def _notice_lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
+def _notice_lines(session: Session, notices: list[MakerNoticeJson]) -> list[str]:
     unmuted = [notice for notice in notices if not notice["muted"]]
     if not unmuted:
         return [_("No maker has anything to say about your things.")]
@@ -68,7 +69,7 @@ def _notice_lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
     ]
 
 
-def _item_lines(session: Session, notice: dict[str, Any], thing: dict[str, Any]) -> list[str]:
+def _item_lines(session: Session, notice: MakerNoticeJson, thing: AffectedItemJson) -> list[str]:
     name, short_id = clean(thing["name"] or "?"), formatting.short(thing["id"])
     line = f"  {short_id}  {name}"
     if not thing["sure"]:
@@ -93,7 +94,7 @@ def _item_lines(session: Session, notice: dict[str, Any], thing: dict[str, Any])
     return [line, f"      {_('you:')} {clean(answer['text'])}", *replies]
 
 
-def _format_filters(notice: dict[str, Any]) -> str:
+def _format_filters(notice: MakerNoticeJson) -> str:
     """Format the batch, serial range, manufacture dates and age that a notice selects."""
     parts = [notice["batch"], "..".join(notice["serials"] or ())]
     if notice["made_ms"]:
@@ -136,7 +137,7 @@ def thing_answer(session: Session, *, thing: tuple[str, ...]) -> None:
     )
 
 
-def _is_answered(notice: dict[str, Any], thing: str) -> bool:
+def _is_answered(notice: MakerNoticeJson, thing: str) -> bool:
     return any(item["answer"] and item["id"].startswith(thing) for item in notice["things"])
 
 
@@ -146,10 +147,15 @@ def _is_answered(notice: dict[str, Any], thing: str) -> bool:
 def thing_mute(session: Session, *, maker: tuple[str, ...], off: bool) -> None:
     """Hear no more of a maker, not even of recalls."""
     name = folded(" ".join(maker))
-    makers = (
-        session.call(MakersFeature.notices)["notices"] + session.call(MakersFeature.muted)["makers"]
-    )
-    keys = {record["maker"] for record in makers if folded(record["maker_name"] or "") == name}
+    senders = {
+        (notice["maker"], notice["maker_name"])
+        for notice in session.call(MakersFeature.notices)["notices"]
+    }
+    senders |= {
+        (muted["maker"], muted["maker_name"] or "")
+        for muted in session.call(MakersFeature.muted)["makers"]
+    }
+    keys = {key for key, maker_name in senders if folded(maker_name) == name}
     if len(keys) > 1:
         raise UsageError(
             _("Several makers are called {name}.", name=name),

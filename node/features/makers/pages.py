@@ -5,15 +5,17 @@ Recalls come first, and each notice says how certain it is that it applies to th
 
 from __future__ import annotations
 
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from markupsafe import Markup
 from starlette.responses import Response
 
 from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.responses import ItemJson
 from passby.node.features.items.timeline import kept_thing
 from passby.node.features.makers import product_pages
 from passby.node.features.makers.api import MakersFeature
+from passby.node.features.makers.responses import AffectedItemJson, MakerNoticeJson
 from passby.node.web import formatting
 from passby.node.web.home_page_rows import HomeRow
 from passby.node.web.request_context import Path, RequestContext, Slots
@@ -60,7 +62,7 @@ class MakerNoticeView(NamedTuple):
     is_muted: bool
 
 
-async def _render_notices(visit: RequestContext, thing: dict[str, Any]) -> Markup:
+async def _render_notices(visit: RequestContext, thing: ItemJson) -> Markup:
     """Render the maker notices for the page of an inventory item, most urgent first."""
     views = [
         _word(visit, notice, item)
@@ -73,11 +75,8 @@ async def _render_notices(visit: RequestContext, thing: dict[str, Any]) -> Marku
     )
 
 
-async def _notices(visit: RequestContext, thing: str = "") -> list[dict[str, Any]]:
-    notices: list[dict[str, Any]] = (await visit.node.feature(MakersFeature).notices(thing))[
-        "notices"
-    ]
-    return notices
+async def _notices(visit: RequestContext, thing: str = "") -> list[MakerNoticeJson]:
+    return (await visit.node.feature(MakersFeature).notices(thing))["notices"]
 
 
 async def _open_recall_rows(visit: RequestContext) -> list[HomeRow]:
@@ -99,7 +98,9 @@ async def _open_recall_rows(visit: RequestContext) -> list[HomeRow]:
     return rows
 
 
-def _word(visit: RequestContext, notice: dict[str, Any], about: dict[str, Any]) -> MakerNoticeView:
+def _word(
+    visit: RequestContext, notice: MakerNoticeJson, about: AffectedItemJson
+) -> MakerNoticeView:
     maker, answer, link = notice["maker_name"], about["answer"], notice["link"] or ""
     titles = {
         "recall": _("{maker} recalls it", maker=maker)

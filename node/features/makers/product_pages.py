@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Final
+from typing import Final
 
 from markupsafe import Markup
 from starlette.responses import Response
 
 from passby.node.features.items.batch_label import batch_label, placeholder_batch
+from passby.node.features.items.product_json import ProductJson
 from passby.node.features.makers.api import MakersFeature
 from passby.node.features.makers.refill_text import package_size, registered_count
+from passby.node.features.makers.responses import MintJson
 from passby.node.parsing.amounts import parse_amount
 from passby.node.parsing.gtin import product_gtin
 from passby.node.web import qr_code
@@ -37,7 +39,7 @@ async def _products(visit: RequestContext) -> Response:
 
 async def _register(visit: RequestContext) -> Response:
     name = plain_text(visit.form.get("name", ""))
-    product: dict[str, Any] = {"name": name}
+    product: ProductJson = {"name": name}
     if not name:
         raise UsageError(_("Enter the product's name."))
     if gtin := visit.form.get("gtin", "").strip():
@@ -62,7 +64,7 @@ async def _product(visit: RequestContext) -> Response:
     notices = [
         notice
         for notice in (await makers.own_notices())["notices"]
-        if all(notice[key] in (None, mint["product"].get(key)) for key in ("gtin", "batch"))
+        if all(notice.get(key) in (None, mint["product"].get(key)) for key in ("gtin", "batch"))
     ]
     return await visit.page(
         "maker_product",
@@ -117,17 +119,17 @@ async def _stop_refill(visit: RequestContext) -> Response:
     return visit.redirect(f"/maker/{visit.part('id')}?done=sent")
 
 
-async def _mint(visit: RequestContext) -> dict[str, Any]:
+async def _mint(visit: RequestContext) -> MintJson:
     for mint in (await visit.node.feature(MakersFeature).mints())["mints"]:
         if mint["id"] == visit.part("id"):
-            return dict(mint)
+            return mint
     raise RefusedError(_("This is not here any more."))
 
 
-def _selection(mint: dict[str, Any]) -> dict[str, str]:
+def _selection(mint: MintJson) -> dict[str, str]:
     """Return the notice filter that selects all batches of a product, as far as possible."""
     product = mint["product"]
-    return next(({key: product[key]} for key in ("gtin", "batch") if product.get(key)), {})
+    return next(({key: str(value)} for key in ("gtin", "batch") if (value := product.get(key))), {})
 
 
 def _count(visit: RequestContext, field: str) -> int:

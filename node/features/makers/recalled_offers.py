@@ -15,7 +15,9 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.node.features.items.provenance_text import recall_words
+from passby.node.features.items.responses import ItemRecallJson
 from passby.node.features.makers.api import MakersFeature
+from passby.node.features.makers.responses import MakerNoticeJson
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -33,7 +35,7 @@ class _RecalledItem(NamedTuple):
     warning: str
 
 
-def _recalled_item(notices: list[dict[str, Any]], lot: dict[str, Any]) -> _RecalledItem | None:
+def _recalled_item(notices: list[MakerNoticeJson], lot: dict[str, Any]) -> _RecalledItem | None:
     """Return the first item recalled by its maker that has the name or barcode of a new offer."""
     for notice in notices:
         has_barcode = bool(lot.get("gtin")) and lot["gtin"].zfill(14) == (
@@ -42,7 +44,15 @@ def _recalled_item(notices: list[dict[str, Any]], lot: dict[str, Any]) -> _Recal
         for item in notice["things"] if notice["kind"] == "recall" else ():
             name = item["name"] or ""
             if item["is_makers_word"] and (has_barcode or _is_same_product(name, lot["name"])):
-                return _RecalledItem(item["id"], name, recall_words(notice | item))
+                recall: ItemRecallJson = {
+                    "id": notice["id"],
+                    "at_ms": notice["at_ms"],
+                    "text": notice["text"],
+                    "maker_name": notice["maker_name"],
+                    "sure": item["sure"],
+                    "is_makers_word": True,
+                }
+                return _RecalledItem(item["id"], name, recall_words(recall))
     return None
 
 

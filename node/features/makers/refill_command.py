@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 import shlex
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import click
 
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean, command
 from passby.node.cli.option_parsers import typed_gtin
+from passby.node.features.items.product_json import ProductJson
 from passby.node.features.makers.api import REFILL_STOCK, MakersFeature
+from passby.node.features.makers.responses import MintJson
 from passby.node.parsing.amounts import parse_amount
 from passby.node.parsing.display_formatting import show_amount
 from passby.protocol.errors import UsageError
@@ -133,18 +135,19 @@ def maker_refill(
         gtin = product.get("gtin")
         batch = None if gtin else product.get("batch")
     # The full name of one product is not short for another: "Soap" for owners of "Soap dispenser".
-    is_product = bool(product) and (
+    is_product = product is not None and (
         folded(typed.name) == folded(product["name"])
         if any(folded(typed.name) == folded(known["name"]) for known in products)
         else folded(typed.name) in folded(product["name"])
     )
-    name = product["name"] if is_product else typed.name
+    refill = product if product and is_product else ProductJson(name=typed.name)
+    name = refill["name"]
     if not name:
         raise UsageError(
             _("What is the refill called?"),
             session.line("maker refill brake fluid for 9.90 euro every 15000 km"),
         )
-    package = package_size(product if is_product else {})
+    package = package_size(refill)
     amount = amount or typed.amount or package
     shown_amount = show_amount(parse_amount(package)) if amount == package else amount
     stock = stock or typed.stock or min(registered_count(mints, gtin, batch), _STOCK_MAX)
@@ -179,11 +182,11 @@ def maker_refill(
     )
 
 
-def _is_reached(product: dict[str, Any], gtin: str | None, batch: str | None) -> bool:
+def _is_reached(product: ProductJson, gtin: str | None, batch: str | None) -> bool:
     return gtin in (None, product.get("gtin")) and batch in (None, product.get("batch"))
 
 
-def _audience_line(products: list[dict[str, Any]], gtin: str | None, batch: str | None) -> str:
+def _audience_line(products: list[ProductJson], gtin: str | None, batch: str | None) -> str:
     if not (gtin or batch):
         return _("Audience: owners of all your products.")
     names = dict.fromkeys(known["name"] for known in products if _is_reached(known, gtin, batch))
@@ -192,7 +195,7 @@ def _audience_line(products: list[dict[str, Any]], gtin: str | None, batch: str 
 
 
 def _audience_hints(
-    session: Session, products: list[dict[str, Any]], name: str, terms: dict[str, str]
+    session: Session, products: list[ProductJson], name: str, terms: dict[str, str]
 ) -> list[str]:
     """Return, for each product, its name and the command that sends the offer to its owners.
 
@@ -200,8 +203,10 @@ def _audience_hints(
     """
     labels: dict[tuple[str, ...], str] = {}
     for product in products:
-        if key := next(filter(product.get, ("gtin", "batch")), None):
-            labels[f"--{key}", product[key]] = product["name"]
+        if gtin := product.get("gtin"):
+            labels["--gtin", gtin] = product["name"]
+        elif batch := product.get("batch"):
+            labels["--batch", batch] = product["name"]
     # Only --all reaches a product that has neither a GTIN nor a batch.
     needs_all = any(not (known.get("gtin") or known.get("batch")) for known in products)
     choices = list(labels.items())[:_AUDIENCE_HINTS_MAX]
@@ -235,9 +240,9 @@ def _parse_sentence(text: str, *, has_every: bool) -> _Sentence:
 
 
 def _registered_product(
-    mints: list[dict[str, Any]], name: str, gtin: str | None, batch: str | None
-) -> dict[str, Any]:
-    """Return the one registered product that the arguments identify, or an empty dict."""
+    mints: list[MintJson], name: str, gtin: str | None, batch: str | None
+) -> ProductJson | None:
+    """Return the one registered product that the arguments identify, or None."""
     products = [mint["product"] for mint in mints]
     matches = [
         product
@@ -249,7 +254,7 @@ def _registered_product(
     distinct = {
         product.get("gtin") or product.get("batch") or product["name"] for product in matches
     }
-    return matches[0] if len(distinct) == 1 else {}
+    return matches[0] if len(distinct) == 1 else None
 
 
 def _stop(session: Session, name: str) -> None:

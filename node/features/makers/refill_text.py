@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
+from passby.node.features.items.product_json import ProductJson
+from passby.node.features.makers.responses import MintJson
 from passby.node.market.inventory_rules import kilometres_in
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import show_amount, show_money
@@ -128,7 +130,7 @@ def show_terms(terms: RefillTerms) -> str:
     )
 
 
-def registered_count(mints: Iterable[dict[str, Any]], gtin: str | None, batch: str | None) -> int:
+def registered_count(mints: Iterable[MintJson], gtin: str | None, batch: str | None) -> int:
     """Return how many items the maker has registered with this GTIN and batch (None for any)."""
     return sum(
         mint["count"]
@@ -138,6 +140,6 @@ def registered_count(mints: Iterable[dict[str, Any]], gtin: str | None, batch: s
     )
 
 
-def package_size(product: dict[str, Any]) -> str:
+def package_size(product: ProductJson) -> str:
     """Return the content of one package, such as "500 ml", given a product's API JSON."""
     return f"{product.get('content', 1)} {SYMBOL[Unit(product.get('unit', Unit.PIECE))]}"

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.photo_recognition.responses import LikeThings, ModelState, PhotoNames
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.node.features.photo_recognition.responses import LikeThings, ModelState, PhotoNames
     from passby.node.features.photo_recognition.suggestions import PhotoRecogniser
 
 
@@ -29,13 +29,21 @@ class PhotoRecognitionFeature(NodeFeature):
 
     @route("POST /v1/photo-model")
     async def want(self, wanted: bool = True) -> ModelState:  # noqa: FBT001, FBT002 - API parameter
-        """Start downloading the model from the Hugging Face hub, or delete it if not `wanted`."""
+        """Start downloading the photo recognition model from the Hugging Face hub, or delete it.
+
+        Args:
+            wanted: False deletes the model.
+        """
         self._model.want(wanted=wanted)
         return self._model.state()
 
     @route("GET /v1/pictures/{id}/names")
     async def names(self, id: str, several: bool = False) -> PhotoNames:  # noqa: FBT001, FBT002 - API parameter
-        """Suggest up to three names for the item in a photo, or one per item with `several`."""
+        """Suggest up to three names for the item in a photo that is already on your node.
+
+        Args:
+            several: The photo shows several items, so suggest one name for each.
+        """
         recogniser = self._get_recogniser()
         return (
             {"names": await recogniser.several(id), "gtin": None}
@@ -45,10 +53,10 @@ class PhotoRecognitionFeature(NodeFeature):
 
     @route("GET /v1/pictures/{id}/mine")
     async def mine(self, id: str) -> LikeThings:
-        """Return the inventory items that a photo may show.
+        """Identify which of your items a photo shows.
 
-        Each call analyses only a few new inventory photos. Repeat it until `left` in the response
-        is 0.
+        The node compares the photo with those in your inventory, each of which it must analyse
+        once. Each request analyses four more and caches the results. Repeat it until `left` is 0.
         """
         return await self._get_recogniser().mine(id)
 

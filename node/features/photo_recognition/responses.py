@@ -6,11 +6,14 @@ from typing import Literal, NamedTuple, TypedDict
 
 
 class ModelState(TypedDict):
-    """The installation state of the photo model.
+    """The installation state of the photo recognition model.
 
-    `state` is "missing", "coming" (downloading) or "here" (installed). `is_own` is false for a
-    guest, who uses the host's copy. `fetched` of `size` bytes have been downloaded. `fault` is the
-    last error message, or "".
+    Attributes:
+        state: `missing`, `coming` (downloading) or `here` (installed).
+        is_own: True if this node manages its own copy. It is false for a guest, who uses the
+            host's.
+        fetched, size: The bytes downloaded so far, and the model's total size in bytes.
+        fault: Why the download failed, or an empty string.
     """
 
     state: Literal["missing", "coming", "here"]
@@ -21,14 +24,24 @@ class ModelState(TypedDict):
 
 
 class MedianPrice(TypedDict):
-    """The median price per piece in neighbours' listings, in minor currency units."""
+    """The median price per piece in your neighbours' listings.
+
+    Attributes:
+        minor, currency: The price in minor units, such as cents, and its currency.
+    """
 
     minor: int
     currency: str
 
 
 class PhotoName(TypedDict):
-    """A suggested name for the item in a photo, in the user's language, with category and price."""
+    """A suggested name for the item in a photo.
+
+    Attributes:
+        name, category: The name in your language, and its category.
+        price: The median price at which your neighbours offer such an item, or null.
+        is_sure: True if the model is confident of the name.
+    """
 
     name: str
     category: str
@@ -37,9 +50,11 @@ class PhotoName(TypedDict):
 
 
 class PhotoNames(TypedDict):
-    """The suggested names for a photo, most likely first, and the GTIN of a barcode in it.
+    """The suggested names for a photo.
 
-    `names` is empty if nothing was recognised, and `gtin` is None if no barcode was found.
+    Attributes:
+        names: The suggestions, most likely first. The list is empty if nothing was recognised.
+        gtin: The number of a barcode in the photo, or null.
     """
 
     names: list[PhotoName]
@@ -49,8 +64,11 @@ class PhotoNames(TypedDict):
 class LikeThing(TypedDict):
     """An inventory item that a photo may show.
 
-    `likeness` is the cosine similarity (up to 1) to the item's own photo, or None if no photo was
-    compared.
+    Attributes:
+        id, name: The item's id and name.
+        place: Where you store the item.
+        likeness: The cosine similarity, up to 1, of the item's own photo. Null if no photo of the
+            item was compared.
     """
 
     id: str
@@ -60,9 +78,11 @@ class LikeThing(TypedDict):
 
 
 class LikeThings(TypedDict):
-    """The inventory items that a photo may show, most likely first.
+    """The inventory items that a photo may show.
 
-    `left` is the number of inventory photos that further requests have yet to analyse.
+    Attributes:
+        things: The candidates, most likely first.
+        left: The number of inventory photos that have not been analysed yet.
     """
 
     things: list[LikeThing]

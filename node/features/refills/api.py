@@ -17,14 +17,24 @@ if TYPE_CHECKING:
 
 
 class Vehicle(TypedDict):
-    """A vehicle in the user's inventory."""
+    """A vehicle in your inventory.
+
+    Attributes:
+        id, name: The item's id and name.
+    """
 
     id: str
     name: str
 
 
 class RefillSource(TypedDict):
-    """A listing from which a refill can be ordered, with the amount and its total price."""
+    """A listing from which you can order a refill.
+
+    Attributes:
+        lot: The listing.
+        amount, total_minor: The quantity to ask for, and its price.
+        is_maker: True for the maker's listing.
+    """
 
     lot: Json
     amount: int
@@ -33,7 +43,28 @@ class RefillSource(TypedDict):
 
 
 class Refill(TypedDict):
-    """A refill offer or subscription. See docs/reference/api/refills.md for the fields."""
+    """A maker's refill offer for one of your items, or your subscription to it.
+
+    Attributes:
+        id: The id of the offer, which is also that of the subscription.
+        state: Whether the refill is only offered, subscribed to, due or ordered.
+        name: The name of the refill.
+        maker_name: The maker's name, as given by the maker.
+        is_verified: True if your item names the sender of the offer as its maker.
+        thing: The id of your item.
+        amount, unit: The quantity of one refill.
+        price_minor, currency: The price of one refill in the maker's notice.
+        interval: The interval in words.
+        text: The maker's message for an offer. For a subscription, why or when a refill is due.
+        vehicles: The vehicle whose mileage counts, or several from which you must choose.
+        by_mileage: True if the interval is a distance.
+        mileage_km: The vehicle's latest mileage, or null.
+        distance_unit: The unit of your last reading, or else the maker's.
+        trade: The id of the open order, or null.
+        sources: Where a subscriber can order: the nearest neighbour's surplus first, then the
+            maker.
+        is_maker_distant: True if your node does not have the maker's listing.
+    """
 
     id: str
     state: Literal["offered", "subscribed", "due", "ordered"]
@@ -57,13 +88,22 @@ class Refill(TypedDict):
 
 
 class Refills(TypedDict):
-    """The user's subscriptions, followed by the offers not subscribed to."""
+    """Your refill subscriptions and offers.
+
+    Attributes:
+        refills: The subscriptions, followed by the offers to which you have not subscribed.
+    """
 
     refills: list[Refill]
 
 
 class CancelledRefill(TypedDict):
-    """A subscription that has been cancelled, and the ID of its order if one is still open."""
+    """A subscription that has been cancelled.
+
+    Attributes:
+        id, name: The subscription's id and the name of the refill.
+        trade: The id of the order that is still open, or null.
+    """
 
     id: str
     name: str
@@ -109,7 +149,10 @@ class RefillsFeature(NodeFeature):
 
     @route("GET /v1/refills")
     async def every(self) -> Refills:
-        """List the user's refill subscriptions and the offers for their items."""
+        """List your refill subscriptions and the refill offers for your items.
+
+        To order a refill, propose an ordinary trade for one of its `sources`.
+        """
         await self._monitor.catch_up()
         await self._monitor.dismiss_outdated()
         subscribed = self._subscriptions.every()
@@ -119,10 +162,13 @@ class RefillsFeature(NodeFeature):
 
     @route("POST /v1/refills/{id}/subscribe")
     async def subscribe(self, id: str, vehicle: str = "") -> Refill:
-        """Subscribe to a refill offer. This sends nothing and commits the user to nothing.
+        """Subscribe to a refill offer, or change the vehicle of a subscription.
 
-        `vehicle` is the ID of the item whose mileage counts. It is needed only if there are
-        several, and also changes the vehicle of an existing subscription.
+        This sends nothing to other nodes and commits you to nothing.
+
+        Args:
+            vehicle: The id of the item whose mileage counts. It is required if there are several
+                candidates.
         """
         await self._node.participant.market.know_names()
         chosen = self._things.find(vehicle) if vehicle else None
@@ -144,12 +190,15 @@ class RefillsFeature(NodeFeature):
     async def record_mileage(
         self, id: str, mileage: str, vehicle_name: str = "", *, is_correction: bool = False
     ) -> Refill:
-        """Record the mileage of a subscription's vehicle, such as "143000 km" or "89000 mi".
+        """Record the current mileage of a subscription's vehicle.
 
-        A bare number is in the refill's `distance_unit`. `is_correction` marks the previous reading
-        as a mistake, so that the difference does not count as driven.
-
-        If the subscription has no vehicle, `vehicle_name` selects one in the garage or adds one.
+        Args:
+            mileage: The mileage as text, such as `143000 km` or `89000 mi`. A bare number is in the
+                refill's `distance_unit`.
+            vehicle_name: If the subscription has no vehicle, the name of one in your garage or of
+                one to add.
+            is_correction: The previous reading was wrong, so the difference does not count as
+                driven.
         """
         from passby.node.features.items.serialization import product_of
         from passby.node.features.items.standards.item_draft import ThingDraft
@@ -180,9 +229,10 @@ class RefillsFeature(NodeFeature):
 
     @route("POST /v1/refills/{id}/fetch")
     async def fetch_maker(self, id: str) -> Refill:
-        """Ask peers for the listing of a maker outside the user's area, in order to buy from it.
+        """Ask your peers for the listing of a maker outside your area, in order to buy from it.
 
-        Unlike the other routes, this reveals the user's interest in the maker to those peers.
+        This reveals your interest in the maker to those peers. The request is refused if the
+        listing does not arrive within 20 seconds.
         """
         subscription = self._subscriptions.get(id)
         await self._subscriptions.fetch_maker(subscription)

@@ -11,6 +11,7 @@ from typing import Any, Final
 from markupsafe import Markup
 from starlette.responses import Response
 
+from passby.node.features.items.responses import ItemJson
 from passby.node.features.refills.api import Refill, RefillsFeature, RefillSource
 from passby.node.features.refills.mileage import from_km
 from passby.node.web import formatting
@@ -141,7 +142,7 @@ async def _link(visit: RequestContext) -> Markup:
     return visit.piece("refills_link")
 
 
-async def _item_links(visit: RequestContext, thing: dict[str, Any]) -> Markup:
+async def _item_links(visit: RequestContext, thing: ItemJson) -> Markup:
     """Render links to the refills for an item, or for which it is the vehicle."""
     refills = [
         refill

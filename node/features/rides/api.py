@@ -12,6 +12,14 @@ from typing import TYPE_CHECKING, Annotated
 from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.rides.responses import (
+    CommuteJson,
+    CommuteListJson,
+    RideJson,
+    RideListingJson,
+    RideListJson,
+    StoppedRideJson,
+)
 from passby.node.features.rides.ride import TRIPS_MAX, RidePlan
 from passby.node.parsing.json_value import Latitude, Longitude
 from passby.protocol.errors import LocalError, RefusedError
@@ -55,22 +63,30 @@ class RidesFeature(NodeFeature):
         )
 
     @route("GET /v1/rides")
-    async def every(self, limit: int = 20, likely: int | None = None) -> Json:
-        """List the current and upcoming routes, each with the offers (stops) along it.
+    async def every(self, limit: int = 20, likely: int | None = None) -> RideListJson:
+        """List your planned journeys, each with the listings along it.
+
+        The API calls every planned journey a ride, whether or not you offer seats.
 
         Args:
-            limit: the maximum number of stops per route.
-            likely: the minimum probability, in per cent, that a stop is within the detour limit.
-                Defaults to 55.
+            limit: The maximum number of listings per journey.
+            likely: The minimum probability, in per cent, that the detour to a listing is within the
+                journey's limit. It is an estimate, because listings have approximate locations. The
+                default is 55.
         """
         return {"rides": [self._ride_json(ride, limit, likely) for ride in self.rides.planned()]}
 
     @route("POST /v1/rides")
-    async def add(self, plan: RidePlan, *, likely: int | None = None) -> Json:
-        """Save a planned route, and return it with the offers along it.
+    async def add(self, plan: RidePlan, *, likely: int | None = None) -> RideJson:
+        """Save a planned journey, and return it with the listings along it.
 
-        Any listings in `plan`, such as offers of seats, are published. If publishing fails, the
-        route is removed again.
+        The journey stays private. The node publishes only the listings in `wish` and `rooms`. If
+        that fails, the journey is not saved.
+
+        Args:
+            likely: The minimum probability, in per cent, that the detour to a listing is within the
+                journey's limit. It is an estimate, because listings have approximate locations. The
+                default is 55.
         """
         from passby.node.api.limits import API_LIST_MAX
         from passby.node.market.listing import read_listed
@@ -111,8 +127,8 @@ class RidesFeature(NodeFeature):
                 await self._listings.take_back(replace(ride, listed=tuple(copies)))
 
     @route("POST /v1/rides/{id}/stop")
-    async def stop(self, id: str) -> Json:
-        """Close the listings that were published for a route, and delete the route.
+    async def stop(self, id: str) -> StoppedRideJson:
+        """Delete a journey and close the listings that were published for it.
 
         An offer stays open if part of it is reserved for a trade.
         """
@@ -122,8 +138,8 @@ class RidesFeature(NodeFeature):
         return {"id": ride.id, "published": len(ride.listed), "taken_back": taken_back}
 
     @route("GET /v1/commutes")
-    async def commutes(self) -> Json:
-        """List the commutes (regular routes) learnt from the user's trips."""
+    async def commutes(self) -> CommuteListJson:
+        """List the journeys that you make regularly, as detected from your recorded trips."""
         return {"commutes": [_commute_json(commute) for commute in self.rides.commutes()]}
 
     @route("POST /v1/commutes")
@@ -131,11 +147,14 @@ class RidesFeature(NodeFeature):
         self,
         trips: Annotated[list[list[tuple[Latitude, Longitude, int]]], Meta(max_length=TRIPS_MAX)],
         more: bool = False,  # noqa: FBT001, FBT002 - an API parameter
-    ) -> Json:
-        """Learn commutes from recorded trips, and return all known commutes.
+    ) -> CommuteListJson:
+        """Detect your commutes from recorded trips, and return all known commutes.
 
-        The result replaces the commutes learnt from earlier recordings, or adds to them if `more`
-        is true.
+        Args:
+            trips: The trips, each a list of `[latitude, longitude, Unix ms]` points. An empty list
+                deletes your stored trips, and the positions that the node has recorded from your
+                phone.
+            more: Add to the earlier trips instead of replacing them.
         """
         return {
             "commutes": [_commute_json(commute) for commute in self.rides.learn(trips, more=more)]
@@ -153,7 +172,7 @@ class RidesFeature(NodeFeature):
                 "until_ms": until_ms,
             }
 
-    def _ride_json(self, ride: Ride, limit: int, likely: int | None) -> Json:
+    def _ride_json(self, ride: Ride, limit: int, likely: int | None) -> RideJson:
         from passby.geo.cells import cell_text
         from passby.geo.route_corridor import LIKELY
         from passby.node.api.limits import API_LIST_MAX
@@ -192,7 +211,7 @@ class RidesFeature(NodeFeature):
             "as_trip": self._node.identity.trip,
         }
 
-    def _listing_json(self, entry_id: str) -> Json | None:
+    def _listing_json(self, entry_id: str) -> RideListingJson | None:
         """Return the public cell and time window of a listing that was published for a route.
 
         `entry_id` is in hex. Returns None if the listing's payload is not available.
@@ -224,7 +243,7 @@ def _town_name(point: Sequence[float]) -> str:
     return town.name if town else ""
 
 
-def _commute_json(commute: Commute) -> Json:
+def _commute_json(commute: Commute) -> CommuteJson:
     """Serialise a commute as JSON, with its start and end points instead of the whole track."""
     return {
         "weekdays": list(commute.weekdays),

@@ -29,6 +29,7 @@ from passby.node.cli.render_lots import named, price_of, taking
 from passby.node.cli.resolve_names import which
 from passby.node.cli.sentence_confirmation import Preview, confirm
 from passby.node.features.rides.api import RidesFeature
+from passby.node.features.rides.responses import CommuteJson, RideJson, StoppedRideJson
 from passby.node.features.rides.ride import RIDE_SPEED_MIN_KM_H, TRIPS_MAX
 from passby.node.features.rides.ride_input import (
     moving_body,
@@ -213,19 +214,19 @@ def _saved_route_lines(session: Session) -> list[str]:
     return [line for hook in command_hooks("saved_routes") for line in hook(session)]
 
 
-def _add_ride(session: Session, body: dict[str, Any], query: dict[str, int]) -> dict[str, Any]:
-    response: dict[str, Any] = session.client.call("POST", "/v1/rides", query=query, body=body)
+def _add_ride(session: Session, body: dict[str, Any], query: dict[str, int]) -> RideJson:
+    response: RideJson = session.client.call("POST", "/v1/rides", query=query, body=body)
     return response
 
 
-def _ride_list_lines(session: Session, rides: list[dict[str, Any]]) -> list[str]:
+def _ride_list_lines(session: Session, rides: list[RideJson]) -> list[str]:
     if not rides:
         line = session.line("ride --from home --to 52.31,4.94 --at 17:40")
         return [_("You have planned no rides. Plan one: {line}", line=line)]
     return [line for ride in rides for line in ride_lines(session, ride)]
 
 
-def _dropped_line(dropped: dict[str, Any]) -> str:
+def _dropped_line(dropped: StoppedRideJson) -> str:
     line = _("Ride {id} is deleted.", id=dropped["id"])
     if not dropped["published"]:
         return line
@@ -299,7 +300,7 @@ def _follow_positions(session: Session, options: dict[str, Any], query: dict[str
         new_stops = [stop for stop in ride["stops"] if stop["lot"]["id"] not in shown_ids]
         shown_ids.update(stop["lot"]["id"] for stop in new_stops)
         if new_stops:
-            update = {**ride, "stops": new_stops}
+            update: RideJson = {**ride, "stops": new_stops}
             session.out(update, partial(ride_lines, session, update))
 
 
@@ -330,7 +331,7 @@ def _parse_position(
 # --- output ---
 
 
-def ride_lines(session: Session, ride: dict[str, Any]) -> list[str]:
+def ride_lines(session: Session, ride: RideJson) -> list[str]:
     """Format a route, its published listings and the offers along it as terminal lines."""
     title = click.style(_("Ride {id}", id=ride["id"]), bold=True)
     detour = _("detours up to {limit_s} min", limit_s=ride["limit_s"] // 60)
@@ -375,15 +376,14 @@ def ride_lines(session: Session, ride: dict[str, Any]) -> list[str]:
     ]
 
 
-def _published_lines(ride: dict[str, Any]) -> list[str]:
+def _published_lines(ride: RideJson) -> list[str]:
     """Format the terminal lines that show a route's public listings and their signing key."""
     requests = [lot for lot in ride["published"] if lot["side"] == "request"]
     offers = [lot for lot in ride["published"] if lot["side"] == "offer"]
     key = _("this trip device's key") if ride["as_trip"] else _("your device's key")
     lines = []
-    if requests:
-        until_ms = requests[-1]["window"]["until_ms"]
-        span = formatting.window({**requests[0]["window"], "until_ms": until_ms})
+    if windows := [request["window"] for request in requests if request["window"]]:
+        span = formatting.window({**windows[0], "until_ms": windows[-1]["until_ms"]})
         areas = formatting.count(len(requests), "area")
         lines.append(
             _(
@@ -493,7 +493,7 @@ def _town_name(point: list[float]) -> str:
     return town.name if town else f"{point[0]:.3f},{point[1]:.3f}"
 
 
-def _commute_lines(session: Session, commutes: list[dict[str, Any]]) -> list[str]:
+def _commute_lines(session: Session, commutes: list[CommuteJson]) -> list[str]:
     if not commutes:
         line = session.line("commute --learn tracks.csv")
         return [

@@ -73,6 +73,7 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
         places: the waypoints in travel order, as latitude and longitude in degrees.
         track: the recorded points to follow, as latitude, longitude and Unix milliseconds.
         heading_deg: the direction of travel in a straight line. 0 is north and 90 is east.
+        vehicle: the means of transport.
         speed_km_h: the speed on the route and on detours, or None for the vehicle's default.
         depart_ms: the earliest departure time. Ignored for a track, which has its own times.
         until_ms: the latest arrival time, or 0 to arrive as early as possible.
@@ -155,12 +156,15 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
 
 class RidePlan(Ride, frozen=True, kw_only=True):
-    """The API request for adding a route, including the listings to publish for it.
+    """A journey to plan, with the listings to publish for it.
+
+    Describe the route with two or more `places`, with a recorded `track`, or with one place and
+    `heading_deg`.
 
     Attributes:
-        wish: a request for goods, to publish in every H3 cell along the route that is a pub/sub
-            topic.
-        rooms: offers of seats or cargo space on the route.
+        wish: A request for goods, which the node publishes in each topic cell along the journey.
+        rooms: Offers of seats or cargo space on the journey.
+        listed, id: Accepted, but ignored.
     """
 
     wish: dict[str, Any] | None = None

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import secrets
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 
 import msgspec
 
@@ -31,6 +31,7 @@ from passby.node.features.routes.schedule import (
 from passby.node.features.routes.wording import schedule_text
 from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.home.atomic_files import PrivateFile, PrivateList
+from passby.node.parsing.json_value import SchemaOf
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -119,7 +120,11 @@ class RoutesFeature(NodeFeature):
 
     @route("POST /v1/routes/{id}/edit")
     async def edit(self, id: str, body: RouteChanges) -> RouteJson:
-        """Change a saved route, and withdraw the requests along trips that no longer take place."""
+        """Change a saved route, which keeps its id.
+
+        The node withdraws the requests that were published along a trip whose places or times have
+        changed.
+        """
         saved = self.find(id)
         edited = _validated(body.applied_to(saved))
         await self._withdraw_requests(saved, edited)
@@ -155,18 +160,19 @@ class RoutesFeature(NodeFeature):
         self,
         id: str,
         lot: dict[str, Any],
-        direction: str = "next",
+        direction: Annotated[str, SchemaOf(Literal["next", "out", "back"])] = "next",
         preview: bool = False,  # noqa: FBT001, FBT002 - an API parameter
     ) -> PublicationJson:
         """Publish a request in each topic cell along the next trip of a route.
 
-        It replaces an earlier request with the same name on that trip.
+        The times are rounded outwards to ten minutes. The request replaces an earlier one with the
+        same name on that trip.
 
         Args:
-            id: the route's ID.
-            lot: the request.
-            direction: which trip to use: "next", "out" or "back".
-            preview: return what would become public, and publish nothing.
+            lot: The request.
+            direction: Which trip to use: the next outbound trip, the next return trip, or whichever
+                comes first.
+            preview: Return what would become public, and publish nothing.
         """
         from passby.geo.route_corridor import wishes
         from passby.node.market.listing import read_listed
@@ -203,7 +209,14 @@ class RoutesFeature(NodeFeature):
 
     @route("GET /v1/pickups")
     async def pickups(self, limit: int = 20) -> PickupListJson:
-        """List the offers that match a saved search or open request along any upcoming trip."""
+        """List the offers along your upcoming trips that match a saved search or an open request.
+
+        Trips include saved routes, one-off rides and learnt commutes. Each offer has only its best
+        passing.
+
+        Args:
+            limit: The maximum number of offers.
+        """
         return {"pickups": await self.pickups_on(None, limit)}
 
     async def pickups_on(self, trips: Sequence[Ride] | None, limit: int) -> list[PickupJson]:
@@ -228,7 +241,11 @@ class RoutesFeature(NodeFeature):
 
     @route("GET /v1/pickups/{id}")
     async def pickup(self, id: str) -> PickupJson:
-        """Return an offer with the trips on which it can be collected, which may be none."""
+        """Return an offer with up to four trips on which you can collect it.
+
+        Args:
+            id: The offer's id.
+        """
         offer = self._offer(id)
         passings = list(islice(self.matcher.pickups(offer), _PASSINGS_MAX))
         return self._pickup_json(offer, passings, self._requests.open_trades())
@@ -243,15 +260,19 @@ class RoutesFeature(NodeFeature):
         acknowledged_recalls: tuple[str, ...] = (),
         amount: int | None = None,
     ) -> PickupJson:
-        """Request an offer for the time at which the user passes it.
+        """Request an offer for the time at which you pass it.
+
+        If the price will have fallen by then, the node sends a bid, and proposes the trade when the
+        seller accepts the bid. If you already have an open trade for the offer, nothing is sent.
 
         Args:
-            id: the offer's ID.
-            trip: the ID of the trip. Defaults to the best one.
-            entry: the version of the offer that the user saw. A newer version is refused.
-            max_total_minor: the price that the user saw. A higher price is refused.
-            acknowledged_recalls: the IDs of the recalls that the user has seen and accepted.
-            amount: the quantity that the user saw. Any other quantity is refused.
+            id: The offer's id.
+            trip: The id of the trip. The default is the best one.
+            entry: The `entry` of the offer as you saw it. The request is refused if the offer has
+                been edited since.
+            max_total_minor: The price that you saw. A higher price is refused.
+            acknowledged_recalls: The ids of the recalls that you accept, as in `POST /v1/trades`.
+            amount: The quantity that you saw. Any other quantity is refused.
         """
         offer = self._offer(id)
         candidates = (

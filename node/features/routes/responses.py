@@ -4,9 +4,16 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
+from passby.node.features.rides.responses import VehicleName
+
 
 class WaypointJson(TypedDict):
-    """A place on a route, with its coordinates in degrees."""
+    """A place on a route.
+
+    Attributes:
+        name: The place's name.
+        latitude, longitude: Its coordinates in degrees.
+    """
 
     name: str
     latitude: float
@@ -14,7 +21,20 @@ class WaypointJson(TypedDict):
 
 
 class RouteJson(TypedDict):
-    """A saved route. `duration_s` and `length_m` are estimates, unless the user gave a duration."""
+    """A saved route: a journey that you make every week.
+
+    Attributes:
+        id: The route's id.
+        name: Its two ends, such as "home → Utrecht".
+        places: The start, any waypoints and the destination.
+        weekdays: The days on which you travel. Monday is 0.
+        depart_minute, return_minute: The local departure times, in minutes after midnight.
+            `return_minute` is null if there is no return trip.
+        vehicle: How you travel.
+        limit_s: The longest acceptable detour.
+        duration_s: The given or estimated duration of one trip.
+        length_m: The estimated length of one trip.
+    """
 
     id: str
     name: str
@@ -22,21 +42,32 @@ class RouteJson(TypedDict):
     weekdays: list[int]
     depart_minute: int
     return_minute: int | None
-    vehicle: str
+    vehicle: VehicleName
     limit_s: int
     duration_s: int
     length_m: int
 
 
 class RouteListJson(TypedDict):
-    """The saved routes, and the number of saved searches and open requests matched along them."""
+    """Your saved routes.
+
+    Attributes:
+        routes: The routes.
+        wanted: The number of saved searches and open requests that are matched along them.
+    """
 
     routes: list[RouteJson]
     wanted: int
 
 
 class PassingJson(TypedDict):
-    """One trip on which an offer can be collected, with the price at that time."""
+    """One trip on which you can collect an offer.
+
+    Attributes:
+        trip: The id of the trip.
+        passing_ms, detour_s: When you pass, and the extra travel time.
+        amount, total_minor: The quantity that suits you, and its price at that time.
+    """
 
     trip: str
     passing_ms: int
@@ -46,12 +77,13 @@ class PassingJson(TypedDict):
 
 
 class PickupJson(TypedDict):
-    """A wanted offer along the user's trips.
+    """An offer along your trips that matches a saved search or an open request.
 
     Attributes:
-        passings: the trips on which it can be collected, best first.
-        requested: whether the user has requested it.
-        trade: the ID of the resulting trade, once there is one.
+        lot: The offer.
+        passings: The trips on which you can collect it, best first.
+        requested: True if you have requested the offer.
+        trade: The id of the resulting trade, or null if there is none yet.
     """
 
     lot: dict[str, Any]
@@ -61,7 +93,11 @@ class PickupJson(TypedDict):
 
 
 class PickupListJson(TypedDict):
-    """The wanted offers along the user's trips, soonest first."""
+    """The wanted offers along your trips.
+
+    Attributes:
+        pickups: The offers, soonest first.
+    """
 
     pickups: list[PickupJson]
 
@@ -70,8 +106,12 @@ class PublicationJson(TypedDict):
     """A request along one trip, as everyone can read it.
 
     Attributes:
-        ride: the ID of the one-off ride that holds the published requests, or None in a preview.
-        areas: the number of topic cells that the request names.
+        ride: The id of the ride that holds the requests, or null in a preview. Stop it to withdraw
+            them.
+        name: The name of the requested item.
+        trip: The id of the trip.
+        from_ms, until_ms: The period that the requests reveal.
+        areas: The number of topic cells that they reveal.
     """
 
     ride: str | None
@@ -83,6 +123,10 @@ class PublicationJson(TypedDict):
 
 
 class RemovedJson(TypedDict):
-    """The ID of a deleted route."""
+    """A route that has been deleted.
+
+    Attributes:
+        id: The route's id.
+    """
 
     id: str

@@ -41,7 +41,12 @@ _Detour = Annotated[int, Meta(ge=0, le=RIDE_DETOUR_MAX_S)]
 
 
 class Waypoint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A place on a route: its display name, and its coordinates in degrees."""
+    """A place on a route.
+
+    Attributes:
+        name: the place's display name.
+        latitude, longitude: its coordinates in degrees.
+    """
 
     name: Annotated[str, Meta(min_length=1, max_length=200)]
     latitude: Latitude
@@ -58,10 +63,11 @@ class SavedRoute(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         places: the start, any places on the way, and the destination.
-        weekdays: the days on which the outbound trip starts.
-        depart_minute: the local departure time.
+        weekdays: the days on which the outbound trip starts. Monday is 0.
+        depart_minute: the local departure time, in minutes after midnight.
         return_minute: the local departure time of the return trip, or None if there is none. A time
             that is not later than `depart_minute` is on the next day, as after a night shift.
+        vehicle: the means of transport.
         duration_s: how long one trip takes, or None to estimate it from the distance.
         limit_s: the longest acceptable detour.
         id: chosen at random when the route is saved.
@@ -101,7 +107,16 @@ class SavedRoute(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RouteChanges(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Changes to a `SavedRoute`. A field that is left out keeps its value."""
+    """Changes to a saved route. A field that is left out keeps its value.
+
+    Attributes:
+        start, destination: the new ends of the route.
+        via: the places on the way, which replace the old ones.
+        weekdays, depart_minute, vehicle, limit_s: as in `SavedRoute`.
+        return_minute: as in `SavedRoute`. Null removes the return trip.
+        duration_s: how long one trip takes, or null for an estimate. If the places or the vehicle
+            change and this is left out, the node estimates it.
+    """
 
     start: Waypoint | UnsetType = UNSET
     via: Annotated[tuple[Waypoint, ...], Meta(max_length=RIDE_PLACES_MAX - 2)] | UnsetType = UNSET

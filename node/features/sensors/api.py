@@ -10,19 +10,33 @@ the data directory:
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Annotated, Final, Literal
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.sensors.responses import (
+    DiscoveredSensorJson,
+    InventoryRuleJson,
+    InventoryRuleListJson,
+    RemovedSensorJson,
+    RuleDraftJson,
+    RuleDraftListJson,
+    SensorJson,
+    SensorListJson,
+    SensorSeriesJson,
+    SensorSourceJson,
+    SourceAddressJson,
+)
+from passby.node.parsing.json_value import SchemaOf
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.features.sensors.inventory_rule_runner import RuleDraft
+    from passby.node.features.sensors.reading_types import DiscoveredSensor
     from passby.node.features.sensors.registry import SensorStatus
     from passby.node.features.sensors.sources import SourceNow
     from passby.node.market.inventory_rules import InventoryRule
-    from passby.node.parsing.json_value import Json
 
 _DAY_MS: Final = 24 * 3_600_000
 _DISCOVERED_SHOWN_MAX: Final = 200
@@ -47,17 +61,15 @@ class SensorsFeature(NodeFeature):
         self.sensors, self.sources, self.drafts, self.ways = make_parts(node)
 
     @route("GET /v1/sensors")
-    async def every(self) -> Json:
-        """List the registered sensors with their values, and the discovered sensors.
+    async def every(self) -> SensorListJson:
+        """List your sensors, the sensors that you could add, and their sources.
 
-        Also lists the sources of readings, such as MQTT brokers.
+        Sensor data and rules stay on your node.
         """
-        import msgspec
-
         return {
             "sensors": [self._sensor_json(sensor) for sensor in self.sensors.every()],
-            "found": [msgspec.to_builtins(discovered) for discovered in self.sensors.found()][
-                :_DISCOVERED_SHOWN_MAX
+            "found": [
+                _discovered_json(sensor) for sensor in self.sensors.found()[:_DISCOVERED_SHOWN_MAX]
             ],
             "sources": [_source(source) for source in self.sources.every()],
         }
@@ -70,17 +82,20 @@ class SensorsFeature(NodeFeature):
         quantity: str = "",
         thing: str | None = None,
         key: str | None = None,
-    ) -> Json:
-        """Register a sensor so that its readings are stored, or update its settings.
+    ) -> SensorJson:
+        """Start storing a sensor's readings, or change its settings.
 
-        An omitted setting keeps its previous value, or defaults to the value from the source.
+        An omitted setting keeps its value, or defaults to the value from the source.
 
         Args:
-            sensor: the name under which the source reports the sensor.
-            title: a display name.
-            quantity: the quantity that the sensor measures, if the source does not state it.
-            thing: the hex ID of the item that the sensor measures, or "" for none.
-            key: the hex public key with which the device signs its readings, or "" for none.
+            sensor: The name under which the source reports the sensor. It need not have been
+                discovered yet.
+            title: Your own name for the sensor.
+            quantity: What the sensor measures, such as `temperature`, if the source does not report
+                it.
+            thing: The id of the item that the sensor measures. An empty string detaches the sensor.
+            key: The public key, in hex, with which the sensor signs its readings. The node then
+                rejects readings without that signature. An empty string removes the key.
         """
         from passby.node.features.sensors.registry import SensorSettings
 
@@ -113,8 +128,12 @@ class SensorsFeature(NodeFeature):
         return self._sensor_json(await self.sensors.listen(sensor, settings))
 
     @route("GET /v1/sensors/{id}")
-    async def get(self, id: str, days: int = 7) -> Json:
-        """Return a sensor with the aggregated time series of its readings over the last `days`."""
+    async def get(self, id: str, days: int = 7) -> SensorSeriesJson:
+        """Return a sensor and its readings, aggregated by minute, hour or day.
+
+        Args:
+            days: The number of days of readings to return.
+        """
         sensor = self._find_sensor(id)
         now_ms = self.sensors.now_ms()
         buckets = await self.sensors.series(sensor.name, now_ms - days * _DAY_MS, now_ms)
@@ -133,17 +152,26 @@ class SensorsFeature(NodeFeature):
         }
 
     @route("POST /v1/sensors/{id}/forget")
-    async def forget(self, id: str) -> Json:
-        """Unregister a sensor and erase its stored readings."""
+    async def forget(self, id: str) -> RemovedSensorJson:
+        """Remove a sensor and delete its stored readings."""
         sensor = self._find_sensor(id)
         await self.sensors.forget(sensor.name)
         return {"id": id, "title": sensor.said.title}
 
     @route("POST /v1/sources")
-    async def add_source(self, address: str, *, shows_things: bool = False) -> Json:
-        """Add or update a source of sensor readings: an MQTT broker, a file or a car adapter.
+    async def add_source(self, address: str, *, shows_things: bool = False) -> SensorSourceJson:
+        """Add or change a source of sensor readings.
 
-        With `shows_things`, the user's items are published to Home Assistant through that broker.
+        The address has one of these forms:
+
+        - `mqtt://user:password@host/topic/#`: an MQTT broker
+        - `file:/path`: a file or directory
+        - `elm327:/dev/rfcomm0`: a car's ELM327 diagnostic adapter on a serial device
+        - `elm327://host:35000`: such an adapter on the network
+
+        Args:
+            address: The source's address.
+            shows_things: Publish your inventory to Home Assistant through this MQTT broker.
         """
         from passby.node.features.sensors.sources import SourceNow
 
@@ -151,22 +179,31 @@ class SensorsFeature(NodeFeature):
         return _source(SourceNow(source, None))
 
     @route("POST /v1/sources/{id}/remove")
-    async def remove_source(self, id: str) -> Json:
-        """Remove a source of sensor readings, such as an MQTT broker or a file."""
+    async def remove_source(self, id: str) -> SourceAddressJson:
+        """Remove a source of sensor readings."""
         removed = self.sources.remove(id)
         return {"id": removed.id, "address": removed.shown}
 
     @route("GET /v1/drafts")
-    async def proposed(self) -> Json:
-        """List the listings and reminders that inventory rules drafted, latest change first."""
+    async def proposed(self) -> RuleDraftListJson:
+        """List the listings and reminders that your rules have drafted, latest change first."""
         return {"drafts": [draft_json(draft) for draft in self.drafts.proposed()]}
 
     @route("POST /v1/drafts/{id}/{step}")
-    async def answer(self, id: str, step: str, shown_price: str = "") -> Json:
-        """Approve, reject or undo a listing or reminder that an inventory rule has drafted.
+    async def answer(
+        self,
+        id: str,
+        step: Annotated[str, SchemaOf(Literal["agree", "refuse", "undo"])],
+        shown_price: str = "",
+    ) -> RuleDraftJson:
+        """Approve, dismiss or undo a listing or reminder that a rule has drafted.
 
-        `step` is "agree", "refuse" or "undo". `shown_price` is the draft's `price_label` as the
-        user saw it. Approval is refused if the suggested price has changed.
+        Args:
+            step: `agree` publishes the draft's listing, `refuse` dismisses the draft, and `undo`
+                withdraws the published listing.
+            shown_price: The draft's `price_label` as the user saw it. If the suggested price has
+                changed, `agree` is refused and the error gives the new price. The default is the
+                label that the node last reported.
         """
         match step:
             case "agree":
@@ -179,10 +216,14 @@ class SensorsFeature(NodeFeature):
                 raise UsageError(_("There is no step {step}.", step=step))
 
     @route("GET /v1/rules")
-    async def rules(self, thing: str | None = None) -> Json:
-        """List the active inventory rules, the built-in rules, and any error in rules.toml.
+    async def rules(self, thing: str | None = None) -> InventoryRuleListJson:
+        """List your active automation rules, and the built-in rules that you can enable.
 
-        If `thing` is given, only the active rules that apply to that item are listed.
+        A rule reacts to the state of your items, for example by requesting more of something that
+        is running low.
+
+        Args:
+            thing: Return only the active rules that apply to the item with this id.
         """
         from passby.node.market.inventory_rules import READY
 
@@ -200,8 +241,12 @@ class SensorsFeature(NodeFeature):
         }
 
     @route("POST /v1/rules")
-    async def add_rule(self, words: str) -> Json:
-        """Add an inventory rule, given as a sentence or as the name of a built-in rule."""
+    async def add_rule(self, words: str) -> InventoryRuleJson:
+        """Add an automation rule.
+
+        Args:
+            words: A sentence that describes the rule, or the name of a built-in rule to enable.
+        """
         from passby.node.features.sensors.rule_parser import add_when
 
         rule = add_when(self._rules_path, words, self._node.config().currency)
@@ -209,8 +254,8 @@ class SensorsFeature(NodeFeature):
         return rule_json(rule)
 
     @route("POST /v1/rules/{id}/remove")
-    async def remove_rule(self, id: str) -> Json:
-        """Remove an inventory rule, and discard its unapproved draft listings and reminders."""
+    async def remove_rule(self, id: str) -> InventoryRuleJson:
+        """Remove an automation rule, and discard its drafts that still await your approval."""
         from passby.node.features.sensors.rule_parser import remove_when
 
         rule = remove_when(self._rules_path, id)
@@ -227,7 +272,7 @@ class SensorsFeature(NodeFeature):
             )
         return match
 
-    def _sensor_json(self, sensor: SensorStatus) -> Json:
+    def _sensor_json(self, sensor: SensorStatus) -> SensorJson:
         from passby.node.features.sensors.quantities import QUANTITIES
 
         thing = self._inventory.get(sensor.said.thing) if sensor.said.thing else None
@@ -248,7 +293,19 @@ class SensorsFeature(NodeFeature):
         }
 
 
-def _source(now: SourceNow) -> Json:
+def _discovered_json(sensor: DiscoveredSensor) -> DiscoveredSensorJson:
+    return {
+        "sensor": sensor.sensor,
+        "name": sensor.name,
+        "device": sensor.device,
+        "quantity": sensor.quantity,
+        "unit": sensor.unit,
+        "value": sensor.value,
+        "own_id": sensor.own_id,
+    }
+
+
+def _source(now: SourceNow) -> SensorSourceJson:
     source, fault = now
     shows_things = source.shows_things
     return {
@@ -256,7 +313,7 @@ def _source(now: SourceNow) -> Json:
     }  # fmt: skip
 
 
-def draft_json(draft: RuleDraft) -> Json:
+def draft_json(draft: RuleDraft) -> RuleDraftJson:
     """Serialise a listing or reminder drafted by an inventory rule, for an API response."""
     from passby.node.market.expiry_price import price_label
 
@@ -280,7 +337,7 @@ def draft_json(draft: RuleDraft) -> Json:
     }
 
 
-def rule_json(rule: InventoryRule) -> Json:
+def rule_json(rule: InventoryRule) -> InventoryRuleJson:
     """Serialise an inventory rule for an API response. The `rule` field is its TOML text."""
     from passby.node.features.sensors.rule_parser import as_toml, builtin_name, rule_words
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta, tzinfo
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
+from passby.node.features.items.responses import ItemJson
 from passby.node.features.items.timeline import VESSELS, unit_of
 from passby.node.features.sensors.api import SensorsFeature
 from passby.node.features.sensors.quantities import QUANTITIES, converted
+from passby.node.features.sensors.responses import ReadingBucketJson, SensorJson
 from passby.node.web import formatting
 from passby.node.web.request_context import RequestContext
 from passby.protocol.i18n import gettext as _
@@ -83,7 +85,7 @@ class ShownSensor(NamedTuple):
     picture: BandChart | None
 
 
-async def sensors_of(visit: RequestContext, thing: dict[str, Any]) -> list[ShownSensor]:
+async def sensors_of(visit: RequestContext, thing: ItemJson) -> list[ShownSensor]:
     """Return view models with charts for the sensors that measure an item.
 
     For an item measured in millilitres or grams, a percentage level is shown as an amount.
@@ -101,21 +103,21 @@ async def sensors_of(visit: RequestContext, thing: dict[str, Any]) -> list[Shown
     return views
 
 
-async def with_picture(visit: RequestContext, sensor: dict[str, Any]) -> ShownSensor:
+async def with_picture(visit: RequestContext, sensor: SensorJson) -> ShownSensor:
     """Build the view model, including the chart of recent days, from a sensor's API JSON."""
     details = await visit.node.feature(SensorsFeature).get(sensor["id"], DAYS)
     picture = band_picture(details["series"], sensor["quantity"], visit.now_ms, visit.zone)
     return shown_sensor(visit, sensor)._replace(picture=picture)
 
 
-def shown_sensor(visit: RequestContext, sensor: dict[str, Any]) -> ShownSensor:
+def shown_sensor(visit: RequestContext, sensor: SensorJson) -> ShownSensor:
     """Build the view model, without a chart, from a sensor's API JSON."""
     value, doubt, held_back = sensor["value"], sensor["doubt"] or "", sensor["held_back"]
     return ShownSensor(
         id=sensor["id"],
         title=sensor["title"],
         value="" if value is None else value_words(sensor["quantity"], value),
-        when=_format_age(sensor["at_ms"], visit) if value is not None else "",
+        when=_format_age(sensor["at_ms"] or 0, visit) if value is not None else "",
         is_stale=sensor["is_stale"],
         doubt=doubt,
         held_back=held_back if held_back != doubt else "",
@@ -163,7 +165,7 @@ def measured_in(unit: str) -> Iterator[tuple[str, str]]:
 
 
 def band_picture(
-    series: Sequence[dict[str, Any]], quantity: str, now_ms: int, zone: tzinfo
+    series: Sequence[ReadingBucketJson], quantity: str, now_ms: int, zone: tzinfo
 ) -> BandChart | None:
     """Compute the chart of a sensor's last `DAYS` days, or None if there are no readings.
 
@@ -209,7 +211,7 @@ def _path(points: Sequence[tuple[int, int]]) -> str:
     return "M" + "L".join(f"{x} {y}" for x, y in (*points, points[-1]))
 
 
-def _parts(series: Sequence[dict[str, Any]]) -> Iterator[Sequence[dict[str, Any]]]:
+def _parts(series: Sequence[ReadingBucketJson]) -> Iterator[Sequence[ReadingBucketJson]]:
     """Split a time series at every gap longer than `_GAP_MS`."""
     start = 0
     for index in range(1, len(series)):
@@ -220,7 +222,7 @@ def _parts(series: Sequence[dict[str, Any]]) -> Iterator[Sequence[dict[str, Any]
 
 
 def _chart_days(
-    series: Sequence[dict[str, Any]], quantity: str, now_ms: int, zone: tzinfo
+    series: Sequence[ReadingBucketJson], quantity: str, now_ms: int, zone: tzinfo
 ) -> Iterator[PictureDay]:
     """Yield the recent days that have readings, with `x` set to noon in Unix milliseconds."""
     today = datetime.fromtimestamp(now_ms / 1000, zone)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -10,7 +10,8 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean
 from passby.node.cli.price_prompt import accept_hint, accept_price_option
 from passby.node.cli.resolve_names import can_be_done
-from passby.node.features.sensors.api import rule_json
+from passby.node.features.sensors.api import SensorsFeature, rule_json
+from passby.node.features.sensors.responses import InventoryRuleJson, RuleDraftJson
 from passby.node.home.shell_quoting import shell_text
 from passby.protocol.errors import NotRunningError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -42,7 +43,7 @@ def rule_add(session: Session, *, words: tuple[str, ...]) -> None:
     """
     text, path = " ".join(words), session.home.rules_path
     try:
-        added = session.post("/v1/rules", {"words": text})
+        added = session.call(SensorsFeature.add_rule, text)
     except NotRunningError:
         from passby.node.features.sensors.rule_parser import add_when
 
@@ -59,7 +60,7 @@ def rule_add(session: Session, *, words: tuple[str, ...]) -> None:
     )
 
 
-def _approval_hint(added: dict[str, Any]) -> list[str]:
+def _approval_hint(added: InventoryRuleJson) -> list[str]:
     """Return a warning if a new rule is meant to sell without asking, but names no price."""
     import tomllib
 
@@ -69,7 +70,7 @@ def _approval_hint(added: dict[str, Any]) -> list[str]:
     return []
 
 
-def _missing_item_hint(session: Session, added: dict[str, Any]) -> list[str]:
+def _missing_item_hint(session: Session, added: InventoryRuleJson) -> list[str]:
     """Return a hint to add the item if a new rule names one that is not in the inventory."""
     import tomllib
 
@@ -98,7 +99,7 @@ def rule_remove(session: Session, *, words: tuple[str, ...]) -> None:
             _("{number} rules can be meant.", number=len(matches)), "`passby rule list` shows them."
         )
     try:
-        removed = session.post(f"/v1/rules/{matches[0].id}/remove")
+        removed = session.call(SensorsFeature.remove_rule, matches[0].id)
     except NotRunningError:
         from passby.node.features.sensors.rule_parser import remove_when
 
@@ -113,11 +114,12 @@ def rule_list(session: Session) -> None:
     from passby.node.trade.automation_rules import read_rules
 
     rules = read_rules(session.home.rules_path).when
-    drafts = session.get("/v1/drafts")["drafts"]
-    result = {"rules": [_rule_text(rule) for rule in rules], "drafts": drafts, "ready": list(READY)}
+    drafts = session.call(SensorsFeature.proposed)["drafts"]
+    rule_texts = [_rule_text(rule) for rule in rules]
+    result = {"rules": rule_texts, "drafts": drafts, "ready": list(READY)}
 
     def lines() -> list[str]:
-        rule_lines = [f"  {words}" for words in result["rules"]]
+        rule_lines = [f"  {words}" for words in rule_texts]
         output = [_("Your rules:"), *rule_lines] if rule_lines else [_("You have no rules yet.")]
         if visible_drafts := [
             draft
@@ -139,7 +141,7 @@ def rule_list(session: Session) -> None:
 
 def _act_on_draft(
     session: Session, words: tuple[str, ...], step: str, accepted: str | None = None
-) -> dict[str, Any]:
+) -> RuleDraftJson:
     """Approve, reject or undo a listing or reminder that an inventory rule has drafted.
 
     `words` name the draft, which is returned in its updated state. Without words, this acts on the
@@ -149,7 +151,7 @@ def _act_on_draft(
     state, query = "done" if step == "undo" else "open", " ".join(words)
     drafts = [
         candidate
-        for candidate in session.get("/v1/drafts")["drafts"]
+        for candidate in session.call(SensorsFeature.proposed)["drafts"]
         if candidate["state"] == state
     ]
     matches = [
@@ -166,31 +168,32 @@ def _act_on_draft(
             _("{number} drafts can be meant.", number=len(matches)),
             "`passby rule list` shows them.",
         )
-    draft, body = matches[0], {}
+    draft = matches[0]
     if step == "agree" and (label := draft.get("price_label")):
         if accepted != label:
-            _confirm_price(session, draft)
-        body = {"shown_price": label}
-    updated: dict[str, Any] = session.post(f"/v1/drafts/{draft['id']}/{step}", body)
-    return updated
+            _confirm_price(session, draft, label)
+        return session.call(SensorsFeature.answer, draft["id"], step, shown_price=label)
+    return session.call(SensorsFeature.answer, draft["id"], step)
 
 
-def _confirm_price(session: Session, draft: dict[str, Any]) -> None:
+def _confirm_price(session: Session, draft: RuleDraftJson, label: str) -> None:
     """Show a draft's suggested price, and return only if the user accepts it."""
     lot = draft["lot"]
+    assert lot is not None, "only a listing has a suggested price"
     amount_text = formatting.amount(lot["amount"], lot["unit"])
     summary = f"{clean(draft['name'])}, {amount_text}. {_price_text(draft)}"
     if not session.can_ask:
-        hint = accept_hint(session, draft["price_label"])
+        hint = accept_hint(session, label)
         raise UsageError(f"{_('Nothing was published.')} {summary}", hint)
     click.echo(summary)
     agree(_("Publish at this price?"), default=True)
 
 
-def _price_text(draft: dict[str, Any]) -> str:
+def _price_text(draft: RuleDraftJson) -> str:
     from passby.node.market.expiry_price_text import describe_curve
     from passby.node.parsing.times import local_zone
 
+    assert draft["lot"] is not None, "only a listing has a suggested price"
     price = describe_curve(draft["lot"]["price"], local_zone())
     reason = clean(draft["price_reason"] or "")
     return f"{_('Suggested price: {price}.', price=price)} {reason}".strip()
@@ -231,7 +234,7 @@ def rule_undo(session: Session, *, draft: tuple[str, ...]) -> None:
     session.out(updated, lambda: [_("{thing} is taken back.", thing=clean(updated["name"]))])
 
 
-def _draft_line(draft: dict[str, Any]) -> str:
+def _draft_line(draft: RuleDraftJson) -> str:
     lot = draft["lot"]
     action = {
         "ask": _("ask for {thing}", thing=clean((lot or draft)["name"])),

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from markupsafe import Markup
 from starlette.responses import Response
 
 from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.item_fields import product_or_blank
+from passby.node.features.items.responses import ItemJson
 from passby.node.features.items.timeline import amount_of, kept_thing, unit_of
 from passby.node.features.sensors.api import SensorsFeature
+from passby.node.features.sensors.responses import RuleDraftJson
 from passby.node.market.expiry_price_text import describe_curve
 from passby.node.web import formatting
 from passby.node.web.home_page_rows import HomeRow, HomeStep
@@ -93,7 +96,7 @@ async def least(visit: RequestContext) -> Response:
     thing = await items_feature.get(visit.part("id"))
     unit, minimum = unit_of(thing), 0
     if typed:
-        name = (thing["product"] or {}).get("name") or "-"
+        name = product_or_blank(thing["product"]).get("name") or "-"
         parsed = await visit.call(visit.node.understood.lot, words=name, amount=typed)
         lot = parsed["lot"] or {}
         if parsed.get("faults", {}).get("amount") or lot.get("unit") != unit:
@@ -128,7 +131,7 @@ def _home_row(proposal: Proposal) -> HomeRow:
     )
 
 
-async def looked_after(visit: RequestContext, thing: dict[str, Any], half: str) -> Markup:
+async def looked_after(visit: RequestContext, thing: ItemJson, half: str) -> Markup:
     """Render the section of an item's page that shows its rules and its minimum stock.
 
     `half` is the placeholder text for the minimum stock field.
@@ -199,7 +202,7 @@ async def proposals(visit: RequestContext, most: int = SHOWN_SOON) -> list[Propo
     return [await _proposal_view(visit, draft) for draft in (*open_drafts, *recently_done)[:most]]
 
 
-async def _proposal_view(visit: RequestContext, draft: dict[str, Any]) -> Proposal:
+async def _proposal_view(visit: RequestContext, draft: RuleDraftJson) -> Proposal:
     is_open = draft["state"] == "open"
     picture, path = picture_of({"name": draft["name"], **(draft["lot"] or {})}), ""
     try:
@@ -220,16 +223,16 @@ async def _proposal_view(visit: RequestContext, draft: dict[str, Any]) -> Propos
     )
 
 
-def _reason(visit: RequestContext, draft: dict[str, Any]) -> str:
+def _reason(visit: RequestContext, draft: RuleDraftJson) -> str:
     """Return why a rule fired, followed by the suggested price if there is one."""
-    if not draft["price_label"]:
-        return str(draft["reason"])
+    if draft["lot"] is None or not draft["price_label"]:
+        return draft["reason"]
     price = describe_curve(draft["lot"]["price"], visit.zone)
     parts = (draft["reason"], _("Suggested price: {price}.", price=price), draft["price_reason"])
     return " ".join(part for part in parts if part)
 
 
-def _heading(draft: dict[str, Any], *, is_open: bool) -> str:
+def _heading(draft: RuleDraftJson, *, is_open: bool) -> str:
     lot = draft["lot"]
     if lot is None:
         return _("Look after it: {thing}", thing=draft["name"])
@@ -252,7 +255,7 @@ def _heading(draft: dict[str, Any], *, is_open: bool) -> str:
     return question if is_open else statement
 
 
-def _buttons(draft: dict[str, Any], *, is_open: bool) -> tuple[HomeStep, ...]:
+def _buttons(draft: RuleDraftJson, *, is_open: bool) -> tuple[HomeStep, ...]:
     path = f"/rules/proposals/{draft['id']}"
     if not is_open:
         return (HomeStep(f"{path}/undo", _("Take it back"), is_main=False),)

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Final, Literal
+from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec import Meta
 
+from passby.node.features.items.product_json import ScannedPart as ScannedPart
 from passby.node.parsing.json_value import Json
 from passby.protocol.i18n import gettext as _
 from passby.protocol.item_event_payloads import Detail, Product
 from passby.protocol.item_events import ItemEventKind
-
-ScannedPart = Literal["name", "best_before", "repairs", "recalls", "battery", "give_back", "offer"]
-"""A detail of an item that its owner can reveal to people who scan its label."""
 
 
 class ThingNotes(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
