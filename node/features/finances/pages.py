@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from markupsafe import Markup
 from starlette.responses import Response
 
+from passby.node.api.trade_types import TradeJson
 from passby.node.features.finances.api import FinancesFeature
 from passby.node.features.finances.responses import (
     DealJson,
@@ -183,7 +184,7 @@ async def _inventory_slot(visit: RequestContext) -> Markup:
     return visit.piece("money_brought", sums=list(_figures(sums)))
 
 
-async def _trade_slot(visit: RequestContext, trade: dict[str, Any]) -> Markup:
+async def _trade_slot(visit: RequestContext, trade: TradeJson) -> Markup:
     """Render the savings from a trade and this year's totals, for the trade's page.
 
     Empty unless the visitor is the node's owner and the trade is fulfilled or has a payment due.

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 from msgspec import Meta
 
+from passby.node.api.listing_types import PublishResults
 from passby.node.feature import NodeFeature, route
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.responses import (
@@ -37,7 +38,6 @@ if TYPE_CHECKING:
 
     from passby.node.api.lots import LotsBody
     from passby.node.api.service import Service
-    from passby.node.parsing.json_value import Json
 
 
 Source = Annotated[str, Meta(min_length=1, max_length=4096)]
@@ -174,7 +174,7 @@ class ImportsFeature(NodeFeature):
         identifier = notice_id("file", os.fsencode(file), doubt)
         self._service.notices.add(Notice(identifier, "rule", shortened(text), self._node.clock()))
 
-    async def _sync_rows(self, source: str, body: LotsBody) -> Json:
+    async def _sync_rows(self, source: str, body: LotsBody) -> PublishResults:
         """Publish or update the listings for rows of a file, without creating duplicates.
 
         Handles `POST /v1/lots` requests that name a `source` file. Returns one result per row.

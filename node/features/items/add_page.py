@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 from starlette.responses import Response
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.api.trade_types import TradeJson
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.batch_label import batch_label
 from passby.node.features.items.item_fields import product_or_blank
@@ -24,6 +25,7 @@ from passby.node.features.items.timeline import ItemView, in_short, kept_thing
 from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.item_description import ParsedItem, name_and_notes, read_said_thing
+from passby.node.parsing.listing_types import ListingDraft
 from passby.node.parsing.shelf_life import parse_future_best_before
 from passby.node.web import formatting
 from passby.node.web.listing_form_preview import FormPreview, preview_form
@@ -243,7 +245,7 @@ def _currency(visit: RequestContext) -> str:
     return next((row["value"] for row in rows if row["key"] == "currency"), "") or "EUR"
 
 
-def _owner_notes(typed: Mapping[str, str], lot: dict[str, Any]) -> dict[str, Any]:
+def _owner_notes(typed: Mapping[str, str], lot: ListingDraft) -> dict[str, Any]:
     """Return the item's private notes. A price in the description becomes the price paid."""
     notes: dict[str, Any] = {
         "text": typed.get("text", "").strip(),
@@ -314,7 +316,7 @@ class GotThing(NamedTuple):
     is_coming: bool = False
 
 
-async def got_thing(visit: RequestContext, trade: dict[str, Any]) -> GotThing | None:
+async def got_thing(visit: RequestContext, trade: TradeJson) -> GotThing | None:
     """Return the inventory status of the goods that the user recently received in a trade.
 
     `trade` is the trade's API JSON. Returns None if it brought nothing to add to the inventory, as
@@ -344,7 +346,7 @@ async def keep_got(visit: RequestContext, trade_id: str) -> str:
         return status.path
     new_items = []
     for leg in (candidate for candidate in trade["legs"] if candidate["received"]):
-        lot: dict[str, Any] = {}
+        lot: Mapping[str, object] = {}
         with suppress(LocalError):  # The offer may have ended and no longer be stored.
             lot = visit.node.lots.lot(leg["first"])
         new_items.append(bought_thing(trade, leg, lot))

@@ -164,6 +164,7 @@ class ItemsFeature(NodeFeature):
         """Add an event to an item's history.
 
         Args:
+            id: The item's id, or a unique prefix of it.
             kind: What happened. `part_in` and `part_out` mean that a part was installed or removed,
                 `wasted` that the item was thrown away, `handed_on` that it was given or sold
                 outside passby, and `described` that its description changed.
@@ -202,6 +203,7 @@ class ItemsFeature(NodeFeature):
         """Change your private notes on an item.
 
         Args:
+            id: The item's id, or a unique prefix of it.
             notes: The fields to change. The others keep their values.
         """
         from passby.node.features.items.serialization import notes_of, thing_json
@@ -214,6 +216,7 @@ class ItemsFeature(NodeFeature):
         """Move part of an item into a new item, and return the new item.
 
         Args:
+            id: The item's id, or a unique prefix of it.
             amount: The amount to move, such as 2 kg out of a 10 kg sack.
         """
         from passby.node.features.items.serialization import thing_json
@@ -225,6 +228,7 @@ class ItemsFeature(NodeFeature):
         """Combine two items into one, which gets a new id.
 
         Args:
+            id: The item's id, or a unique prefix of it.
             other: The id of the item whose whole amount is added to this one.
         """
         from passby.node.features.items.serialization import thing_json
@@ -325,6 +329,7 @@ class ItemsFeature(NodeFeature):
         """Export an item in a standard supply-chain format.
 
         Args:
+            id: The item's id, or a unique prefix of it.
             form: `epcis` exports the history as GS1 EPCIS 2.0 events, `untp` a product passport in
                 the UN Transparency Protocol 0.7 format, and `link` a GS1 Digital Link.
             host: The base URL of the link, such as `https://ada.example`. The default is GS1's
@@ -341,7 +346,9 @@ class ItemsFeature(NodeFeature):
 
     @route("POST /v1/things/documents")
     async def take_in(
-        self, document: Annotated[object, SchemaOf(dict[str, object] | str)], dry_run: bool = False
+        self,
+        document: Annotated[object, SchemaOf(dict[str, object] | str)],
+        dry_run: bool = False,  # noqa: FBT001, FBT002
     ) -> DocumentImportJson:
         """Import the items in a supply-chain document, skipping those imported before.
 
@@ -354,7 +361,9 @@ class ItemsFeature(NodeFeature):
 
     @route("POST /v1/things/import/undo")
     async def undo_import(
-        self, nothing: AsyncIterable[bytes], dry_run: bool = False
+        self,
+        nothing: AsyncIterable[bytes],
+        dry_run: bool = False,  # noqa: FBT001, FBT002
     ) -> UndoneItemImportJson:
         """Undo the last import of items.
 
@@ -396,6 +405,7 @@ class ItemsFeature(NodeFeature):
         """Return the link to print as a QR code on an item.
 
         Args:
+            id: The item's id, or a unique prefix of it.
             host: The address at which other people reach your web app. The default is your address
                 on the local network.
         """

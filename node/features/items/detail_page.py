@@ -8,6 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from starlette.responses import Response
 
+from passby.node.api.listing_types import LotJson
 from passby.node.features.items.add_page import known_places, place_of
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.batch_label import batch_label
@@ -33,6 +34,7 @@ from passby.node.features.items.timeline import (
 from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.compatibility import compatible_models, targets_in
 from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.listing_types import PriceJson
 from passby.node.parsing.sentence_to_lot import LENT_FOR_S
 from passby.node.parsing.shelf_life import parse_future_best_before
 from passby.node.web import formatting
@@ -174,7 +176,7 @@ async def offer(visit: RequestContext) -> Response:
             suggestion=suggestion_view(visit, suggested, unit_of(item)),
             whole=formatting.amount(item["amount"], unit_of(item)),
         )
-    accepted = dict(suggested["price"]) if suggested else None
+    accepted = suggested["price"] if suggested else None
     lot_id = await offer_thing(visit, item, mode, amount, price, accepted)
     return visit.redirect(f"/thing/{lot_id}?done=up")
 
@@ -324,12 +326,12 @@ _OFFER_FIELDS: Final = ("category", "brand", "gtin", "best_before_ms", "fits")
 """Fields that are copied from an item's description into its offer."""
 
 
-async def things_on_offer(visit: RequestContext) -> dict[str, list[dict[str, Any]]]:
+async def things_on_offer(visit: RequestContext) -> dict[str, list[LotJson]]:
     """Return the user's open offers, grouped by the id of the item to which they refer.
 
     Only the first `SHOWN_OWN` of the user's offers are considered.
     """
-    offers_by_item: dict[str, list[dict[str, Any]]] = {}
+    offers_by_item: dict[str, list[LotJson]] = {}
     for lot in (await visit.node.lots.book(own=True, limit=SHOWN_OWN))["lots"]:
         if entry_id := lot.get("thing"):
             item_entry = visit.node.entries.entry(entry_id)
@@ -337,14 +339,12 @@ async def things_on_offer(visit: RequestContext) -> dict[str, list[dict[str, Any
     return offers_by_item
 
 
-async def offers_of(visit: RequestContext, thing: str) -> list[dict[str, Any]]:
+async def offers_of(visit: RequestContext, thing: str) -> list[LotJson]:
     """Return the user's open offers for the item with the hex id `thing`."""
     return (await things_on_offer(visit)).get(thing, [])
 
 
-def too_much_offered(
-    thing: ItemDetailJson, lots: list[dict[str, Any]]
-) -> list[tuple[dict[str, Any], int]]:
+def too_much_offered(thing: ItemDetailJson, lots: list[LotJson]) -> list[tuple[LotJson, int]]:
     """Return the offers that promise more of an item than the user has left.
 
     Args:
@@ -381,7 +381,7 @@ async def offer_thing(
     way: str,
     amount: int,
     price: str,
-    accepted: dict[str, Any] | None = None,
+    accepted: PriceJson | None = None,
 ) -> str:
     """Publish an offer for an item, with its history and photos, and return the offer's id.
 
@@ -396,7 +396,7 @@ async def offer_thing(
         raise UsageError(recalled, _("On its page you can offer it all the same."))
     product, unit = product_or_blank(thing["product"]), unit_of(thing)
     name = product.get("name") or _("Something")
-    terms = {"minor": 0, "per_amount": amount, "currency": "EUR"}
+    terms: PriceJson = {"minor": 0, "per_amount": amount, "currency": "EUR"}
     if price.strip() and way != "give":
         typed = {"what": name, "amount": formatting.typed_amount(amount, unit), "price": price}
         preview = await preview_form(visit, typed, "offer", lend=way == "lend")

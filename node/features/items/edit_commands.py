@@ -6,12 +6,16 @@ These are `add`, `describe`, `note`, `forget`, `keep` and `scan`.
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
+import msgspec
 
+from passby.node.api import market_endpoints
+from passby.node.api.trade_types import LegJson, TradeJson
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import unreadable
 from passby.node.cli.framework import Session, clean, command
@@ -24,6 +28,7 @@ from passby.node.features.items.product_json import ItemNotesJson
 from passby.node.features.items.request_bodies import NewThing
 from passby.node.features.items.responses import (
     ItemJson,
+    ItemListJson,
     PhotoCodeJson,
     PhotoCodesJson,
     ProductCodeJson,
@@ -66,7 +71,7 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
     weight, where it lies, what it cost. Nobody else sees any of it, and nothing is put on offer.
     """
     if from_code := _item_from_code(session, " ".join(what).split()):
-        (item,) = session.call(ItemsFeature.add, [from_code])["things"]
+        (item,) = _add_items(session, [from_code])["things"]
         session.out(item, lambda: written_lines(session, item))
         return
     parsed = _parse_description(session, what, measure)
@@ -75,10 +80,16 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
     new_items = [
         _new_item(session, parsed, name, measure) for name in _split_item_names(parsed.rest)
     ]
-    items = session.call(ItemsFeature.add, new_items)["things"]
+    items = _add_items(session, new_items)["things"]
     session.out_each(
         items, lambda: [line for added in items for line in written_lines(session, added)]
     )
+
+
+def _add_items(session: Session, items: list[NewThing]) -> ItemListJson:
+    # `Session.call` sends its arguments as they are, so it cannot take a `Struct`.
+    response: ItemListJson = session.post("/v1/things", {"things": msgspec.to_builtins(items)})
+    return response
 
 
 def _item_from_code(session: Session, words: Sequence[str]) -> NewThing | None:
@@ -280,7 +291,7 @@ def thing_forget(session: Session, *, thing: tuple[str, ...], yes: bool) -> None
 @click.argument("trade", nargs=-1)
 def thing_keep(session: Session, *, trade: tuple[str, ...]) -> None:
     """Write down what you got in a trade, with its price and day."""
-    trade_json = session.get(f"/v1/trades/{which(session, 'kept', trade)}")
+    trade_json = market_endpoints.get_trade(session, which(session, "kept", trade))
     source = f"trade {trade_json['id']}"
     items = session.call(ItemsFeature.every, gone=True)["things"]
     # An item that came with a history is added automatically.
@@ -292,17 +303,17 @@ def thing_keep(session: Session, *, trade: tuple[str, ...]) -> None:
     ]
     if trade_json["role"] != "taker" or not new_items:
         raise RefusedError("Nothing has come to you by this trade.", session.line("trade list"))
-    response = session.call(ItemsFeature.add, new_items)
+    response = _add_items(session, new_items)
     session.out(
         response,
         lambda: [line for item in response["things"] for line in written_lines(session, item)],
     )
 
 
-def _item_from_leg(session: Session, trade: dict[str, Any], leg: dict[str, Any]) -> NewThing:
-    lot: dict[str, Any] = {}
+def _item_from_leg(session: Session, trade: TradeJson, leg: LegJson) -> NewThing:
+    lot: Mapping[str, object] = {}
     with suppress(LocalError):  # The offer may have ended and no longer be stored.
-        lot = session.get(f"/v1/lots/{leg['first']}")
+        lot = market_endpoints.get_lot(session, leg["first"])
     return NewThing(**bought_thing(trade, leg, lot))
 
 
@@ -371,7 +382,7 @@ def _add_scanned(session: Session, scans: list[PhotoCodeJson]) -> list[ItemJson]
         NewThing(code=scan["text"]) if scan["name"] else _item_from_scan(scan)
         for scan in named_scans
     ]
-    return session.call(ItemsFeature.add, new_items)["things"]
+    return _add_items(session, new_items)["things"]
 
 
 def _item_from_scan(scan: ProductCodeJson) -> NewThing:

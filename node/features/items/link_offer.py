@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 
 import click
 
+from passby.node.api import market_endpoints
+from passby.node.api.listing_types import LotJson
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean, command
 from passby.node.cli.resolve_names import which
@@ -15,6 +17,7 @@ from passby.node.features.items.provenance_text import offer_text
 from passby.node.features.items.responses import ItemJson
 from passby.node.features.items.terminal_output import name_of, unit_of
 from passby.node.features.items.view_commands import check_free, confirm_warnings, offers_of
+from passby.node.parsing.listing_types import ListingJson
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -34,7 +37,7 @@ def thing_link(
     """Add an item's history to an existing offer."""
     item = session.call(ItemsFeature.get, which(session, "owned", thing))
     lot_id = which(session, "offer", offer) if offer else _plain_offer_id(session, item)
-    lot = session.get(f"/v1/lots/{lot_id}")
+    lot = market_endpoints.get_lot(session, lot_id)
     if lot["thing"]:
         raise RefusedError(_("This offer already shows an item's history."))
     if lot["unit"] != unit_of(item) or lot["remaining"] > item["amount"]:
@@ -49,7 +52,7 @@ def thing_link(
         agree(_("Publish this item's history with the offer?"))
     entry = session.call(ItemsFeature.publish, item["id"])["entry"]
     changes = {"thing": entry, "text": offer_text(item, lot["text"])}
-    response = session.post(f"/v1/lots/{lot['id']}/edit", {"changes": changes})
+    response = market_endpoints.edit_lot(session, lot["id"], changes=changes)
     done = _("The offer now shows the history of {name}.", name=name_of(item))
     session.out(response, lambda: [done])
 
@@ -62,11 +65,11 @@ def _plain_offer_id(session: Session, item: ItemJson) -> str:
         raise UsageError(
             _("Name the offer with --offer."), "\n".join(lines) or "`passby book --own` lists them."
         )
-    return str(offers[0]["id"])
+    return offers[0]["id"]
 
 
-def _plain_offers(session: Session, item: ItemJson) -> list[dict[str, Any]]:
-    lots = session.get("/v1/book", own=1, side="offer", limit=_OFFERS_MAX)["lots"]
+def _plain_offers(session: Session, item: ItemJson) -> list[LotJson]:
+    lots = market_endpoints.search(session, own=True, side="offer", limit=_OFFERS_MAX)["lots"]
     return [
         lot
         for lot in lots
@@ -74,11 +77,11 @@ def _plain_offers(session: Session, item: ItemJson) -> list[dict[str, Any]]:
     ]
 
 
-def _link_line(item: ItemJson, lot: dict[str, Any]) -> str:
+def _link_line(item: ItemJson, lot: LotJson) -> str:
     return f"thing link {formatting.short(item['id'])} --offer {formatting.short(lot['id'])}"
 
 
-def suggest_link(session: Session, lot: dict[str, Any]) -> None:
+def suggest_link(session: Session, lot: ListingJson) -> None:
     """Point out that a new plain offer has the name of an inventory item that is not on offer.
 
     The history stays private until the user runs the suggested command.
@@ -109,5 +112,5 @@ def check_not_listed(session: Session, item: ItemJson) -> None:
             )
 
 
-def _is_same_name(lot: dict[str, Any], item: ItemJson) -> bool:
+def _is_same_name(lot: LotJson | ListingJson, item: ItemJson) -> bool:
     return folded(lot["name"] or "") == folded(name_of(item))

@@ -17,17 +17,19 @@ from markupsafe import Markup
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
+from passby.node.api.listing_types import LotJson
 from passby.node.api.service import Service
+from passby.node.api.trade_types import TradeJson
 from passby.node.features.items import add_page, detail_page, year_summary_page
 from passby.node.features.items.add_page import got_thing
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.item_fields import product_or_blank
+from passby.node.features.items.product_json import ScannedPart
 from passby.node.features.items.provenance_text import recall_words
 from passby.node.features.items.responses import ItemJson, SharedDetailsJson, SharedRepairJson
 from passby.node.features.items.standards.battery_passport import battery_words
 from passby.node.features.items.standards.digital_link import WebLink, linkset
 from passby.node.features.items.standards.gs1_keys import HOST
-from passby.node.features.items.standards.item_draft import ScannedPart
 from passby.node.features.items.timeline import (
     ItemView,
     good_until,
@@ -346,7 +348,7 @@ async def _expiring_slot(visit: RequestContext) -> list[SoonRow]:
     return rows
 
 
-async def _trade_slot(visit: RequestContext, trade: dict[str, Any]) -> Markup:
+async def _trade_slot(visit: RequestContext, trade: TradeJson) -> Markup:
     """Render, on a trade's page, a link to the received item or a prompt to add it.
 
     The prompt is for goods that are not in the inventory yet.
@@ -359,7 +361,7 @@ async def _trade_slot(visit: RequestContext, trade: dict[str, Any]) -> Markup:
     )
 
 
-async def _own_offer_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
+async def _own_offer_slot(visit: RequestContext, lot: LotJson) -> Markup:
     """Render a link from one of the user's offers to the inventory item that it refers to."""
     if not (entry := lot.get("thing")):
         return Markup()
@@ -367,9 +369,7 @@ async def _own_offer_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
     return visit.piece("to_home", thing=item_id)
 
 
-async def _history_slot(
-    visit: RequestContext, lot: dict[str, Any], owner: str
-) -> dict[str, Any] | None:
+async def _history_slot(visit: RequestContext, lot: LotJson, owner: str) -> dict[str, Any] | None:
     """Render an offered item's history, or return None if the offer refers to no item.
 
     Warnings about the item are rendered separately, by `_warnings_slot`.
@@ -390,7 +390,7 @@ async def _history_slot(
     }
 
 
-async def _warnings_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
+async def _warnings_slot(visit: RequestContext, lot: LotJson) -> Markup:
     """Render an offered item's warnings at the top of its page."""
     if lot["side"] != "offer" or not (lot.get("thing") or lot.get("gtin")):
         return Markup()

@@ -7,9 +7,9 @@ from typing import Final
 
 from passby.ledger.open_lots import said_in
 from passby.node.features.items.inventory import Inventory
-from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import lent_s
+from passby.node.trade.json_types import ReceivedGoods
 from passby.protocol.payloads import Offer
 from passby.protocol.trade import TAKER, Leg, Trade
 from passby.protocol.units import LENGTH_UNITS, Unit
@@ -29,7 +29,7 @@ _UNTRACKED_CATEGORIES: Final = frozenset(
 """Listing categories whose goods are not worth suggesting for the inventory."""
 
 
-def goods_to_keep(node: Participant, things: Inventory, trade: Trade) -> Json | None:
+def goods_to_keep(node: Participant, things: Inventory, trade: Trade) -> ReceivedGoods | None:
     """Describe the goods that the user recently received in a trade, or return None.
 
     The result has the goods' `name` and the `command` that shows their history or starts one.
@@ -76,7 +76,7 @@ class NewGoods:
             if len(self._trades) > NEW_GOODS_MAX:
                 del self._trades[next(iter(self._trades))]
 
-    def to_keep(self) -> Json | None:
+    def to_keep(self) -> ReceivedGoods | None:
         """Return the newest received goods that are not in the inventory yet, or None.
 
         The result has the same form as that of `goods_to_keep`.

@@ -13,7 +13,7 @@ import msgspec
 from passby.geo.book_lots import Side
 from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.item_fields import event_details
-from passby.node.features.items.product_json import BatteryJson
+from passby.node.features.items.product_json import BatteryJson, ScannedPart
 from passby.node.features.items.responses import (
     ItemLabelJson,
     ItemRecallJson,
@@ -26,7 +26,6 @@ from passby.node.features.items.standards.battery_passport import BatteryReader,
 from passby.node.features.items.standards.digital_link import thing_link
 from passby.node.features.items.standards.epcis_vocabulary import is_gs1_text
 from passby.node.features.items.standards.gs1_barcodes import ScannedCode, read_code
-from passby.node.features.items.standards.item_draft import ScannedPart
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.market.listing_edit_entries import thing_named
 from passby.node.parsing.times import local_zone

@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple
 
 import trio
 
+from passby.node.api.listing_types import LotJson
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.item_fields import event_details, product_or_blank
 from passby.node.features.items.product_json import ItemNotesJson, ProductJson
@@ -284,7 +285,7 @@ class OfferHistory(NamedTuple):
     levels: Sequence[str] = ()
 
 
-async def history_of(visit: RequestContext, lot: dict[str, Any]) -> OfferHistory:
+async def history_of(visit: RequestContext, lot: LotJson) -> OfferHistory:
     """Fetch and verify an offered item's history, and return it with any warnings.
 
     Fetching from peers can take seconds, so the state is "coming" after `HISTORY_WITHIN_S`. The

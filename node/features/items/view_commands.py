@@ -7,10 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 import click
 
+from passby.node.api import market_endpoints
+from passby.node.api.listing_types import LotJson
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.option_parsers import limit_option
@@ -254,7 +256,7 @@ def confirm_warnings(
 # Checks that the user's offers for an item do not exceed its quantity.
 
 
-def offers_of(session: Session, thing: ItemJson, *, lent: bool = False) -> list[dict[str, Any]]:
+def offers_of(session: Session, thing: ItemJson, *, lent: bool = False) -> list[LotJson]:
     """Return this device's open offers to sell or give away an item.
 
     Args:
@@ -265,7 +267,7 @@ def offers_of(session: Session, thing: ItemJson, *, lent: bool = False) -> list[
     if not thing["published"]:
         return []
     offers = []
-    for lot in session.get("/v1/book", own=1, side="offer")["lots"]:
+    for lot in market_endpoints.search(session, own=True, side="offer")["lots"]:
         # Skip the offers of another (lost) device, which can no longer fulfil them.
         if (entry := lot.get("thing")) and not (
             (lot["lent_s"] and not lent) or lot["other_device"]

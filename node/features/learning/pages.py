@@ -20,6 +20,7 @@ from passby.node.features.learning.report_text import (
 from passby.node.features.learning.responses import JudgedAnswer
 from passby.node.features.sensors.rule_conditions import RunsOut, lasts_words
 from passby.node.market.limits import LISTED_FOR_S
+from passby.node.parsing.listing_types import ListingDraft
 from passby.node.web import formatting
 from passby.node.web.lot_view import thing_view
 from passby.node.web.map import map_view
@@ -132,14 +133,14 @@ async def _offer_name_slot(visit: RequestContext) -> Markup:
     return visit.piece("beside_offer_name", wanted=names)
 
 
-async def _offer_price_slot(visit: RequestContext, lot: dict[str, Any] | None) -> Markup:
+async def _offer_price_slot(visit: RequestContext, lot: ListingDraft | None) -> Markup:
     """Render the demand and price advice for a draft offer beside the form's price field."""
     return visit.piece(
         "beside_offer_price", advice=[] if lot is None else await _price_advice(visit, lot)
     )
 
 
-async def _price_advice(visit: RequestContext, lot: dict[str, Any]) -> list[str]:
+async def _price_advice(visit: RequestContext, lot: ListingDraft) -> list[str]:
     until_ms = lot.get("until_ms") or visit.now_ms + LISTED_FOR_S * 1000
     days = min(max((until_ms - visit.now_ms) // _DAY_MS, 1), 366)
     try:

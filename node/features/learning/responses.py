@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from passby.node.parsing.json_value import Json
+from passby.node.api.listing_types import LotJson
 
 
 class WantedKind(TypedDict):
@@ -133,7 +133,7 @@ class SuitedOffer(Reasons):
         chance: The estimated probability that you want it.
     """
 
-    lot: Json
+    lot: LotJson
     chance: float
 
 
@@ -159,7 +159,7 @@ class NextPlace(TypedDict):
     cell: str
     near: str
     chance: float
-    offers: list[Json]
+    offers: list[LotJson]
 
 
 class NextHour(TypedDict):

@@ -372,6 +372,7 @@ class MakersFeature(NodeFeature):
         """Return a mint with all its serial numbers.
 
         Args:
+            id: The mint's id, or a prefix of it.
             short: Include a short code for each serial number. This works only on the device that
                 registered the mint.
         """
@@ -394,6 +395,7 @@ class MakersFeature(NodeFeature):
         """Return the codes to print on the items of a mint.
 
         Args:
+            id: The mint's id, or a prefix of it.
             skip: The number of codes to skip.
             limit: The maximum number of codes to return.
         """
@@ -414,6 +416,7 @@ class MakersFeature(NodeFeature):
         """Add items of a mint to your inventory, so that you can offer them with their history.
 
         Args:
+            id: The mint's id, or a prefix of it.
             serials: The serial numbers of the items that you have in stock.
             amount: The contents of each item in the product's unit, such as 500 for a 500 ml
                 bottle. The default is the `content` of the product.

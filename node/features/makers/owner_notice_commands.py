@@ -6,6 +6,7 @@ from typing import Final
 
 import click
 
+from passby.node.api import market_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.resolve_names import thing_in, which
@@ -64,7 +65,7 @@ def _notice_lines(session: Session, notices: list[MakerNoticeJson]) -> list[str]
             warning=lot["warning"],
             command=session.line(f"close {formatting.short(lot['id'])}"),
         )
-        for lot in session.get("/v1/book", own=1, side="offer")["lots"]
+        for lot in market_endpoints.search(session, own=True, side="offer")["lots"]
         if lot.get("warning")
     ]
 

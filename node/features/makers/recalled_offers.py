@@ -18,6 +18,7 @@ from passby.node.features.items.provenance_text import recall_words
 from passby.node.features.items.responses import ItemRecallJson
 from passby.node.features.makers.api import MakersFeature
 from passby.node.features.makers.responses import MakerNoticeJson
+from passby.node.parsing.listing_types import ListingJson
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -35,7 +36,7 @@ class _RecalledItem(NamedTuple):
     warning: str
 
 
-def _recalled_item(notices: list[MakerNoticeJson], lot: dict[str, Any]) -> _RecalledItem | None:
+def _recalled_item(notices: list[MakerNoticeJson], lot: ListingJson) -> _RecalledItem | None:
     """Return the first item recalled by its maker that has the name or barcode of a new offer."""
     for notice in notices:
         has_barcode = bool(lot.get("gtin")) and lot["gtin"].zfill(14) == (
@@ -63,7 +64,7 @@ def _is_same_product(name: str, other: str) -> bool:
     return size > 0 and words[-size:] == other_words[-size:]
 
 
-def _ask_in_terminal(session: Session, lot: dict[str, Any]) -> None:
+def _ask_in_terminal(session: Session, lot: ListingJson) -> None:
     """Return only if the offer `lot` is not for a recalled item.
 
     Raises:
@@ -83,7 +84,7 @@ def _ask_in_terminal(session: Session, lot: dict[str, Any]) -> None:
         raise UsageError(_("Nothing was published."), hint)
 
 
-def _offer_with_recall(item: _RecalledItem, lot: dict[str, Any]) -> list[str]:
+def _offer_with_recall(item: _RecalledItem, lot: ListingJson) -> list[str]:
     """Return the arguments that offer an inventory item at the price of `lot`."""
     price = lot["price"]
     verb = "lend" if lot.get("lent_s") else "offer" if price["minor"] else "give"
@@ -91,7 +92,7 @@ def _offer_with_recall(item: _RecalledItem, lot: dict[str, Any]) -> list[str]:
     return ["thing", verb, formatting.short(item.id), *priced * bool(price["minor"]), "--anyway"]
 
 
-async def _ask_in_browser(visit: RequestContext, lot: dict[str, Any]) -> Response | None:
+async def _ask_in_browser(visit: RequestContext, lot: ListingJson) -> Response | None:
     """Return a page that asks whether the offer `lot` is for a recalled item, if it may be."""
     if visit.form.get("not_recalled"):
         return None

@@ -42,6 +42,7 @@ class PhotoRecognitionFeature(NodeFeature):
         """Suggest up to three names for the item in a photo that is already on your node.
 
         Args:
+            id: The photo's id.
             several: The photo shows several items, so suggest one name for each.
         """
         recogniser = self._get_recogniser()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Literal, TypedDict
 
+from passby.node.api.listing_types import LotJson
 from passby.node.feature import NodeFeature, route
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -13,7 +14,6 @@ if TYPE_CHECKING:
     from passby.node.features.refills.subscription import Subscription
     from passby.node.features.refills.subscriptions import RefillOffer
     from passby.node.features.refills.supply import Source
-    from passby.node.parsing.json_value import Json
 
 
 class Vehicle(TypedDict):
@@ -36,7 +36,7 @@ class RefillSource(TypedDict):
         is_maker: True for the maker's listing.
     """
 
-    lot: Json
+    lot: LotJson
     amount: int
     total_minor: int
     is_maker: bool
@@ -167,6 +167,7 @@ class RefillsFeature(NodeFeature):
         This sends nothing to other nodes and commits you to nothing.
 
         Args:
+            id: The id of the refill offer.
             vehicle: The id of the item whose mileage counts. It is required if there are several
                 candidates.
         """
@@ -193,6 +194,7 @@ class RefillsFeature(NodeFeature):
         """Record the current mileage of a subscription's vehicle.
 
         Args:
+            id: The id of the refill offer.
             mileage: The mileage as text, such as `143000 km` or `89000 mi`. A bare number is in the
                 refill's `distance_unit`.
             vehicle_name: If the subscription has no vehicle, the name of one in your garage or of

@@ -84,6 +84,7 @@ class RidesFeature(NodeFeature):
         that fails, the journey is not saved.
 
         Args:
+            plan: The journey.
             likely: The minimum probability, in per cent, that the detour to a listing is within the
                 journey's limit. It is an estimate, because listings have approximate locations. The
                 default is 55.

@@ -12,6 +12,8 @@ from typing import Any, Final
 
 import click
 
+from passby.node.api import market_endpoints
+from passby.node.api.message_types import BidFields
 from passby.node.cli import formatting
 from passby.node.cli.command_table import COMMANDS
 from passby.node.cli.file_arguments import EXISTING_FILE
@@ -245,10 +247,10 @@ def _ask_exact_location(session: Session, options: dict[str, Any]) -> None:
     The seller can respond with a price quote that includes the location.
     """
     question = _("I pass by: where exactly is it, and when can I have it?")
-    body: dict[str, Any] = {"lot": which(session, "take", options["ask"]), "text": question}
+    body: BidFields = {"lot": which(session, "take", options["ask"]), "text": question}
     if options["amount"]:
         body["amount"] = amount_option(session, options["amount"], None).value
-    bid = session.post("/v1/bids", body)
+    bid = market_endpoints.send_bid(session, body)
     line = _("Asked in private. If they answer with a price, `passby ride` uses the exact place.")
     session.out(bid, lambda: [line])
 

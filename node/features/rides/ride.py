@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 from msgspec import Meta
 
-from passby.node.parsing.json_value import Latitude, Longitude
+from passby.node.parsing.json_value import Latitude, Longitude, SchemaOf
+from passby.node.parsing.listing_types import ListingJson
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
@@ -48,6 +49,7 @@ TRIPS_MAX: Final = 10_000
 Each trip is compared with every commute found so far.
 """
 _AtMs = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
+_Listing = Annotated[Mapping[str, object], SchemaOf(ListingJson)]
 
 
 class Vehicle(StrEnum):
@@ -167,8 +169,8 @@ class RidePlan(Ride, frozen=True, kw_only=True):
         listed, id: Accepted, but ignored.
     """
 
-    wish: dict[str, Any] | None = None
-    rooms: Annotated[tuple[dict[str, Any], ...], Meta(max_length=RIDE_ROOMS_MAX)] = ()
+    wish: _Listing | None = None
+    rooms: Annotated[tuple[_Listing, ...], Meta(max_length=RIDE_ROOMS_MAX)] = ()
 
     def ride(self) -> Ride:
         """Convert the request to a plain `Ride` with a parsed category and no listings yet."""

@@ -6,6 +6,7 @@ The data directory stores the routes in `routes.json` and unanswered bids in `pi
 from __future__ import annotations
 
 import secrets
+from collections.abc import Mapping
 from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 
@@ -32,6 +33,7 @@ from passby.node.features.routes.wording import schedule_text
 from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.home.atomic_files import PrivateFile, PrivateList
 from passby.node.parsing.json_value import SchemaOf
+from passby.node.parsing.listing_types import ListingJson
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -159,7 +161,7 @@ class RoutesFeature(NodeFeature):
     async def publish(
         self,
         id: str,
-        lot: dict[str, Any],
+        lot: Annotated[Mapping[str, object], SchemaOf(ListingJson)],
         direction: Annotated[str, SchemaOf(Literal["next", "out", "back"])] = "next",
         preview: bool = False,  # noqa: FBT001, FBT002 - an API parameter
     ) -> PublicationJson:
@@ -169,6 +171,7 @@ class RoutesFeature(NodeFeature):
         same name on that trip.
 
         Args:
+            id: The route's id.
             lot: The request.
             direction: Which trip to use: the next outbound trip, the next return trip, or whichever
                 comes first.

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import click
 
+from passby.node.api.listing_types import LotJson
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import describes_route, words_end
 from passby.node.cli.framework import CommandGroup, Session, agree, clean
@@ -399,7 +400,7 @@ def pickup_lines(session: Session, pickups: Sequence[PickupJson]) -> list[str]:
     return lines
 
 
-def _passing_line(lot: dict[str, Any], passing: PassingJson) -> str:
+def _passing_line(lot: LotJson, passing: PassingJson) -> str:
     return ", ".join(
         (
             named(lot),

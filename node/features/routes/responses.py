@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Any, TypedDict
+from typing import TypedDict
 
+from passby.node.api.listing_types import LotJson
 from passby.node.features.rides.responses import VehicleName
 
 
@@ -86,7 +87,7 @@ class PickupJson(TypedDict):
         trade: The id of the resulting trade, or null if there is none yet.
     """
 
-    lot: dict[str, Any]
+    lot: LotJson
     passings: list[PassingJson]
     requested: bool
     trade: str | None

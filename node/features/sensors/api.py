@@ -132,6 +132,7 @@ class SensorsFeature(NodeFeature):
         """Return a sensor and its readings, aggregated by minute, hour or day.
 
         Args:
+            id: The sensor's id.
             days: The number of days of readings to return.
         """
         sensor = self._find_sensor(id)
@@ -199,6 +200,7 @@ class SensorsFeature(NodeFeature):
         """Approve, dismiss or undo a listing or reminder that a rule has drafted.
 
         Args:
+            id: The draft's id.
             step: `agree` publishes the draft's listing, `refuse` dismisses the draft, and `undo`
                 withdraws the published listing.
             shown_price: The draft's `price_label` as the user saw it. If the suggested price has

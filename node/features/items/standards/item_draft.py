@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec import Meta
 
-from passby.node.features.items.product_json import ScannedPart as ScannedPart
+from passby.node.api.trade_types import LegJson, TradeJson
+from passby.node.features.items.product_json import ScannedPart
 from passby.node.parsing.json_value import Json
 from passby.protocol.i18n import gettext as _
 from passby.protocol.item_event_payloads import Detail, Product
@@ -105,7 +107,7 @@ _OFFER_FIELDS: Final = ("brand", "gtin", "best_before_ms", "category")
 """Fields that are copied from an offer into the description of the purchased item."""
 
 
-def bought_thing(trade: Json, leg: Json, lot: Json) -> Json:
+def bought_thing(trade: TradeJson, leg: LegJson, lot: Mapping[str, object]) -> Json:
     """Return the API request body for a purchased item, with its price, date and photos.
 
     Args:
