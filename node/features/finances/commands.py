@@ -33,6 +33,8 @@ _ITEM_LABELS: Final[dict[DealKindName, str]] = {
     "swapped": "swapped",
 }
 
+_DEAL_KINDS: Final[tuple[DealKindName, ...]] = ("earned", "spent", *_ITEM_LABELS)
+
 
 @command("totals", "passby totals", "passby totals last month", "passby totals march to may")
 @click.argument("when", nargs=-1)
@@ -85,7 +87,7 @@ def _write_deals(session: Session, totals: TradingTotalsJson, only: str | None) 
 
     deals = totals["deals"]
     # The API limits the list of deals but counts all of them.
-    if len(deals) < sum(totals["sums"]["counts"].values()):
+    if len(deals) < sum(totals["sums"]["counts"][kind] for kind in _DEAL_KINDS):
         raise UsageError(_("There are too many deals for one export. Choose a shorter period."))
     kind = {"sales": "earned", "purchases": "spent"}.get(only or "")
     deals = [deal for deal in deals if kind in (None, deal["kind"])]
@@ -166,7 +168,9 @@ def _deal_row(deal: DealJson) -> list[str]:
         formatting.day(deal["at_ms"]),
         _(_ITEM_LABELS.get(deal["kind"], deal["kind"])),
         description,
-        formatting.money(deal["minor"], deal["currency"]) if deal["minor"] else "",
+        formatting.money(deal["minor"], deal["currency"])
+        if deal["minor"] and deal["currency"]
+        else "",
         formatting.who(deal["author_name"], deal["author"]),
         formatting.short(deal["trade"]),
     ]

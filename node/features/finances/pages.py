@@ -133,7 +133,11 @@ def _months(visit: RequestContext, totals: TradingTotalsJson) -> Iterator[MoneyM
 
 def _deal_line(visit: RequestContext, deal: DealJson) -> MoneyLine:
     name = deal["author_name"] or _("a neighbour")
-    paid = formatting.money(deal["minor"], deal["currency"]) if deal["minor"] else ""
+    paid = (
+        formatting.money(deal["minor"], deal["currency"])
+        if deal["minor"] and deal["currency"]
+        else ""
+    )
     description = {
         "earned": _("{money} from {who}", money=paid, who=name),
         "spent": _("{amount} to {who}", amount=paid, who=name),
@@ -195,8 +199,8 @@ async def _trade_slot(visit: RequestContext, trade: TradeJson) -> Markup:
         return Markup("")
     saved = None
     for deal in visit.node.feature(FinancesFeature).deals_of(trade["id"]):
-        if saved_minor := deal["saved_minor"]:
-            paid, currency = deal["minor"], deal["currency"]
+        if (saved_minor := deal["saved_minor"]) and (currency := deal["currency"]):
+            paid = deal["minor"]
             saved = {
                 "share": _BAR_WIDTH * paid // (paid + saved_minor),
                 "paid": formatting.money(paid, currency),

@@ -196,7 +196,11 @@ class ImportsFeature(NodeFeature):
         results = await take(is_dry=body.dry_run)
         for lot, result in zip(body.lots, results, strict=True):
             is_published = lot.get("amount") and result.get("id") and not body.dry_run
-            if is_published and (lowest_price := lot.get("lowest")):
+            if (
+                is_published
+                and isinstance(lowest_price := lot.get("lowest"), dict)
+                and lowest_price
+            ):
                 self._node.lowest_prices.keep(
                     bytes.fromhex(result["id"]), lowest_price["minor"], lowest_price["per_amount"]
                 )

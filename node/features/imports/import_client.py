@@ -9,18 +9,22 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias, TypeVar
 
 from passby.ledger.limits import UNVOUCHED_ENTRIES
+from passby.node.api import market_endpoints
+from passby.node.api.listing_types import PublishFields, PublishResult
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import taken_photos
 from passby.node.cli.framework import Session, clean
+from passby.node.features.imports.api import ImportsFeature
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.preview import lot_line
 from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, TableLots
 from passby.node.features.imports.readers.api_payloads import keyed_rows
 from passby.node.features.imports.readers.cell_grid import too_many_rows
 from passby.node.features.imports.readers.photo_paths import photo_file
+from passby.node.features.imports.responses import FileComparisonJson
 from passby.node.parsing.lot_row_export import photo_name
 from passby.protocol.errors import Exit, LocalError, NotRunningError
 from passby.protocol.i18n import gettext as _
@@ -38,6 +42,7 @@ DRY_SHOWN: Final = 5
 BAD_ROWS_SHOWN: Final = 20
 """Maximum number of bad rows to print. A wrong `--map` fails every row. `--json` lists all."""
 
+_R = TypeVar("_R")
 
 Row: TypeAlias = tuple[int, str, dict[str, Any]]
 """A parsed row: its line number, its row key and its listing as JSON for the local API."""
@@ -94,7 +99,7 @@ class Upload:
         """
         self._key_counts: Counter[str] = Counter()
         self._counts: Counter[str] = Counter()
-        self._comparison: dict[str, Any] = {"follows": [], "missing": []}
+        self._comparison: dict[str, list[str]] = {"follows": [], "missing": []}
         self._all_keys: list[str] = []
         self._examples: list[dict[str, Any]] = []
         """Example changes to print for a dry run, up to `DRY_SHOWN` per action."""
@@ -144,15 +149,14 @@ class Upload:
         `head` is the first batch of rows and `count` is the estimated total. Only the full list of
         row keys gives a definite answer.
         """
-        request = {"source": self._source, "keys": [key for _, key, _ in head]}
-        response = self._post("/v1/imports", request) or {}
-        if not response.get("known") and count > response.get("room", count):
+        comparison = self._compare([key for _, key, _ in head])
+        if comparison and not comparison["known"] and count > comparison["room"]:
             self._session.note(
                 _(
                     "Only {room:,} more rows can be kept in step, and this file has about "
                     "{count:,}. If all are new, none is listed. --again lists them, and remembers"
                     " no rows.",
-                    room=response["room"],
+                    room=comparison["room"],
                     count=count,
                 )
             )
@@ -168,11 +172,10 @@ class Upload:
             raise too_many_rows(Path(self._source or ""), STOCK_ROWS_MAX)
         if rows:
             self._all_keys, self._parse_error_count = [key for _, key, _ in rows], len(self.bad)
-            request = {"source": self._source, "keys": self._all_keys}
-            response = self._post("/v1/imports", request) or self._comparison
-            self._is_known = response.get("known", False)
-            missing = [] if self._is_partial else response["missing"]
-            self._comparison = {"follows": response["follows"], "missing": missing}
+            if comparison := self._compare(self._all_keys):
+                self._is_known = comparison["known"]
+                missing = [] if self._is_partial else comparison["missing"]
+                self._comparison = {"follows": comparison["follows"], "missing": missing}
         return rows
 
     def end_missing(self) -> None:
@@ -186,14 +189,18 @@ class Upload:
                 _("What is missing stays on offer: it may be in a line that cannot be read.")
             )
         elif self._comparison["missing"]:
-            request = {
-                "source": self._source,
-                "keys": self._all_keys,
-                "whole": True,
-                "run": self._run,
-            }
-            request |= {"follows": self._comparison["follows"], "dry_run": self._is_dry}
-            count = (self._post("/v1/imports", request) or {"ended": 0})["ended"]
+            finished = self._if_reachable(
+                lambda: self._session.call(
+                    ImportsFeature.begin,
+                    self._source or "",
+                    self._all_keys,
+                    whole=True,
+                    follows=tuple(self._comparison["follows"]),
+                    run=self._run,
+                    dry_run=self._is_dry,
+                )
+            )
+            count = finished["ended"] if finished and "ended" in finished else 0
             self._counts["ended"] += count
             if self._is_dry:
                 for name in self._comparison["missing"][:DRY_SHOWN]:
@@ -241,31 +248,35 @@ class Upload:
                 )
             )
 
-    def _post(self, path: str, body: dict[str, Any]) -> dict[str, Any] | None:
-        """POST to the node and return its response, or None in a dry run without a running node."""
+    def _compare(self, keys: list[str]) -> FileComparisonJson | None:
+        response = self._if_reachable(
+            lambda: self._session.call(ImportsFeature.begin, self._source or "", keys)
+        )
+        return response if response and "known" in response else None
+
+    def _if_reachable(self, request: Callable[[], _R]) -> _R | None:
+        """Make a request and return its response, or None in a dry run without a running node."""
         if self._node_reachable:
             try:
-                response: dict[str, Any] = self._session.post(path, body)
+                return request()
             except NotRunningError:
                 if not self._is_dry:
                     raise
                 self._node_reachable = False
-            else:
-                return response
         return None
 
     def _send(self, batch: Sequence[Row]) -> None:
-        body: dict[str, Any] = {"lots": [lot for _, _, lot in batch], "run": self._run}
+        body: PublishFields = {"lots": [lot for _, _, lot in batch], "run": self._run}
         body |= {"dry_run": True} if self._is_dry else {}
         if self._source is not None:
             body |= {"source": self._source, "keys": [key for _, key, _ in batch]}
             if follows := self._comparison["follows"]:
                 body |= {"follows": follows}
         try:
-            response = self._post("/v1/lots", body)
+            response = self._if_reachable(lambda: market_endpoints.publish(self._session, body))
         except LocalError as error:
             raise self._with_progress(error, batch[0][0]) from error
-        results = response["results"] if response else [{} for _ in batch]
+        results = response["results"] if response else [PublishResult() for _ in batch]
         for (line, __, lot), result in zip(batch, results, strict=True):
             if "error" in result:
                 failure = result["error"]

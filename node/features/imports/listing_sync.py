@@ -43,6 +43,7 @@ from passby.ledger.entry_drafts import Change, Draft
 from passby.ledger.open_lots import cell_until, said_in
 from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ListedRow, NoteChanges, RowKey
+from passby.node.api.listing_types import PublishResult
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.readers.lot_draft import UNSAID_CATEGORY
 from passby.node.features.imports.row_tracking import (
@@ -132,7 +133,7 @@ class StockFiles:
         follows: Sequence[str] = (),
         run: str = "",
         is_dry: bool = False,
-    ) -> list[Json]:
+    ) -> list[PublishResult]:
         """Create, update or close listings to match rows of a file, and return a result per row.
 
         A result has either an `error`, or the listing's `id` and the action that was `done`:
@@ -174,7 +175,7 @@ class StockFiles:
             if moved and not is_dry:
                 changes = taken_over(moved, source, book, run, self._node.clock())
                 await self._node.chains.call(lambda store: store.note(changes))
-            results: list[Json] = []
+            results: list[PublishResult] = []
             for start in range(0, len(rows), API_LOTS_MAX):
                 batch = rows[start : start + API_LOTS_MAX]
                 results += await self._sync_rows(source, batch, book, run, is_dry=is_dry)
@@ -308,11 +309,11 @@ class StockFiles:
         run: str,
         *,
         is_dry: bool,
-    ) -> list[Json]:
+    ) -> list[PublishResult]:
         closable_keys = book.keys(source) - {key for key, row in rows if row.get("amount")}
-        plans: list[tuple[RowKey, RowPlan, Json]] = []
+        plans: list[tuple[RowKey, RowPlan, PublishResult]] = []
 
-        def plan_row(key: str, row: Json) -> Json:
+        def plan_row(key: str, row: Json) -> PublishResult:
             row_key = (source, key)
             try:
                 if row.get("amount") == 0:
@@ -323,7 +324,7 @@ class StockFiles:
             except UsageError as error:
                 return {"error": {"message": error.message, "hint": error.hint}}
             lot = (plan.row or plan.before or _NO_ROW).lot or (plan.before or _NO_ROW).lot
-            result: Json = {"id": lot.hex(), "done": plan.done}
+            result: PublishResult = {"id": lot.hex(), "done": plan.done}
             if plan.done == "gone" and plan.drafts:
                 result["ended"] = True
             if plan.done == "same" and not self._is_active(lot):
@@ -343,7 +344,7 @@ class StockFiles:
         return results
 
     async def _write(
-        self, plans: Sequence[tuple[RowKey, RowPlan, Json]], book: TrackedRows, run: str
+        self, plans: Sequence[tuple[RowKey, RowPlan, PublishResult]], book: TrackedRows, run: str
     ) -> None:
         """Write the ledger entries and row-to-listing records planned for imported rows.
 

@@ -14,6 +14,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.node.cli.render_lots import named, price_of
+from passby.node.features.imports.api import ImportsFeature
 from passby.node.features.imports.readers import TableLots
 from passby.node.features.imports.readers.photo_paths import photo_file
 from passby.node.home.shell_quoting import shell_path
@@ -84,8 +85,8 @@ def confirm_folder(session: Session, folder: Path) -> None:
         except UsageError as error:
             session.note(clean(f"{file.name}: {_(error.message)}"))
             continue
-        request = {"source": escape_undecodable(str(file)), "keys": [key for key, _ in parsed.rows]}
-        if session.is_running and session.post("/v1/imports", request).get("known"):
+        source, keys = escape_undecodable(str(file)), [key for key, _ in parsed.rows]
+        if session.is_running and session.call(ImportsFeature.begin, source, keys).get("known"):
             continue
         if parsed.doubt:
             session.note(_withheld_message(file, parsed.doubt))

@@ -20,6 +20,7 @@ from passby.ledger.entry_drafts import Draft
 from passby.ledger.open_lots import cell_until, said_in
 from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
+from passby.node.api.listing_types import PublishResult
 from passby.node.features.imports.readers.api_payloads import keys_of
 from passby.node.market.limits import FILES_FOLLOWED_MAX
 from passby.node.market.listing_edit_entries import paused_amount
@@ -136,7 +137,7 @@ class RowPlan(NamedTuple):
 
 
 def tracking_changes(
-    plans: Sequence[tuple[RowKey, RowPlan, Json]],
+    plans: Sequence[tuple[RowKey, RowPlan, PublishResult]],
     records: Sequence[Record],
     run: str,
     now_ms: int,

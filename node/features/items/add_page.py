@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 from starlette.responses import Response
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.api.common_types import Problem
 from passby.node.api.trade_types import TradeJson
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.batch_label import batch_label
@@ -59,7 +60,7 @@ async def write_down(visit: RequestContext) -> Response:
         visit.refused = visit.refused_photo
         return await _render_form(visit, typed, parsed)
     if parsed.new is None and not parsed.read.faults and not parsed.read.readings:
-        error = {"message": _("What is it? One word is enough."), "hint": ""}
+        error: Problem = {"message": _("What is it? One word is enough."), "hint": ""}
         parsed = parsed._replace(read=parsed.read._replace(faults={"what": error}))
     if parsed.new is None or parsed.read.faults or visit.refused_photo:
         visit.refused = visit.refused_photo
@@ -140,7 +141,7 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> Parsed
     The main fields of `typed` are "what", "place", "code", "good" (the best-before date), "text"
     and "pictures". Validation errors are returned in the result's `read.faults`.
     """
-    text, errors = typed.get("what", "").strip(), dict[str, dict[str, Any]]()
+    text, errors = typed.get("what", "").strip(), dict[str, Problem]()
     code = await _parse_code(visit, typed, errors)
     parsed = ParsedItem({}, {}, "", "")
     try:
@@ -206,7 +207,7 @@ class _CodeInfo(NamedTuple):
 
 
 async def _parse_code(
-    visit: RequestContext, typed: Mapping[str, str], errors: dict[str, dict[str, Any]]
+    visit: RequestContext, typed: Mapping[str, str], errors: dict[str, Problem]
 ) -> _CodeInfo:
     if not (text := typed.get("code", "").strip()):
         return _CodeInfo()

@@ -21,6 +21,7 @@ from passby.node.features.items.responses import (
     FigureName,
     ItemAccountJson,
     ItemDetailJson,
+    ItemForecastJson,
     ItemIdJson,
     ItemJson,
     ItemLabelJson,
@@ -87,11 +88,11 @@ class ItemsFeature(NodeFeature):
         node.is_warned_of = lambda lot: histories.warned_of(lot)  # noqa: PLW0108
         node.add("histories", histories)
 
-    async def _all_items_json(self) -> AsyncIterator[ItemWithHistoryJson]:
+    async def _all_items_json(self) -> AsyncIterator[dict[str, object]]:
         from passby.node.features.items.serialization import whole_thing
 
         for item in self.things.every():
-            yield await whole_thing(self.things, item)
+            yield dict(await whole_thing(self.things, item))
 
     @route("GET /v1/things")
     # The boolean is positional (FBT) because it is a parameter of the API request.
@@ -139,13 +140,12 @@ class ItemsFeature(NodeFeature):
         from passby.node.features.items.serialization import whole_thing
 
         item = self.things.find(id)
-        details: ItemDetailJson = {
-            **await whole_thing(self.things, item),
-            **await self._parts.known.of_own(item),
-        }
+        history = await whole_thing(self.things, item)
+        provenance = await self._parts.known.of_own(item)
+        forecast: ItemForecastJson = {}
         if (days := self.lasts(item.id)) is not None:
-            details["lasts"] = [round(day, 1) for day in days]
-        return details
+            forecast["lasts"] = [round(day, 1) for day in days]
+        return {**history, **provenance, **forecast}
 
     @route("POST /v1/things/{id}/happened")
     async def happened(

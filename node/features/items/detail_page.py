@@ -15,7 +15,13 @@ from passby.node.features.items.batch_label import batch_label
 from passby.node.features.items.item_fields import event_details, product_or_blank
 from passby.node.features.items.offer_price import item_suggestion
 from passby.node.features.items.product_json import ItemNotesJson, ProductJson
-from passby.node.features.items.provenance_text import cautions, levels, offer_text, recalled_text
+from passby.node.features.items.provenance_text import (
+    cautions,
+    levels,
+    offer_text,
+    recalled_text,
+    without_recalls,
+)
 from passby.node.features.items.responses import ItemDetailJson
 from passby.node.features.items.standards.battery_passport import battery_by_reader
 from passby.node.features.items.timeline import (
@@ -97,7 +103,7 @@ async def at_home(visit: RequestContext) -> Response:
         life=life_view(with_recalls(item, item["recalls"]), visit.now_ms, visit.zone),
         told=await visit.render_slot("thing-told", thing=item),
         recalled=recalled_text(item),
-        cautions=cautions({**item, "recalls": []}),  # The makers feature shows recalls itself.
+        cautions=cautions(without_recalls(item)),  # The makers feature shows recalls itself.
         signed=list(levels(item, partial(day_of, visit))),
         beside_left=await visit.render_slot("thing-left", thing=item),
         short=in_short(item) if item["owners"] > 1 else "",
@@ -255,12 +261,11 @@ async def _parse_amount(visit: RequestContext, item: ItemDetailJson, typed: str)
     parsed = await visit.call(visit.node.understood.lot, words=name, amount=typed or "?")
     if error := parsed.get("faults", {}).get("amount"):
         raise UsageError(error["message"], _("Write it like this: 3, a dozen, 200 ml"))
-    lot = parsed["lot"] or {}
-    if lot.get("unit") != unit_of(item) or not 0 < lot["amount"] <= available:
+    lot = parsed["lot"]
+    if lot is None or lot["unit"] != unit_of(item) or not 0 < lot["amount"] <= available:
         amount_text = formatting.amount(available, unit_of(item))
         raise UsageError(_("You have {amount} of it.", amount=amount_text))
-    amount: int = lot["amount"]
-    return amount
+    return lot["amount"]
 
 
 def _fill_levels(item: ItemDetailJson) -> Iterator[FillLevel]:
@@ -402,7 +407,7 @@ async def offer_thing(
         preview = await preview_form(visit, typed, "offer", lend=way == "lend")
         if error := next(iter(preview.faults.values()), None):
             raise UsageError(error["message"], error["hint"])
-        terms = (preview.lot or {}).get("price", terms)
+        terms = preview.lot.get("price", terms) if preview.lot else terms
     elif accepted is not None:
         terms = accepted
     elif way == "sell":

@@ -30,7 +30,8 @@ async def item_suggestion(
     from passby.node.parsing.shelf_life import read_original_price
     from passby.protocol.units import Unit
 
-    if amount < 1 or (item["best_before_ms"] or 0) <= visit.now_ms:
+    best_before_ms = item["best_before_ms"] or 0
+    if amount < 1 or best_before_ms <= visit.now_ms:
         return None
     unit, notes = Unit(unit_of(item)), item["notes"]
     original_minor = original_share(notes.get("paid_minor"), amount, item["whole"])
@@ -39,5 +40,5 @@ async def item_suggestion(
         original_minor, currency = original_share(typed[0], amount, item["amount"]), typed[1]
     name = product_or_blank(item["product"]).get("name") or "-"
     return await visit.node.pricing.suggested(
-        SuggestPriceBody(name, item["best_before_ms"], unit, amount, original_minor, currency)
+        SuggestPriceBody(name, best_before_ms, unit, amount, original_minor, currency)
     )

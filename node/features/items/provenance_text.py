@@ -74,6 +74,11 @@ def _identity_cautions(report: AssessedItemJson) -> Iterator[Caution]:
         yield Caution(text, is_grave=False)
 
 
+def without_recalls(item: AssessedItemJson) -> AssessedItemJson:
+    """Return an item's provenance report with its recalls left out."""
+    return {**item, "recalls": []}
+
+
 def recall_words(recall: ItemRecallJson) -> str:
     """Return a sentence that gives a recall's issuer, how certainly it applies, and its text."""
     values = {"maker": recall["maker_name"], "text": recall["text"]}
@@ -167,7 +172,7 @@ def levels(found: AssessedItemJson, day: Callable[[int], str]) -> Iterator[str]:
         yield _("Only told: what it is, and its serial number. Nobody has checked that.")
     else:
         yield _("Only told: what it is, and what it is like. Nobody has checked that.")
-    if found["rivals"] and not cautions({**found, "recalls": []}):
+    if found["rivals"] and not cautions(without_recalls(found)):
         yield _("Somebody else offers the same, but this offer shows its way from the maker.")
 
 

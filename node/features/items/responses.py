@@ -226,14 +226,18 @@ class AssessedItemJson(ItemHistoryJson, ProvenanceJson):
     """An item of any owner, with its history and provenance."""
 
 
-class ItemDetailJson(ItemWithHistoryJson, ProvenanceJson):
-    """An item in your inventory, with its history and provenance.
+class ItemForecastJson(TypedDict, total=False):
+    """When an item will be used up, if the node can tell.
 
     Attributes:
         lasts: A forecast of the days until the item is used up, as `[early, likely, late]`.
     """
 
-    lasts: NotRequired[list[float]]
+    lasts: list[float]
+
+
+class ItemDetailJson(ItemWithHistoryJson, ProvenanceJson, ItemForecastJson):
+    """An item in your inventory, with its history and provenance."""
 
 
 class VerifiedHistoryJson(ItemHistoryJson):

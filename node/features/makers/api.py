@@ -35,6 +35,7 @@ from passby.node.features.makers.responses import (
     RepliedAnswerJson,
     SentAnswerJson,
     SerialCodeListJson,
+    ShortCodesJson,
 )
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -381,12 +382,12 @@ class MakersFeature(NodeFeature):
         from passby.node.features.items.standards.gs1_barcodes import short_codes
 
         mint, key = self._makers.minting.find(id), self._node.identity.key
-        response: MintDetailJson = {**_mint_json(mint.record), "serials": list(mint.serials)}
+        codes: ShortCodesJson = {}
         if short and mint.record.entry.author == key.public:
-            response["short"] = await trio.to_thread.run_sync(
+            codes["short"] = await trio.to_thread.run_sync(
                 short_codes, key, mint.record, mint.serials
             )
-        return response
+        return {**_mint_json(mint.record), "serials": list(mint.serials), **codes}
 
     @route("GET /v1/mints/{id}/codes")
     async def codes(

@@ -42,8 +42,9 @@ async def _register(visit: RequestContext) -> Response:
     product: ProductJson = {"name": name}
     if not name:
         raise UsageError(_("Enter the product's name."))
-    if gtin := visit.form.get("gtin", "").strip():
-        product["gtin"] = product_gtin(gtin)
+    typed_gtin = visit.form.get("gtin", "").strip()
+    if gtin := typed_gtin and product_gtin(typed_gtin):
+        product["gtin"] = gtin
     if batch := plain_text(visit.form.get("batch", "")):
         product["batch"] = batch
     elif not gtin:

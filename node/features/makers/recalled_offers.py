@@ -38,10 +38,9 @@ class _RecalledItem(NamedTuple):
 
 def _recalled_item(notices: list[MakerNoticeJson], lot: ListingJson) -> _RecalledItem | None:
     """Return the first item recalled by its maker that has the name or barcode of a new offer."""
+    gtin = lot.get("gtin") or ""
     for notice in notices:
-        has_barcode = bool(lot.get("gtin")) and lot["gtin"].zfill(14) == (
-            notice["gtin"] or ""
-        ).zfill(14)
+        has_barcode = bool(gtin) and gtin.zfill(14) == (notice["gtin"] or "").zfill(14)
         for item in notice["things"] if notice["kind"] == "recall" else ():
             name = item["name"] or ""
             if item["is_makers_word"] and (has_barcode or _is_same_product(name, lot["name"])):

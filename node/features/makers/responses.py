@@ -1,6 +1,6 @@
 """Response types of the makers API."""
 
-from typing import Annotated, Literal, NotRequired, TypedDict
+from typing import Annotated, Literal, TypedDict
 
 from passby.node.features.items.product_json import ProductJson
 from passby.node.features.items.responses import ItemIdJson
@@ -240,16 +240,24 @@ class MintListJson(TypedDict):
     mints: list[MintJson]
 
 
-class MintDetailJson(MintJson):
+class ShortCodesJson(TypedDict, total=False):
+    """The short codes of a mint, if they were requested.
+
+    Attributes:
+        short: One signed short code per serial number, to print as a small QR code.
+    """
+
+    short: list[str]
+
+
+class MintDetailJson(MintJson, ShortCodesJson):
     """A mint with its serial numbers.
 
     Attributes:
         serials: All serial numbers of the mint.
-        short: One signed short code per serial number, to print as a small QR code.
     """
 
     serials: list[str]
-    short: NotRequired[list[str]]
 
 
 class SerialCodeJson(TypedDict):

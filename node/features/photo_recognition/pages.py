@@ -8,8 +8,9 @@ from typing import Any, Final
 from markupsafe import Markup
 from starlette.responses import HTMLResponse, Response
 
+from passby.node.api.listing_types import LotJson
 from passby.node.features.photo_recognition.api import PhotoRecognitionFeature
-from passby.node.features.photo_recognition.responses import PhotoName
+from passby.node.features.photo_recognition.responses import LikeThing, PhotoName
 from passby.node.web import formatting
 from passby.node.web.listing_form_preview import preview_form
 from passby.node.web.lot_view import with_stars
@@ -33,7 +34,7 @@ async def look(visit: RequestContext) -> Response:
     """Render the photo search page: suggested names, matching offers and matching own items."""
     photos, picture = visit.node.feature(PhotoRecognitionFeature), visit.query.get("picture", "")
     recognition = await _recognition_data(visit, picture, several="several" in visit.query)
-    own_items, photos_left, lots = list[Any](), 0, dict[str, Any]()
+    own_items, photos_left, lots = list[LikeThing](), 0, dict[str, LotJson]()
     if recognition["names"] is not None and "several" not in visit.query:
         try:
             matches = await photos.mine(picture)
@@ -47,7 +48,7 @@ async def look(visit: RequestContext) -> Response:
             lots |= {lot["id"]: lot for lot in book["lots"]}
             if suggestion["is_sure"]:
                 break
-    own_offers = list[Any]()
+    own_offers = list[LotJson]()
     if recognition["names"] and "several" not in visit.query:
         own_lots = await visit.node.lots.book(
             own=True, text=recognition["names"][0]["name"], limit=_MATCHES_SHOWN

@@ -14,6 +14,7 @@ from passby.geo.lexicon.classify import SAME, alike_things, called
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.service import Service
 from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.item_fields import product_or_blank
 from passby.node.features.photo_recognition.limits import COMPARED_AT_ONCE, LOOKS_KEPT, SHOWN
 from passby.node.features.photo_recognition.model_manager import PhotoModel
 from passby.node.features.photo_recognition.responses import (
@@ -103,7 +104,8 @@ class PhotoRecogniser:
             lambda: {
                 item["id"]
                 for item in items
-                if listed_names().meaning(item["product"]["name"]).thing in kinds
+                if item["product"]
+                and (listed_names().meaning(item["product"]["name"]).thing or "") in kinds
             }
         )
         items.sort(key=lambda item: item["id"] not in name_matches)
@@ -120,7 +122,7 @@ class PhotoRecogniser:
                 matches.append(
                     {
                         "id": inventory_item["id"],
-                        "name": inventory_item["product"]["name"],
+                        "name": product_or_blank(inventory_item["product"])["name"],
                         "place": place,
                         "likeness": similarity,
                     }
@@ -194,13 +196,13 @@ class PhotoRecogniser:
             for code in (await items_feature.codes_in(single_chunk()))["codes"][:1]:
                 gtin = gtin_or_none(code["gtin"])
                 names += [
-                    (await items_feature.get(item_id))["product"]["name"]
+                    product_or_blank((await items_feature.get(item_id))["product"])["name"]
                     for item_id in code["things"][:1]
                 ]
                 names.append((code["facts"] or {}).get("name", ""))
                 if gtin:
                     book = await self._node.lots.book(gtin=gtin, limit=1)
-                    names += [lot["name"] for lot in book["lots"]]
+                    names += [lot["name"] or "" for lot in book["lots"]]
         return gtin, list(filter(None, names))
 
     async def _suggestion(self, name: str, *, is_sure: bool) -> PhotoName:

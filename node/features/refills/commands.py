@@ -288,7 +288,7 @@ def _terms_line(refill: Refill, source: RefillSource | None) -> str:
     lot = source["lot"]
     return _(
         "{amount} of “{name}” for {price} from {who}, {distance} away",
-        name=clean(lot["name"]),
+        name=clean(lot["name"] or "?"),
         who=formatting.who(lot["author_name"], lot["author"]),
         distance=formatting.distance(lot["distance_m"]),
         **values,

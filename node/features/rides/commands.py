@@ -337,14 +337,18 @@ def ride_lines(session: Session, ride: RideJson) -> list[str]:
     """Format a route, its published listings and the offers along it as terminal lines."""
     title = click.style(_("Ride {id}", id=ride["id"]), bold=True)
     detour = _("detours up to {limit_s} min", limit_s=ride["limit_s"] // 60)
-    ends = formatting.way({**ride, "window": None}) if ride["to"] else ""
+    ends = (
+        formatting.way({"from": ride["from"], "to": ride["to"], "window": None})
+        if ride["to"]
+        else ""
+    )
     lines = [
         _(
             "{title}{ends}, by {vehicle}, {window}, {detour}",
             title=title,
             ends=clean(ends),
             vehicle=_(ride["vehicle"]),
-            window=formatting.window(ride),
+            window=formatting.window({"from_ms": ride["from_ms"], "until_ms": ride["until_ms"]}),
             detour=detour,
         )
     ]
@@ -385,7 +389,9 @@ def _published_lines(ride: RideJson) -> list[str]:
     key = _("this trip device's key") if ride["as_trip"] else _("your device's key")
     lines = []
     if windows := [request["window"] for request in requests if request["window"]]:
-        span = formatting.window({**windows[0], "until_ms": windows[-1]["until_ms"]})
+        span = formatting.window(
+            {"from_ms": windows[0]["from_ms"], "until_ms": windows[-1]["until_ms"]}
+        )
         areas = formatting.count(len(requests), "area")
         lines.append(
             _(

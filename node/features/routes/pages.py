@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-import msgspec
 import trio
 from markupsafe import Markup
 from starlette.responses import Response
@@ -13,11 +12,13 @@ from starlette.responses import Response
 from passby.node.features.rides.ride import RIDE_PLACES_MAX
 from passby.node.features.routes.api import RoutesFeature
 from passby.node.features.routes.pickup_view import PickupView, pickup_view
+from passby.node.features.routes.responses import WaypointJson
 from passby.node.features.routes.schedule import DETOUR_DEFAULT_S, Waypoint
 from passby.node.features.routes.schedule_input import minute_from
 from passby.node.features.routes.wording import EVERY_DAY, WORKDAYS, schedule_text, weekday_name
 from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.home.named_places import UnnamedPlaceError
+from passby.node.parsing.listing_types import ListingDraft
 from passby.node.web import formatting
 from passby.node.web.home_page_rows import HomeRow, HomeStep
 from passby.node.web.http_base import SHOWN_NEAR, SHOWN_SOON
@@ -134,10 +135,14 @@ async def _edit_route(context: RequestContext) -> Response:
     return context.redirect("/routes?done=route")
 
 
-async def _place(context: RequestContext, text: str, known: Sequence[Waypoint]) -> dict[str, Any]:
+async def _place(context: RequestContext, text: str, known: Sequence[Waypoint]) -> WaypointJson:
     for waypoint in known:
         if waypoint.label == text:
-            return msgspec.structs.asdict(waypoint)
+            return {
+                "name": waypoint.name,
+                "latitude": waypoint.latitude,
+                "longitude": waypoint.longitude,
+            }
     try:
         place = await trio.to_thread.run_sync(context.node.places.own.find, text)
     except UnnamedPlaceError:
@@ -161,7 +166,7 @@ async def _remove_route(context: RequestContext) -> Response:
     return context.redirect("/routes")
 
 
-async def _wanted_lot(context: RequestContext, typed: Mapping[str, str]) -> dict[str, Any]:
+async def _wanted_lot(context: RequestContext, typed: Mapping[str, str]) -> ListingDraft:
     preview = await preview_form(context, {"what": typed.get("what", "")}, "request")
     if preview.lot is None or preview.faults:
         fault = next(iter(preview.faults.values()), None)

@@ -10,6 +10,7 @@ the data directory:
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Final, Literal
 
 from passby.node.feature import NodeFeature, route
@@ -27,6 +28,7 @@ from passby.node.features.sensors.responses import (
     SourceAddressJson,
 )
 from passby.node.parsing.json_value import SchemaOf
+from passby.node.parsing.listing_types import ListingJson
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -69,7 +71,8 @@ class SensorsFeature(NodeFeature):
         return {
             "sensors": [self._sensor_json(sensor) for sensor in self.sensors.every()],
             "found": [
-                _discovered_json(sensor) for sensor in self.sensors.found()[:_DISCOVERED_SHOWN_MAX]
+                _discovered_json(sensor)
+                for sensor in islice(self.sensors.found(), _DISCOVERED_SHOWN_MAX)
             ],
             "sources": [_source(source) for source in self.sources.every()],
         }
@@ -317,6 +320,8 @@ def _source(now: SourceNow) -> SensorSourceJson:
 
 def draft_json(draft: RuleDraft) -> RuleDraftJson:
     """Serialise a listing or reminder drafted by an inventory rule, for an API response."""
+    import msgspec
+
     from passby.node.market.expiry_price import price_label
 
     return {
@@ -325,7 +330,7 @@ def draft_json(draft: RuleDraft) -> RuleDraftJson:
         "name": draft.name,
         "then": draft.then,
         "reason": draft.reason,
-        "lot": draft.lot,
+        "lot": msgspec.convert(draft.lot, ListingJson) if draft.lot else None,
         "made_ms": draft.made_ms,
         "state": draft.state,
         "alone": draft.alone,

@@ -98,8 +98,8 @@ async def least(visit: RequestContext) -> Response:
     if typed:
         name = product_or_blank(thing["product"]).get("name") or "-"
         parsed = await visit.call(visit.node.understood.lot, words=name, amount=typed)
-        lot = parsed["lot"] or {}
-        if parsed.get("faults", {}).get("amount") or lot.get("unit") != unit:
+        lot = parsed["lot"]
+        if parsed.get("faults", {}).get("amount") or lot is None or lot["unit"] != unit:
             hint = _("Write it like this: 3, a dozen, 200 ml")
             raise UsageError(_('"{text}" is no amount of it.', text=typed[:40]), hint)
         minimum = lot["amount"]
