@@ -7,9 +7,11 @@ from typing import Any
 
 from passby.node.api.in_process_client import LocalApi
 from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.responses import ItemDetailJson
 from passby.node.features.learning.api import LearningFeature
 from passby.node.features.learning.report_text import reason_words
 from passby.node.features.makers.pages import MakerNoticeView, _notices, _word
+from passby.node.features.makers.responses import MakerNoticeJson
 from passby.node.web.lot_view import thing_view
 from passby.node.web.request_context import RequestContext
 from passby.protocol.errors import UsageError
@@ -47,13 +49,13 @@ class FormerLocalApi(LocalApi):
         return await self._send_request("GET", "/v1/backup", "", b"")
 
 
-async def notices_about(visit: RequestContext, thing: str) -> list[dict[str, Any]]:
+async def notices_about(visit: RequestContext, thing: str) -> list[MakerNoticeJson]:
     """Return the manufacturer's notices, such as recalls, about an inventory item, as API JSON."""
     return await _notices(visit, thing)
 
 
 def words_about(
-    visit: RequestContext, notices: Sequence[dict[str, Any]], thing: str
+    visit: RequestContext, notices: Sequence[MakerNoticeJson], thing: str
 ) -> list[MakerNoticeView]:
     """Return display rows for the manufacturer's notices about an item, most urgent first."""
     return [
@@ -64,7 +66,7 @@ def words_about(
     ]
 
 
-async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerNoticeView]]:
+async def recalled(visit: RequestContext) -> list[tuple[ItemDetailJson, MakerNoticeView]]:
     """Return an (item, notice) pair for each product recall that the user has not responded to."""
     notices = await _notices(visit)
     pairs = [(item, _word(visit, notice, item)) for notice in notices for item in notice["things"]]
@@ -72,7 +74,7 @@ async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerNot
     return [(await items_feature.get(item["id"]), row) for item, row in pairs if row.is_open]
 
 
-def recalls_in(notices: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+def recalls_in(notices: Sequence[MakerNoticeJson]) -> list[MakerNoticeJson]:
     """Return the product recalls among `notices`, except those from muted manufacturers."""
     return [notice for notice in notices if notice["kind"] == "recall" and not notice["muted"]]
 
