@@ -7,6 +7,7 @@ from typing import Any, Final
 from markupsafe import Markup
 from starlette.responses import Response
 
+from passby.node.features.items.responses import ItemDetailJson
 from passby.node.features.learning.api import LearningFeature
 from passby.node.features.learning.report_text import (
     MODELS,
@@ -19,6 +20,7 @@ from passby.node.features.learning.report_text import (
 from passby.node.features.learning.responses import JudgedAnswer
 from passby.node.features.sensors.rule_conditions import RunsOut, lasts_words
 from passby.node.market.limits import LISTED_FOR_S
+from passby.node.parsing.listing_types import ListingDraft
 from passby.node.web import formatting
 from passby.node.web.lot_view import thing_view
 from passby.node.web.map import map_view
@@ -131,14 +133,14 @@ async def _offer_name_slot(visit: RequestContext) -> Markup:
     return visit.piece("beside_offer_name", wanted=names)
 
 
-async def _offer_price_slot(visit: RequestContext, lot: dict[str, Any] | None) -> Markup:
+async def _offer_price_slot(visit: RequestContext, lot: ListingDraft | None) -> Markup:
     """Render the demand and price advice for a draft offer beside the form's price field."""
     return visit.piece(
         "beside_offer_price", advice=[] if lot is None else await _price_advice(visit, lot)
     )
 
 
-async def _price_advice(visit: RequestContext, lot: dict[str, Any]) -> list[str]:
+async def _price_advice(visit: RequestContext, lot: ListingDraft) -> list[str]:
     until_ms = lot.get("until_ms") or visit.now_ms + LISTED_FOR_S * 1000
     days = min(max((until_ms - visit.now_ms) // _DAY_MS, 1), 366)
     try:
@@ -161,7 +163,7 @@ async def _price_advice(visit: RequestContext, lot: dict[str, Any]) -> list[str]
 PATHS: Final[list[Path]] = [("GET", "/wanted", wanted), ("POST", "/wanted", again)]
 
 
-async def _depletion_slot(visit: RequestContext, thing: dict[str, Any]) -> Markup:
+async def _depletion_slot(visit: RequestContext, thing: ItemDetailJson) -> Markup:
     """Render the forecast of when an inventory item will run out."""
     days = thing.get("lasts") if thing["is_here"] else None
     return visit.piece("lasts", lasts=lasts_words(RunsOut(*days)) if days else "")
