@@ -19,15 +19,16 @@ if TYPE_CHECKING:
 
 get_identity = endpoint("GET /v1/id", lambda: HealthApi.identity)
 get_status = endpoint("GET /v1/status", lambda: HealthApi.status)
+get_liveness = endpoint("GET /healthz", lambda: Readiness.answers)
 get_readiness = endpoint("GET /readyz", lambda: Readiness.look)
 run_doctor = endpoint("GET /v1/doctor", lambda: HealthApi.doctor)
 accept_clock = endpoint("POST /v1/clock/accept", lambda: HealthApi.accept_clock)
 shut_down = endpoint("POST /v1/shutdown", lambda: Service.shut_down)
 restart = endpoint("POST /v1/restart", lambda: Service.start_again)
 change_setting = endpoint("POST /v1/settings", lambda: AdminApi.change)
+list_browser_sessions = endpoint("GET /v1/passes", lambda: AdminApi.passes)
 create_sign_in_link = endpoint("POST /v1/page", lambda: AdminApi.give)
 
-list_devices = endpoint("GET /v1/devices", lambda: AdminApi.devices)
 get_device_activity = endpoint("GET /v1/devices/{id}/left", lambda: LostDeviceApi.left)
 take_over = endpoint("POST /v1/devices/{id}/take-over", lambda: LostDeviceApi.take_over)
 unlock = endpoint("POST /v1/unlock", lambda: LostDeviceApi.unlock)

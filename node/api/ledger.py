@@ -16,6 +16,7 @@ from passby.node.api.entry_json import chain_pages, entry_json, export_pages, he
 from passby.node.api.ledger_types import (
     ChainHeads,
     ChainLog,
+    EntryWithBytes,
     ErasedEntry,
     ExportedEntry,
     PublishedStatement,
@@ -58,7 +59,7 @@ class LedgerApi(RunningApiComponent):
 
         Args:
             author: The chain's device key or its owner's name. The default is this device.
-            before: Return only entries with a lower sequence number. Use it to page through a chain.
+            before: Return only entries with a lower sequence number, for paging.
             limit: The maximum number of entries.
         """
         key = self._node.chains.author if author is None else self._find_author(author)
@@ -69,7 +70,7 @@ class LedgerApi(RunningApiComponent):
         }
 
     @route("GET /v1/ledger/entries/{id}")
-    def entry(self, id: str) -> EntryJson:
+    def entry(self, id: str) -> EntryWithBytes:
         """Return one ledger entry, including its `raw` bytes.
 
         Args:
@@ -108,7 +109,7 @@ class LedgerApi(RunningApiComponent):
         """Free disk space by deleting old entries of other people's chains.
 
         Args:
-            keep_days: The age up to which entries are kept. Defaults to the configured age.
+            keep_days: The age up to which entries are kept. Defaults to `retention_days`.
             dry_run: If true, report the result without deleting anything.
         """
         pruner = self._node.pruner

@@ -44,6 +44,16 @@ class ChainHeads(TypedDict):
     heads: list[ChainHead]
 
 
+class EntryWithBytes(EntryJson):
+    """A ledger entry with its encoded form.
+
+    Attributes:
+        raw: The entry's encoded bytes, in hex.
+    """
+
+    raw: str
+
+
 class ChainLog(TypedDict):
     """A page of one chain.
 

@@ -12,7 +12,6 @@ from passby.node.api.partial_chains import partial_chain, partial_chain_notes
 from passby.node.api.peer_types import (
     BanJson,
     BlockChange,
-    BlockJson,
     BlockListJson,
     LiftedBan,
     PeerJson,
@@ -221,7 +220,7 @@ class PeersApi(ApiComponent):
             device: If true, block only this device instead of all its owner's devices.
             blocks: False removes the block.
         """
-        return self.block(who, device=device) if blocks else {**self.unblock(who)}
+        return self.block(who, device=device) if blocks else self.unblock(who)
 
     def block(self, who: str, *, device: bool) -> BlockChange:
         """Block a person, device, peer or subnet, so that the node rejects their data.
@@ -257,7 +256,7 @@ class PeersApi(ApiComponent):
             and (mailbox.peer == value or mailbox_host in authors),
         }
 
-    def unblock(self, who: str) -> BlockJson:
+    def unblock(self, who: str) -> BlockChange:
         """Remove an entry from the block list and return it.
 
         Args:
@@ -392,7 +391,7 @@ def _parse_hex(text: str) -> bytes | None:
         return None
 
 
-def _block_json(block: Block) -> BlockJson:
+def _block_json(block: Block) -> BlockChange:
     return {
         "kind": block.kind,
         "value": block.value,

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.api.client import BrokenOffError
 from passby.node.cli import formatting
 from passby.node.cli.empty_market import discovery_facts, next_steps
@@ -21,6 +22,8 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     import socket
     import subprocess
+
+    from passby.node.api.status_types import ReadinessJson, StatusJson
 
 UP_WITHIN_S: Final = 60.0
 """Seconds to wait for a newly started daemon to respond.
@@ -203,7 +206,7 @@ def start_in_background(
             pass_fds=[] if page is None else [page.fileno()],
         )
     _wait_until_ready(session, daemon, log_start)
-    status = session.get("/v1/status")
+    status = admin_endpoints.get_status(session)
     return {
         "pid": daemon.pid,
         "log": str(home.log_path),
@@ -307,7 +310,7 @@ def down_command(session: Session) -> None:
     home = session.home
     pid = home.daemon_pid()
     try:
-        session.post("/v1/shutdown")
+        admin_endpoints.shut_down(session)
     except BrokenOffError:
         pass  # the daemon exited before it could respond
     except NotRunningError:
@@ -336,11 +339,11 @@ def down_command(session: Session) -> None:
 @command("status", "passby status")
 def status_command(session: Session) -> None:
     """Show how your node is doing, and what waits for you."""
-    status = session.get("/v1/status")
+    status = admin_endpoints.get_status(session)
     session.out(status, lambda: _status_lines(session, status))
 
 
-def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
+def _status_lines(session: Session, status: StatusJson) -> list[str]:
     pending_count = status["your_turn"]
     trades = formatting.count(status["trades_open"], "open trade")
     if pending_count:
@@ -386,7 +389,7 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
             for trade in unanswered[:_UNANSWERED_SHOWN_MAX]
         )
         messages = click.style(_("to answer: {where}", where=show_commands), fg="yellow")
-    head = status.get("head") or {}
+    head = status.get("head")
     lines = [
         click.style(clean(status["name"]), bold=True)
         + _(
@@ -420,7 +423,7 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
                 *keep_facts(session, status),
                 (
                     "last entry",
-                    f"#{head['seq']} {formatting.short(head['id'])}" if head.get("id") else "",
+                    f"#{head['seq']} {formatting.short(head['id'])}" if head else "",
                 ),
                 ("backup", clean(session.addressed(status["backup"]["text"]))),
                 ("cell", clean(status["cell"])),
@@ -429,12 +432,12 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
             ]
         ),
     ]
-    if status.get("read_only"):
+    if read_only := status.get("read_only"):
         lines.append(
             click.style(
                 _(
                     "  Your node cannot write now: {read_only}",
-                    read_only=clean(status["read_only"]),
+                    read_only=clean(read_only),
                 ),
                 fg="red",
             )
@@ -463,7 +466,7 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
     return lines
 
 
-def _neighbours_fact(session: Session, status: dict[str, Any]) -> str:
+def _neighbours_fact(session: Session, status: StatusJson) -> str:
     connected = _("{peers:,} connected", peers=status["peers"])
     if status["peers"] or "neighbour_search" in status:
         return connected
@@ -473,7 +476,7 @@ def _neighbours_fact(session: Session, status: dict[str, Any]) -> str:
 @command("id", "passby id", "passby id --json")
 def id_command(session: Session) -> None:
     """Show who your node is: its keys, its name and its addresses."""
-    identity = session.get("/v1/id")
+    identity = admin_endpoints.get_identity(session)
     session.out(
         identity,
         lambda: formatting.facts(
@@ -516,14 +519,14 @@ def health_command(session: Session, *, ready: bool) -> int:
 
     For containers and scripts. `passby doctor` tells people more.
     """
-    checks = session.get("/readyz")
+    checks = admin_endpoints.get_readiness(session)
     ok = checks["ok"] if ready else checks["store"] and checks["clock"]
     ok = ok and checks.get("ledger") != "damaged"
     session.out({**checks, "ok": ok}, lambda: _lines(session, checks))
     return Exit.DONE if ok else Exit.FAILED
 
 
-def _lines(session: Session, checks: dict[str, Any]) -> list[str]:
+def _lines(session: Session, checks: ReadinessJson) -> list[str]:
     clock_problem = _(
         "Signing is paused: {reason}. If this computer's clock is right, run: {command}",
         reason=checks.get("clock_note") or _("the clock check failed"),
@@ -531,12 +534,12 @@ def _lines(session: Session, checks: dict[str, Any]) -> list[str]:
     )
     problems = [
         text
-        for name, text in (
-            ("store", _("Nothing can be written: look at the disk.")),
-            ("clock", clock_problem),
-            ("neighbour", _("No neighbour has been seen yet.")),
+        for is_ok, text in (
+            (checks["store"], _("Nothing can be written: look at the disk.")),
+            (checks["clock"], clock_problem),
+            (checks["neighbour"], _("No neighbour has been seen yet.")),
         )
-        if not checks[name]
+        if not is_ok
     ]
     if checks.get("ledger") == "damaged":
         problems.append(_("The ledger is damaged. Repair it with `passby doctor --repair`."))
@@ -547,7 +550,7 @@ def _lines(session: Session, checks: dict[str, Any]) -> list[str]:
     return [*(problems or [_("Your node works.")]), *_scan_lines(checks)]
 
 
-def _scan_lines(checks: dict[str, Any]) -> list[str]:
+def _scan_lines(checks: ReadinessJson) -> list[str]:
     lines = []
     if (scanned_ms := checks.get("scanned_ms")) is not None:
         age = formatting.span(max(formatting.now_ms() - scanned_ms, 0) / 1000)

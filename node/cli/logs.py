@@ -12,6 +12,7 @@ from typing import Any, Final, TypeAlias
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli.framework import Session, clean, command
 from passby.node.daemon.log_files import LogReader
 from passby.protocol.errors import Exit, LocalError, UsageError
@@ -76,7 +77,7 @@ def _resolve_peer(session: Session, text: str) -> list[str]:
     if _PEER_ID_PREFIX.fullmatch(text):
         return [text]
     if session.home.daemon_pid() is not None:
-        response = session.get("/v1/peers")
+        response = admin_endpoints.list_peers(session)
         if peer_ids := [
             peer["peer_id"]
             for peer in (*response["peers"], *response["missed"])

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import Session, clean, command, command_hooks, used_alone
@@ -18,6 +19,10 @@ from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
+if TYPE_CHECKING:
+    from passby.node.api.peer_types import BlockJson, BlockListJson, PeerJson, PeerList
+    from passby.node.api.people_types import FollowedList, JoinResult, WebOfTrustJson
+
 
 @command("peers", "passby peers")
 def peers_command(session: Session) -> None:
@@ -25,7 +30,7 @@ def peers_command(session: Session) -> None:
 
     It always keeps those marked "kept", and calls them first when it starts.
     """
-    response = session.get("/v1/peers")
+    response = admin_endpoints.list_peers(session)
 
     def lines() -> list[str]:
         rows = [
@@ -61,23 +66,24 @@ def peers_command(session: Session) -> None:
     session.out(response, lines)
 
 
-def _lag(peer: dict[str, Any]) -> str:
+def _lag(peer: PeerJson) -> str:
     """Return the number of entries still to fetch from a peer. An older daemon omits it."""
     entries = peer.get("entries_behind")
     return "-" if entries is None else formatting.count(entries, "entry", "entries")
 
 
-def _connection_details(peer: dict[str, Any]) -> str:
+def _connection_details(peer: PeerJson) -> str:
     """Return a peer's address or relay, and its version."""
     if peer.get("relayed"):
-        route = _("relayed via {relay}", relay=clean(peer["relay"]))
+        route = _("relayed via {relay}", relay=clean(peer["relay"] or "-"))
     else:
         route = _("direct, {address}", address=clean(peer.get("address") or "-"))
-    version = f"passby {clean(peer['version'])}" if peer.get("version") else _("unknown version")
-    return f"{route}, {version}"
+    version = peer.get("version")
+    version_text = f"passby {clean(version)}" if version else _("unknown version")
+    return f"{route}, {version_text}"
 
 
-def _missed_lines(session: Session, response: dict[str, Any]) -> list[str]:
+def _missed_lines(session: Session, response: PeerList) -> list[str]:
     """Return lines listing the contacts that the node cannot reconnect to, followed by advice."""
     lines = [
         _(
@@ -98,7 +104,7 @@ def _missed_lines(session: Session, response: dict[str, Any]) -> list[str]:
     return lines
 
 
-def _ban_lines(response: dict[str, Any]) -> list[str]:
+def _ban_lines(response: PeerList) -> list[str]:
     """Return one line for each peer or subnet that is temporarily banned for misbehaviour."""
     return [
         _(
@@ -110,7 +116,7 @@ def _ban_lines(response: dict[str, Any]) -> list[str]:
     ]
 
 
-def _ledger_state(peer: dict[str, Any]) -> str:
+def _ledger_state(peer: PeerJson) -> str:
     """Return a label for a peer's sync state: "N chains behind", "in step" or "starting"."""
     if peer.get("partial"):
         return _("partly stored")
@@ -135,7 +141,7 @@ def join_command(session: Session, *, words: tuple[str, ...]) -> None:
     from passby.node.trust.invite_link import Invite
 
     address = Invite.link_in(" ".join(words))
-    response = session.post("/v1/join", {"address": address})
+    response = admin_endpoints.join(session, address=address)
     if "community" in response:  # the node has saved the link itself
         joined = _("You joined the community {name}.", name=clean(response["community"]))
     else:
@@ -148,7 +154,7 @@ def join_command(session: Session, *, words: tuple[str, ...]) -> None:
     session.out(response, lambda: [joined, *note])
 
 
-def _joined_label(address: str, response: dict[str, Any]) -> str:
+def _joined_label(address: str, response: JoinResult) -> str:
     """Return the joined peer's ID, preceded by the inviter's name if they accepted the invite."""
     from passby.node.trust.invite_link import Invite
 
@@ -197,13 +203,13 @@ def invite_command(session: Session, *, drawn: bool, plain: bool, picture: Path 
     if drawn and (plain or session.as_json):
         raise UsageError("--qr does not go with --no-qr or --json.", "Leave one of them out.")
     check_picture(picture, session.line("invite --save invite.svg"))
-    response = session.get("/v1/invite")
+    response = admin_endpoints.create_invite(session)
     link = clean(response["link"])
     if picture is not None:
         save_qr(link, picture)
     session.out(response, lambda: [link])
-    if response.get("note"):
-        session.note(f"  {clean(response['note'])}")
+    if note := response.get("note"):
+        session.note(f"  {clean(note)}")
     for hook in () if session.as_json else command_hooks("invite"):
         hook(session)
     if picture is not None:
@@ -230,12 +236,10 @@ def vouch_command(session: Session, *, author: tuple[str, ...], off: bool, liste
     if listed or not author:
         if author or off:
             raise used_alone("--list", session.line("vouch --list"))
-        response = session.get("/v1/vouches")
-        session.out(response, lambda: _vouch_lines(session, response))
+        vouches = admin_endpoints.list_vouches(session)
+        session.out(vouches, lambda: _vouch_lines(session, vouches))
         return
-    response = session.post(
-        "/v1/vouches", {"author": which_person(session, author), "stands": not off}
-    )
+    response = admin_endpoints.vouch(session, author=which_person(session, author), stands=not off)
     name = formatting.who(response["name"], response["author"])
     message = (
         _("You trust {who}.", who=name)
@@ -245,7 +249,7 @@ def vouch_command(session: Session, *, author: tuple[str, ...], off: bool, liste
     session.out(response, lambda: [message])
 
 
-def _vouch_lines(session: Session, response: dict[str, Any]) -> list[str]:
+def _vouch_lines(session: Session, response: WebOfTrustJson) -> list[str]:
     rows = [
         [
             clean(person["name"] or "-"),
@@ -253,8 +257,11 @@ def _vouch_lines(session: Session, response: dict[str, Any]) -> list[str]:
             _("all") if person["entries_taken"] is None else integer(person["entries_taken"]),
             trusted_by,
         ]
-        for trusted_by, key in ((_("you"), "given"), (_("others"), "by_others"))
-        for person in response[key]
+        for trusted_by, people in (
+            (_("you"), response["given"]),
+            (_("others"), response["by_others"]),
+        )
+        for person in people
     ]
     strangers = response["strangers"]
     size = _("{bytes:.1f} MiB", bytes=strangers["bytes"] / 2**20)
@@ -291,10 +298,10 @@ def follow_command(session: Session, *, author: tuple[str, ...], listed: bool) -
     if listed or not author:
         if author:
             raise used_alone("--list", session.line("follow --list"))
-        response = session.get("/v1/followed")
-        session.out(response, lambda: _followed_lines(session, response))
+        followed = admin_endpoints.list_followed(session)
+        session.out(followed, lambda: _followed_lines(session, followed))
         return
-    response = session.post("/v1/followed", {"author": which_person(session, author)})
+    response = admin_endpoints.set_followed(session, author=which_person(session, author))
     name = formatting.who(response["name"], response["author"])
     message = _(
         "You follow {who}." if response["changed"] else "You follow {who} already.", who=name
@@ -306,14 +313,14 @@ def follow_command(session: Session, *, author: tuple[str, ...], listed: bool) -
 @click.argument("author", nargs=-1, required=True, metavar="NAME|LOT")
 def unfollow_command(session: Session, *, author: tuple[str, ...]) -> None:
     """Follow somebody no longer. What your node holds of them stays."""
-    response = session.post(
-        "/v1/followed", {"author": which_person(session, author), "follows": False}
+    response = admin_endpoints.set_followed(
+        session, author=which_person(session, author), follows=False
     )
     name = formatting.who(response["name"], response["author"])
     session.out(response, lambda: [_("You no longer follow {who}.", who=name)])
 
 
-def _followed_lines(session: Session, response: dict[str, Any]) -> list[str]:
+def _followed_lines(session: Session, response: FollowedList) -> list[str]:
     rows = [
         [
             clean(person["name"] or "-"),
@@ -351,10 +358,10 @@ def block_command(session: Session, *, who: tuple[str, ...], device: bool, liste
     if listed or not who:
         if who or device:
             raise used_alone("--list", session.line("block --list"))
-        response = session.get("/v1/blocked")
-        session.out(response, lambda: _blocked_lines(session, response))
+        blocks = admin_endpoints.list_blocks(session)
+        session.out(blocks, lambda: _blocked_lines(session, blocks))
         return
-    response = session.post("/v1/blocked", {"who": which_person(session, who), "device": device})
+    response = admin_endpoints.set_blocked(session, who=which_person(session, who), device=device)
 
     def lines() -> list[str]:
         name = _blocked_name(response)
@@ -388,10 +395,12 @@ def block_command(session: Session, *, who: tuple[str, ...], device: bool, liste
 def unblock_command(session: Session, *, who: tuple[str, ...]) -> None:
     """Unblock somebody: you see them again."""
     text = " ".join(who)
-    blocked_names = [folded(str(block["name"])) for block in session.get("/v1/blocked")["blocked"]]
+    blocked_names = [
+        folded(str(block["name"])) for block in admin_endpoints.list_blocks(session)["blocked"]
+    ]
     # Pass a blocked person's name as it is: their device key may no longer identify them here.
     target = text if folded(text) in blocked_names else which_person(session, who)
-    response = session.post("/v1/blocked", {"who": target, "blocks": False})
+    response = admin_endpoints.set_blocked(session, who=target, blocks=False)
     session.out(
         response,
         lambda: [_("You no longer block {name}.", name=_blocked_name(response))],
@@ -405,18 +414,18 @@ def unban_command(session: Session, *, whom: str) -> None:
 
     `passby peers` shows who is banned.
     """
-    response = session.post("/v1/bans/lift", {"whom": whom})
+    response = admin_endpoints.lift_ban(session, whom=whom)
     session.out(response, lambda: [_("{whom} may connect again.", whom=clean(response["whom"]))])
 
 
-def _blocked_name(block: dict[str, Any]) -> str:
+def _blocked_name(block: BlockJson) -> str:
     value = clean(block["value"])
     if block["kind"] in ("person", "author"):
         return formatting.who(block["name"], value)
     return value
 
 
-def _blocked_lines(session: Session, response: dict[str, Any]) -> list[str]:
+def _blocked_lines(session: Session, response: BlockListJson) -> list[str]:
     rows = [
         [
             clean(block["name"] or "-"),

@@ -9,6 +9,7 @@ from typing import Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.daemon import LOOK_EVERY_S
 from passby.node.cli.discovery_consent import setting_notes
@@ -78,14 +79,14 @@ def _take_up(session: Session, key: str, value: str) -> None:
     """
     if session.home.daemon_pid() is None:
         return
-    session.post("/v1/restart")
+    admin_endpoints.restart(session)
     # The API socket disappears during the restart, so poll instead of waiting for an event.
     deadline = time.monotonic() + AGAIN_WITHIN_S
     has_restarted = False
     while time.monotonic() < deadline:
         with suppress(LocalError):
-            status = session.get("/v1/status")
-            has_restarted = status[key] == value
+            status = admin_endpoints.get_status(session)
+            has_restarted = status.get(key) == value
             # Until the node has reloaded its listings, it would not find the user's offers.
             if has_restarted and status["is_read"]:
                 return
@@ -149,7 +150,7 @@ def config_set(session: Session, *, key: str, value: str) -> None:
     change(session, key, value)
     if key in AT_ONCE and home.daemon_pid() is not None:
         with suppress(LocalError):  # a starting or stopping node reads the file at startup
-            session.post("/v1/settings", {"key": key, "value": value})
+            admin_endpoints.change_setting(session, key=key, value=value)
     session.out(
         {key: shown_value(home.config(), key)},
         lambda: [

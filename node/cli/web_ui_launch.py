@@ -13,10 +13,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Thread
-from typing import Any, Final
+from typing import Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli.discovery_consent import (
     ask_public_discovery,
     discovery_server_option,
@@ -82,7 +83,7 @@ def start_command(
         tell_desktop_of(error if isinstance(error, LocalError) else unexpected(error))
         raise
     for address in join:
-        session.post("/v1/join", {"address": address})
+        admin_endpoints.join(session, address=address)
 
 
 def _start(session: Session, name: str | None, place: str, options: dict[str, object]) -> None:
@@ -114,7 +115,7 @@ def _start(session: Session, name: str | None, place: str, options: dict[str, ob
         listener.close()
     if invite:
         try:
-            session.post("/v1/join", {"address": invite})
+            admin_endpoints.join(session, address=invite)
         except LocalError as error:  # the user can retry from the web UI's first page
             session.note(error.message)
     _tell(session, None)
@@ -172,7 +173,7 @@ def _start_or_wait(session: Session) -> None:
     deadline = time.monotonic() + UP_WITHIN_S
     while True:
         try:
-            session.get("/healthz")
+            admin_endpoints.get_liveness(session)
         except LocalError:
             if time.monotonic() > deadline:
                 raise
@@ -204,13 +205,13 @@ def _create_home(session: Session, name: str, place: str, settings: dict[str, ob
 
 
 def _open(session: Session) -> None:
-    link = session.post("/v1/page")["link"]
+    link = admin_endpoints.create_sign_in_link(session)["link"]
     _tell(session, None if _is_logged() else link)
     show_page(link, session.path)
 
 
 def _tell(session: Session, link: str | None) -> None:
-    status: dict[str, Any] = session.get("/v1/status")
+    status = admin_endpoints.get_status(session)
     session.out(
         {"name": status["name"], "link": link},
         lambda: [

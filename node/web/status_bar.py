@@ -7,9 +7,10 @@ its peers.
 from __future__ import annotations
 
 import time
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from passby.node.api.service import Service
+from passby.node.api.status_types import StatusJson
 from passby.protocol.i18n import gettext as _
 
 STATE_KEPT_S: Final = 5
@@ -39,7 +40,7 @@ class StatusCache:
 
     def __init__(self, node: Service) -> None:
         self._node = node
-        self._status: dict[str, Any] = {}
+        self._status: StatusJson | None = None
         self._fetched_at_s = float("-inf")
 
     def forget(self) -> None:
@@ -48,13 +49,13 @@ class StatusCache:
 
     async def gravest(self) -> State | None:
         """Return the most severe problem to show in the status bar, or None if there is none."""
-        if time.monotonic() > self._fetched_at_s + STATE_KEPT_S:
+        if self._status is None or time.monotonic() > self._fetched_at_s + STATE_KEPT_S:
             self._status = self._node.health.status()
             self._fetched_at_s = time.monotonic()
         return state_in(self._status)
 
 
-def state_in(status: dict[str, Any]) -> State | None:
+def state_in(status: StatusJson) -> State | None:
     """Return the most severe problem in a `/v1/status` response, or None if there is none."""
     if status["read_only"]:
         return State("lock", _("Only to look at."), status["read_only"], _("See why"))

@@ -6,10 +6,11 @@ version of the seller's chain.
 
 from __future__ import annotations
 
-from typing import Any, Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 import trio
 
+from passby.node.api.ledger_types import ChainConfirmations
 from passby.node.web import formatting
 from passby.node.web.request_context import RequestContext
 from passby.protocol.i18n import gettext as _
@@ -21,7 +22,6 @@ LAMP_WITHIN_S: Final = 0.5
 After that, the page is rendered without the result and refreshes the witness indicator later.
 """
 LampState = Literal["lit", "dim", "asking", "false"]
-_PENDING_RESULT: Final[dict[str, Any]] = {"proven_false": False, "seen_by": [], "asked": 0}
 
 
 class Onlooker(NamedTuple):
@@ -64,16 +64,14 @@ async def witness_indicator(
         author: the seller's key.
         name: the seller's display name.
     """
-    result: dict[str, Any] | None = None
+    result: ChainConfirmations | None = None
     with trio.move_on_after(LAMP_WITHIN_S):
         result = await visit.node.witnesses.seen(entry)
-    return _build_indicator(
-        visit, _PENDING_RESULT if result is None else result, author, name, is_asking=result is None
-    )
+    return _build_indicator(visit, result, author, name)
 
 
 def _build_indicator(
-    visit: RequestContext, result: dict[str, Any], author: str, name: str, *, is_asking: bool
+    visit: RequestContext, result: ChainConfirmations | None, author: str, name: str
 ) -> WitnessIndicator:
     witnesses = tuple(
         Onlooker(
@@ -81,13 +79,13 @@ def _build_indicator(
             witness["name"] or _("a neighbour"),
             formatting.ago(witness["at_ms"], visit.now_ms, visit.zone),
         )
-        for witness in result["seen_by"]
+        for witness in (result["seen_by"] if result else ())
     )
     state: LampState = (
-        "false"
+        "asking"
+        if result is None
+        else "false"
         if result["proven_false"]
-        else "asking"
-        if is_asking
         else "lit"
         if witnesses
         else "dim"

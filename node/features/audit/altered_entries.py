@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
+from typing import Any
 
 from passby.node.api.entry_json import entry_json
 from passby.node.features.audit import offline_queries
@@ -15,7 +16,7 @@ from passby.node.parsing.json_value import Json
 from passby.node.trust.display_names import held_name
 
 
-def marked_entry(reader: InspectionReader, prefix: str) -> Json:
+def marked_entry(reader: InspectionReader, prefix: str) -> Mapping[str, Any]:
     """Return the entry whose id starts with `prefix`, with an `altered` field if it was altered.
 
     Raises:

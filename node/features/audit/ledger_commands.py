@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import CommandGroup, Session, clean, command
@@ -25,8 +26,10 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.ledger.witness_policy import Policy
+    from passby.node.api.common_types import EntryJson
     from passby.node.features.audit.read_only_database import InspectionReader
     from passby.node.features.audit.trade_summary import ListedTrade
+    from passby.node.storage.prune import PruneReport
 
 _DISPLAYED_TIME_MAX_MS: Final = 2**47
 """Latest timestamp that is also shown as a date, in the year 6429. Later ones may overflow."""
@@ -51,7 +54,9 @@ def _reading(session: Session, source: Path | None) -> Iterator[InspectionReader
     from passby.node.features.audit.ledger_source import has_keys, open_source
 
     if source is None and has_keys(session.path) and not session.home.database_path.exists():
-        session.get("/v1/id")  # the node has never run, and this says how to start it
+        admin_endpoints.get_identity(
+            session
+        )  # the node has never run, and this says how to start it
     with open_source(session, source) as ledger:
         ledger.reader.begin_snapshot()
         yield ledger.reader
@@ -71,7 +76,7 @@ def _warn_of_damage(session: Session, source: Path | None, damaged_count: int) -
 
 def _offline_log(
     session: Session, source: Path | None, author: str | None, before: int | None, limit: int
-) -> list[dict[str, Any]]:
+) -> list[EntryJson]:
     from passby.node.features.audit import offline_queries
     from passby.node.features.audit.commands import resolve_author
     from passby.node.features.audit.ledger_source import has_keys
@@ -108,7 +113,7 @@ def ledger_log(
 ) -> None:
     """List the entries of one person's chain, the newest first."""
     if _is_online(session, source):
-        entries = session.get("/v1/ledger/log", author=author, limit=limit, before=before)[
+        entries = admin_endpoints.list_entries(session, author=author, limit=limit, before=before)[
             "entries"
         ]
     else:
@@ -133,18 +138,14 @@ def ledger_log(
     session.out_each(entries, lines)
 
 
-def _entry_summary(entry: dict[str, Any]) -> str:
+def _entry_summary(entry: EntryJson) -> str:
     match entry.get("payload"):
         case {"name": str(name)}:
             return clean(name)
         case _ if entry.get("refs"):
-            return "-> " + " ".join(_format_ref(ref) for ref in entry["refs"])
+            return "-> " + " ".join(map(formatting.short, entry["refs"]))
         case _:
             return ""
-
-
-def _format_ref(ref: Any) -> str:
-    return formatting.short(ref if isinstance(ref, str) else str(ref.get("id", ref)))
 
 
 @ledger_command.add("heads", "passby ledger heads")
@@ -152,7 +153,7 @@ def _format_ref(ref: Any) -> str:
 def ledger_heads(session: Session, *, source: Path | None = None) -> None:
     """List all chains here, and the last entry of each."""
     if _is_online(session, source):
-        heads = session.get("/v1/ledger/heads")["heads"]
+        heads = admin_endpoints.list_heads(session)["heads"]
     else:
         from passby.node.features.audit import offline_queries
 
@@ -215,8 +216,9 @@ def _trade_row(trade: ListedTrade) -> list[str]:
 @source_option
 def ledger_show(session: Session, *, entry: str, source: Path | None = None) -> None:
     """Show all of one entry."""
+    details: Mapping[str, Any]  # printed field by field, whichever fields it has
     if _is_online(session, source):
-        details = session.get(f"/v1/ledger/entries/{session.identity(entry)}")
+        details = admin_endpoints.get_entry(session, session.identity(entry))
     else:
         from passby.node.features.audit.altered_entries import marked_entry
 
@@ -261,7 +263,7 @@ def ledger_show(session: Session, *, entry: str, source: Path | None = None) -> 
     session.out(details, lines)
 
 
-def _alteration_warning(part: str | None) -> list[str]:
+def _alteration_warning(part: object) -> list[str]:
     if part is None:
         return []
     warning = (
@@ -358,10 +360,9 @@ def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> 
     if session.home.daemon_pid() is None:
         response = _prune_stopped_node(session, keep_days, dry=dry_run)
     else:
-        body = {"keep_days": keep_days, "dry_run": dry_run}
-        response = session.post("/v1/ledger/prune", body)
+        response = admin_endpoints.prune(session, keep_days=keep_days, dry_run=dry_run)
         while response["more"] and not dry_run:
-            batch = session.post("/v1/ledger/prune", body)
+            batch = admin_endpoints.prune(session, keep_days=keep_days, dry_run=dry_run)
             response = _merge_prune_results(response, batch)
             if not batch["entries"]:
                 break
@@ -394,18 +395,18 @@ def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> 
     session.out(response, lines)
 
 
-def _merge_prune_results(total_so_far: dict[str, Any], batch: dict[str, Any]) -> dict[str, Any]:
+def _merge_prune_results(total_so_far: PruneReport, batch: PruneReport) -> PruneReport:
     """Merge the responses of two prune requests, adding up the totals for each chain."""
-    chains = {chain["author"]: dict(chain) for chain in total_so_far["chains"]}
+    chains = {chain["author"]: chain.copy() for chain in total_so_far["chains"]}
     for chain in batch["chains"]:
         total = chains.setdefault(chain["author"], {**chain, "entries": 0, "bytes": 0})
-        for key in ("entries", "bytes"):
-            total[key] += chain[key]
+        total["entries"] += chain["entries"]
+        total["bytes"] += chain["bytes"]
     return {
         **batch,
         "entries": total_so_far["entries"] + batch["entries"],
         "bytes": total_so_far["bytes"] + batch["bytes"],
-        "chains": sorted(chains.values(), key=lambda chain: -int(chain["bytes"])),
+        "chains": sorted(chains.values(), key=lambda chain: -chain["bytes"]),
     }
 
 
@@ -420,7 +421,7 @@ def _parse_days(text: str | None) -> int | None:
     return int(parsed[1])
 
 
-def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -> dict[str, Any]:
+def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -> PruneReport:
     from passby.ledger.store_sqlite import SqliteStore
     from passby.node.home.follow_list import FollowedAuthors
     from passby.node.storage.database_migration import Upgrade
@@ -480,7 +481,7 @@ def witness_off(session: Session) -> None:
 def _set_witnessing(session: Session, *, on: bool) -> None:
     change(session, "witness", "true" if on else "false")
     if session.home.daemon_pid() is not None:
-        session.post("/v1/witness", {"on": on})
+        admin_endpoints.set_witness(session, on=on)
     session.out(
         {"on": on},
         lambda: [
@@ -516,7 +517,7 @@ def _policy_name(name: str) -> str:
 @witness_command.add("list", "passby witness list")
 def witness_list(session: Session) -> None:
     """List what your node has cosigned, and who else is a witness."""
-    response = session.get("/v1/witnesses")
+    response = admin_endpoints.list_witnesses(session)
     enable_command = session.line("witness on")
 
     def lines() -> list[str]:
@@ -590,7 +591,7 @@ def policy_check(session: Session, *, file: Path | None) -> None:
     path = file or session.home.policy_path
     policy = _load_policy(path, missing=False)
     running = session.home.daemon_pid() is not None
-    witnesses = session.get("/v1/witnesses") if running else None
+    witnesses = admin_endpoints.list_witnesses(session) if running else None
     peer_by_key = {witnesses["vkey"]: _("this node")} if witnesses and witnesses["on"] else {}
     peer_by_key |= (
         {witness["vkey"]: witness["peer"] for witness in witnesses["witnesses"]}
@@ -680,10 +681,10 @@ def erase_command(session: Session, *, entry: str, yes: bool) -> int:
     from others again nor gives it to them. Its place in the chain stays, so the ledger can still be
     checked. You cannot delete copies that others hold.
     """
-    details = session.get(f"/v1/ledger/entries/{session.identity(entry)}")
+    details = admin_endpoints.get_entry(session, session.identity(entry))
     if not yes and not _is_confirmed(session, details):
         return Exit.REFUSED
-    response = session.post(f"/v1/ledger/entries/{details['id']}/erase")
+    response = admin_endpoints.erase_entry(session, details["id"])
     session.out(
         response,
         lambda: [
@@ -697,7 +698,7 @@ def erase_command(session: Session, *, entry: str, yes: bool) -> int:
     return Exit.DONE
 
 
-def _is_confirmed(session: Session, entry: dict[str, Any]) -> bool:
+def _is_confirmed(session: Session, entry: EntryJson) -> bool:
     label = f"{clean(entry['type_name'])} #{entry['seq']}"
     if not session.can_ask:
         raise UsageError(

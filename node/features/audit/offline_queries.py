@@ -8,10 +8,11 @@ from collections.abc import Callable, Iterator
 from functools import cache, partial
 
 from passby.ledger.reader_sqlite import SqliteReader
+from passby.node.api.common_types import EntryJson
 from passby.node.api.entry_json import entry_json, export_pages, head_json
+from passby.node.api.ledger_types import ChainHead, EntryWithBytes
 from passby.node.features.audit.read_only_database import InspectionReader
 from passby.node.features.audit.trade_summary import ListedTrade, summarise
-from passby.node.parsing.json_value import Json
 from passby.node.trust.display_names import held_name
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import TRADE_TYPES, EntryType, trade_of
@@ -24,7 +25,7 @@ def names_in(reader: SqliteReader) -> Callable[[bytes], str | None]:
     return cache(partial(held_name, reader))
 
 
-def heads(reader: SqliteReader) -> list[Json]:
+def heads(reader: SqliteReader) -> list[ChainHead]:
     """Return the head of every chain."""
     frozen = reader.frozen()
     return [
@@ -35,7 +36,7 @@ def heads(reader: SqliteReader) -> list[Json]:
 
 def log(
     reader: InspectionReader, author: bytes | None, before: int | None, limit: int
-) -> tuple[list[Json], int]:
+) -> tuple[list[EntryJson], int]:
     """Return the newest entries of one chain, or of all if `author` is None.
 
     Damaged entries are skipped, and their number is the second result.
@@ -58,7 +59,7 @@ def log(
     return entries, damaged_count
 
 
-def entry(reader: SqliteReader, prefix: str) -> Json:
+def entry(reader: SqliteReader, prefix: str) -> EntryWithBytes:
     """Return the entry whose id starts with `prefix`, or raise `RefusedError`."""
     record = reader.find(prefix)
     if record is None:

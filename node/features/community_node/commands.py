@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import Any, Final, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 import click
 
@@ -20,6 +20,9 @@ from passby.node.features.community_node.membership_api import MembershipFeature
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
+
+if TYPE_CHECKING:
+    from passby.node.features.community_node.responses import CommunityServices, ReportedOffers
 
 street_command = CommandGroup("street", help="Let your node serve the people of your street.")
 street_command.examples = (
@@ -38,7 +41,7 @@ def street_on(session: Session) -> None:
     lets those be reached whose router lets nobody in, and witnesses their chains.
     """
     response = session.call(CommunityNodeFeature.turn, on=True)
-    response["autostart"] = start_with_computer(session)
+    has_autostart = start_with_computer(session)
 
     def lines() -> list[str]:
         reach = response["reach"]
@@ -48,7 +51,7 @@ def street_on(session: Session) -> None:
         ]
         if reach["mend"]:
             output.append(clean(session.addressed(reach["mend"])))
-        if not response["autostart"]:
+        if not has_autostart:
             output.append(
                 _(
                     "Could not enable autostart, so the node won't start with this computer."
@@ -58,7 +61,7 @@ def street_on(session: Session) -> None:
             )
         return [*output, *_usage_lines(response)]
 
-    session.out(response, lines)
+    session.out({**response, "autostart": has_autostart}, lines)
 
 
 @street_command.add(
@@ -163,7 +166,7 @@ def street_status(session: Session) -> None:
         lambda: [
             _(
                 "Your node serves your street since {time}.",
-                time=formatting.moment(response["since_ms"]),
+                time=formatting.moment(response["since_ms"] or 0),
             )
             if response["on"]
             else _(
@@ -195,9 +198,12 @@ def street_off(session: Session) -> None:
     session.out(response, lines)
 
 
-def _usage_lines(response: dict[str, Any]) -> list[str]:
+_Service = Literal["mailbox", "backup", "relay", "witness"]
+
+
+def _usage_lines(response: CommunityServices) -> list[str]:
     people, limits = response["people"], response["most"]
-    services = ("mailbox", "backup", "relay", "witness")
+    services: tuple[_Service, ...] = ("mailbox", "backup", "relay", "witness")
     rows = [
         [
             clean(person["name"] or "-"),
@@ -268,14 +274,17 @@ def report_command(
             command = session.line('report WHICH --take-down "WHY"')
             session.note(_("Show one no more on your node: {command}", command=command))
         return
+    note = ""
     if why is not None:
         lot, text = spoken_of(session, "ask", words)
         response = session.call(OfferReportsFeature.flag, lot, why, text)
     else:
         lot = _taken_down(session, words) if put_back else which(session, "ask", words)
-        response = session.call(OfferReportsFeature.take_down, lot, take_down or "")
+        takedown = session.call(OfferReportsFeature.take_down, lot, take_down or "")
+        response, note = takedown, takedown["note"]
     session.out(
-        response, lambda: _report_lines(response) or [_("You say nothing against it any more.")]
+        response,
+        lambda: _report_lines(response, note) or [_("You say nothing against it any more.")],
     )
 
 
@@ -289,17 +298,18 @@ def _taken_down(session: Session, words: tuple[str, ...]) -> str:
     matches = [
         offer["id"]
         for offer in session.call(OfferReportsFeature.show)["offers"]
-        if offer["taken_down"] and (offer["id"].startswith(text) or text in folded(offer["name"]))
+        if offer["taken_down"]
+        and (offer["id"].startswith(text) or text in folded(offer["name"] or ""))
     ]
     if len(matches) != 1:
         raise RefusedError(
             _("{number} offers that you took down are called so.", number=len(matches)),
             "`passby report` lists them.",
         )
-    return str(matches[0])
+    return matches[0]
 
 
-def _report_lines(response: dict[str, Any]) -> list[str]:
+def _report_lines(response: ReportedOffers, note: str = "") -> list[str]:
     lines = []
     for offer in response["offers"]:
         owner = clean(offer["author_name"] or "?")
@@ -317,6 +327,6 @@ def _report_lines(response: dict[str, Any]) -> list[str]:
                 reporter = _("{who} (a stranger)", who=reporter)
             line = f"  {reporter}: {_REASON_LABELS[flag['why']]()}"
             lines.append(f"{line}: {clean(flag['text'])}" if flag["text"] else line)
-    if response.get("note"):
-        lines.append(_("Its owner could not be told: {why}", why=clean(response["note"])))
+    if note:
+        lines.append(_("Its owner could not be told: {why}", why=clean(note)))
     return lines

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 
 from markupsafe import Markup
 from starlette.responses import Response
 
+from passby.node.api.listing_types import LotJson
 from passby.node.features.community_node.api import CommunityNodeFeature, OfferReportsFeature
 from passby.node.features.community_node.membership_api import MembershipFeature
+from passby.node.features.community_node.responses import ReachabilityCheck
 from passby.node.web import formatting
 from passby.node.web.lot_view import ListingCard
 from passby.node.web.request_context import Path, RequestContext, Slots
@@ -24,7 +26,7 @@ async def street(visit: RequestContext) -> Response:
 async def step(visit: RequestContext) -> Response:
     """Handle a form that toggles the community services, or takes down or restores an offer."""
     form = visit.form
-    reach: dict[str, Any] | None = None
+    reach: ReachabilityCheck | None = None
     match visit.part("step"):
         case "serve":
             response = await visit.node.feature(CommunityNodeFeature).turn(form.get("on") == "yes")
@@ -64,7 +66,7 @@ def reasons() -> dict[str, str]:
     }
 
 
-async def _warnings_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
+async def _warnings_slot(visit: RequestContext, lot: LotJson) -> Markup:
     """Render the reports about an offer that come from the user or their web of trust.
 
     Strangers' reports are left out, because anyone can create identities.
@@ -88,7 +90,7 @@ async def _settings_row_slot(visit: RequestContext) -> Markup:
     return visit.piece("street_row", serves_street=visit.node.feature(CommunityNodeFeature).is_on)
 
 
-async def _render_page(visit: RequestContext, reach: dict[str, Any] | None = None) -> Response:
+async def _render_page(visit: RequestContext, reach: ReachabilityCheck | None = None) -> Response:
     status = await visit.node.feature(CommunityNodeFeature).show()
     offers = (await visit.node.feature(OfferReportsFeature).show())["offers"]
     return await visit.page(
@@ -96,7 +98,9 @@ async def _render_page(visit: RequestContext, reach: dict[str, Any] | None = Non
         here="/street",
         street=status,
         communities=(await visit.node.feature(MembershipFeature).every())["communities"],
-        since=formatting.ago(status["since_ms"], visit.now_ms, visit.zone) if status["on"] else "",
+        since=formatting.ago(status["since_ms"], visit.now_ms, visit.zone)
+        if status["since_ms"]
+        else "",
         megabytes=round((status["disk_bytes"] + status["relayed_bytes"]) / 1e6),
         names=[person["name"] or _("a neighbour") for person in status["people"]],
         offers=offers,

@@ -27,6 +27,7 @@ from typing import IO, Any, Final, Self
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import writing
 from passby.node.cli.framework import Session, clean, command_hooks
@@ -79,7 +80,7 @@ def write_everything(session: Session, target: Path | None) -> None:
             _("{path} is there already.", path=path),
             "Name a new folder, or a new file that ends in .zip.",
         )
-    user_name = session.get("/v1/id")["name"]
+    user_name = admin_endpoints.get_identity(session)["name"]
     describe_event = next(command_hooks("everything"), lambda event, _unit: str(event["kind"]))
     formatter = ExportFormatter(zone=local_zone(), event=describe_event, now_ms=formatting.now_ms())
     with writing(path), _staging_dir(path) as folder:
@@ -245,7 +246,8 @@ class ExportWriter:
         self._add(kind, record, entry)
         self._add_text(kind, entry)
         if entry.receipt:
-            page = receipt(record, self._now_ms, zone=self._formatter.zone)
+            trade: Any = record  # a `TradeJson` without its secret and short-lived fields
+            page = receipt(trade, self._now_ms, zone=self._formatter.zone)
             self._write(f"receipts/{entry.receipt[:16]}.html", page)
         deals = [row for table, row in rows if table == "money"] if kind == "trades" else []
         for deal, row in zip(record.get("deals", ()), deals, strict=True):

@@ -15,6 +15,7 @@ from passby.node.cli import formatting
 from passby.node.cli.trade_state_text import state_words
 from passby.node.parsing.csv_escaping import Cell, decimal
 from passby.node.parsing.display_formatting import neutral
+from passby.node.parsing.listing_types import PriceJson
 from passby.node.parsing.lot_row_export import cells_of, photo_name
 from passby.node.parsing.times import show_moment
 from passby.node.parsing.word_table_loader import lines_of, tables
@@ -59,8 +60,8 @@ class ExportFormatter:
 
     amount: Callable[[int, str | None], str] = _NEUTRAL_AMOUNT
     money: Callable[[int, str], str] = _NEUTRAL_MONEY
-    price: Callable[[dict[str, Any], str], str] = _NEUTRAL_PRICE
-    state: Callable[[Record], str] = state_words
+    price: Callable[[PriceJson, str], str] = _NEUTRAL_PRICE
+    state: Callable[[Any], str] = state_words
     zone: tzinfo = UTC
     event: Callable[[Record, str], str] = lambda event, _unit_name: str(event["kind"])
     now_ms: int = 0

@@ -17,7 +17,6 @@ import trio
 from passby.geo.cells import cell_text
 from passby.ledger.open_lots import cell_until, said_in
 from passby.node.api.lots import shown_window
-from passby.node.api.message_types import MessageJson
 from passby.node.api.service import Service
 from passby.node.api.trade_json import own_trades, shown_trade
 from passby.node.home.config import KEYS
@@ -135,11 +134,10 @@ class ExportRecords:
 
     def _trade_json(self, trade: Trade, messages: list[StoredMessage]) -> Json:
         trade_json = shown_trade(self._node, trade, entries=True)
-        for leg in trade_json["legs"]:
-            leg.pop("code", None)
         names = self._node.names
         return {
-            **{key: value for key, value in trade_json.items() if key not in _OMITTED_TRADE_FIELDS},
+            **_without(trade_json, *_OMITTED_TRADE_FIELDS),
+            "legs": [_without(leg, "code") for leg in trade_json["legs"]],
             "deals": self._service.deals_of(trade.id.hex()),
             "talk": [self._message_json(stored) for stored in messages],
             "ratings": [
@@ -153,13 +151,13 @@ class ExportRecords:
             ],
         }
 
-    def _message_json(self, stored: StoredMessage) -> MessageJson:
+    def _message_json(self, stored: StoredMessage) -> Mapping[str, object]:
         """Return a message as JSON, adding the listing's currency to a price that has none."""
         message_json = self._talking.shown(stored)
         if "total_minor" in message_json and "currency" not in message_json:
             lot = bytes.fromhex(message_json.get("lot") or message_json["about"])
             listing = said_in(self._node.chains.reader.record(lot))
-            message_json["currency"] = listing.price.currency if listing else None
+            return {**message_json, "currency": listing.price.currency if listing else None}
         return message_json
 
     def _messages(self) -> Iterator[StoredMessage]:
@@ -183,6 +181,10 @@ class ExportRecords:
                 "followed": author in followed,
                 "blocked": node.blocking.has(author),
             }
+
+
+def _without(record: Mapping[str, object], *omitted: str) -> dict[str, object]:
+    return {key: value for key, value in record.items() if key not in omitted}
 
 
 def _payload_json(listing: Offer | Request) -> Json:

@@ -7,6 +7,7 @@ from typing import Final
 
 import click
 
+from passby.node.api import market_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE, writing
 from passby.node.cli.framework import Command, Session, command
@@ -36,7 +37,7 @@ def write_receipt(session: Session, trade: str, path: Path) -> None:
     """Write the receipt of the trade with this id or id prefix to an HTML file at `path`."""
     from passby.node.features.data_export.trade_receipt import receipt
 
-    trade_json = session.get(f"/v1/trades/{session.identity(trade)}")
+    trade_json = market_endpoints.get_trade(session, session.identity(trade))
     html = receipt(trade_json, formatting.now_ms())
     with writing(path):
         path.write_text(html, encoding="utf-8")

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import UTC, tzinfo
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
+from passby.node.api.trade_types import TradeJson
 from passby.node.cli import formatting
 from passby.node.cli.trade_state_text import state_words
 from passby.node.features.audit.report_templates import template
@@ -43,7 +44,7 @@ _NEUTRAL_MONEY: Final = neutral(formatting.money)
 
 
 def receipt(
-    trade: dict[str, Any],
+    trade: TradeJson,
     now_ms: int,
     *,
     amount: Callable[[int, str], str] = _NEUTRAL_AMOUNT,
@@ -67,7 +68,7 @@ def receipt(
         if leg["lister"]:
             role = "carries" if leg.get("carries") else "gives"
             parties.append((role, leg.get("lister_name"), leg["lister"]))
-        if leg["total_minor"] is not None:
+        if leg["total_minor"] is not None and leg["currency"]:
             sums[leg["currency"]] = sums.get(leg["currency"], 0) + leg["total_minor"]
 
     def format_amount(value: int | None, unit: str | None) -> str:

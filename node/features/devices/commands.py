@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.backup import open_ledger, words_option
 from passby.node.cli.framework import CommandGroup, Session
@@ -315,7 +316,7 @@ def device_unlock(session: Session, *, words_file: Path | None) -> None:
     certificate = own_certificate(session)
     root = own_root_key(session, certificate, words_file)
     fresh_certificate = Certificate.issue(root, certificate.device, formatting.now_ms())
-    response = session.post("/v1/unlock", {"certificate": fresh_certificate.raw.hex()})
+    response = admin_endpoints.unlock(session, certificate=fresh_certificate.raw.hex())
     session.out(
         response,
         lambda: [

@@ -5,10 +5,11 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.backup import open_ledger, root_of_words
 from passby.node.cli.framework import Session, clean
@@ -26,6 +27,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from passby.ledger.device_chain_status import Device
     from passby.ledger.reader_sqlite import SqliteReader
+    from passby.node.api.admin_types import DeviceActivity, DeviceListing, Takeover
     from passby.protocol.keys import Certificate, SigningKey
 
 
@@ -130,14 +132,13 @@ def publish_statement(session: Session, statement: bytes, *, must: bool = False)
     is true.
     """
     try:
-        response = session.post("/v1/statements", {"statement": statement.hex()})
+        response = admin_endpoints.publish_statement(session, statement=statement.hex())
     except NotRunningError:
         if must:
             raise
         session.note(_("  Your node is not running; neighbours learn of it from the new device."))
         return None
-    entry: str | None = response["entry"]
-    return entry
+    return response["entry"]
 
 
 # Taking over from a lost device: revoke it, and continue its listings and trades on this one.
@@ -168,11 +169,11 @@ def take_over_from(session: Session, device: str, words_file: Path | None, *, ye
             return
     if not unfinished["sealed"]:
         _revoke(session, bytes.fromhex(key), words_file)
-    response = session.post(f"/v1/devices/{key}/take-over")
+    response = admin_endpoints.take_over(session, key)
     session.out(response, lambda: _takeover_lines(session, response))
 
 
-def _await_unfinished(session: Session, key: str) -> dict[str, Any]:
+def _await_unfinished(session: Session, key: str) -> DeviceActivity:
     """Wait until a lost device's chain is synced or revoked, and return its listings and trades.
 
     Only those that are still open are included.
@@ -182,7 +183,7 @@ def _await_unfinished(session: Session, key: str) -> dict[str, Any]:
     """
     deadline = time.monotonic() + NEWEST_AWAITED_S
     while True:
-        unfinished: dict[str, Any] = session.get(f"/v1/devices/{key}/left")
+        unfinished = admin_endpoints.get_device_activity(session, key)
         if unfinished["newest"] or unfinished["sealed"]:
             return unfinished
         if time.monotonic() > deadline:
@@ -209,7 +210,7 @@ def _revoke(session: Session, key: bytes, words_file: Path | None) -> None:
     publish_statement(session, revocation.raw, must=True)
 
 
-def _unfinished_lines(unfinished: dict[str, Any]) -> list[str]:
+def _unfinished_lines(unfinished: DeviceActivity) -> list[str]:
     device = formatting.short(unfinished["device"])
     if not unfinished["lots"] and not unfinished["trades"]:
         return [_("Device {device} has nothing on offer, and nothing agreed.", device=device)]
@@ -228,7 +229,7 @@ def _unfinished_lines(unfinished: dict[str, Any]) -> list[str]:
     ]
 
 
-def _describe_listing(lot: dict[str, Any]) -> str:
+def _describe_listing(lot: DeviceListing) -> str:
     name = clean(lot["name"] or "?")
     if lot["side"] == "request":
         return _("wanted: {name}", name=name)
@@ -239,7 +240,7 @@ def _describe_listing(lot: dict[str, Any]) -> str:
     return f"{name}, {available}{paused}"
 
 
-def _takeover_lines(session: Session, response: dict[str, Any]) -> list[str]:
+def _takeover_lines(session: Session, response: Takeover) -> list[str]:
     lines = [
         _(
             "Device {device} is blocked, and this one goes on.",
@@ -260,7 +261,7 @@ def _takeover_lines(session: Session, response: dict[str, Any]) -> list[str]:
                 _(
                     "  trade {mark}: {why} Tell them: {write}",
                     mark=short_id,
-                    why=clean(trade["why"]),
+                    why=clean(trade["why"] or ""),
                     write=chat_command,
                 )
             )

@@ -85,8 +85,8 @@ class DiagnosticsFeature(NodeFeature):
         Args:
             rebuild: If true and the ledger is damaged, the node rebuilds the database file instead.
                 The API is unavailable meanwhile.
-            found: The state that your own check of the file found. The node reports that state until
-                its own check has ended.
+            found: The state that your own check of the file found. The node reports that state
+                until its own check has ended.
         """
         from passby.ledger.damage_scan import LedgerState
 

@@ -10,10 +10,12 @@ import shutil
 import socket
 import time
 from contextlib import closing
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import admin_endpoints
+from passby.node.api.status_types import DoctorCheck
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.ledger_findings import report_to_node
@@ -95,7 +97,7 @@ def _check_lines(session: Session, checks: list[CheckResult]) -> list[str]:
 
 
 def _accept_clock(session: Session) -> int:
-    clock = session.post("/v1/clock/accept")
+    clock = admin_endpoints.accept_clock(session)
     session.out(
         {"clock": clock},
         lambda: [_("Until its next start the node signs by this clock, whatever others say.")],
@@ -116,8 +118,7 @@ CLOCK_BEHIND_MAX_S: Final = 120
 _ALL_SIGNATURES_BYTES_MAX: Final = 32 * 1024 * 1024
 """Size up to which `doctor` verifies every signature in the ledger, which takes a few seconds."""
 
-CheckResult = dict[str, Any]
-"""Result of one check, with the keys `name`, `ok`, `detail` and `mend` (the suggested fix)."""
+CheckResult = DoctorCheck
 
 
 def all_checks(session: Session) -> Iterator[CheckResult]:
@@ -156,9 +157,9 @@ def all_checks(session: Session) -> Iterator[CheckResult]:
         yield from (_check_port(session, address) for address in listen)
         return
     try:
-        yield from session.get("/v1/doctor")["checks"]
+        yield from admin_endpoints.run_doctor(session)["checks"]
         if relays:
-            yield _check_relays(relays, session.get("/v1/status")["addresses"])
+            yield _check_relays(relays, admin_endpoints.get_status(session)["addresses"])
     except LocalError as error:
         yield _failed(_("daemon's checks"), error)
     if ledger_state is not None:
@@ -341,7 +342,7 @@ def _check_items(home: Home) -> CheckResult:
 def _check_daemon(session: Session, home: Home) -> CheckResult:
     """Check that the node is running and responds to API requests."""
     try:
-        session.get("/v1/status")
+        admin_endpoints.get_status(session)
     except NotRunningError as error:
         pid = home.daemon_pid()
         if pid is None:

@@ -6,6 +6,7 @@ import time
 from contextlib import closing
 from typing import TYPE_CHECKING, Any, Final
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
 from passby.node.features.diagnostics.api import DiagnosticsFeature
@@ -88,7 +89,7 @@ def _repair_running(session: Session) -> int:
     deadline_s = time.monotonic() + _PEERS_WAIT_S
     while (
         status["state"] == "incomplete"
-        and session.get("/v1/status")["peers"]
+        and admin_endpoints.get_status(session)["peers"]
         and time.monotonic() < deadline_s
     ):
         time.sleep(_POLL_S)

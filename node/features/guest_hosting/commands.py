@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean
 from passby.node.features.autostart.commands import has_unit
@@ -94,7 +95,7 @@ def _apply_settings(session: Session, settings: dict[str, str]) -> None:
     for key, value in settings.items():
         change(session, key, value)
     if session.home.daemon_pid() is not None:
-        session.post("/v1/restart")
+        admin_endpoints.restart(session)
 
 
 @host_command.add("status", "passby host status")
@@ -237,14 +238,11 @@ def _base(session: Session) -> str:
 
 def _sign_in_path(session: Session, guests: Guests, name: str) -> str:
     """Return the URL path of a new single-use link that signs a browser in as an existing guest."""
-    from passby.node.api.client import Client
+    from passby.node.features.guest_hosting.node_transport import NodeTransport
 
     home = guests.home(name)
-    key = (
-        Client(home, session.line("up"))
-        .call("POST", "/v1/page", body={})["link"]
-        .rpartition("/")[2]
-    )
+    link = admin_endpoints.create_sign_in_link(NodeTransport(home, session.line("up")))["link"]
+    key = link.rpartition("/")[2]
     return f"/enter/{home.ledger_key().public.hex()[:8]}-{key}"
 
 

@@ -10,17 +10,18 @@ import socket
 import sys
 import traceback
 from dataclasses import replace
-from typing import Any, NoReturn, cast
+from typing import NoReturn, cast
 
 import trio
 from hypercorn.trio import serve
 from hypercorn.typing import ASGIFramework
 
-from passby.node.api.client import Client
+from passby.node.api import admin_endpoints
 from passby.node.features.guest_hosting.gateway import GuestGateway
 from passby.node.features.guest_hosting.guest_process import end_with_parent
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import SETTLE_EVERY_S
+from passby.node.features.guest_hosting.node_transport import NodeTransport
 from passby.node.home.config import Config as Settings
 from passby.node.home.data_directory import Home
 from passby.node.home.port_owner import explain_port_in_use
@@ -140,25 +141,21 @@ def _introduce_guest(guests: Guests, name: str) -> None:
     Raises:
         LocalError: one of the two nodes is not running or refuses a request.
     """
-    guest = Client(guests.home(name), "")
-    if guest.call("GET", "/v1/mailbox")["uses"] is not None:
+    guest = NodeTransport(guests.home(name))
+    if guest.get("/v1/mailbox")["uses"] is not None:
         return
-    operator = Client(Home(guests.operator), "")
-    operator_identity = operator.call("GET", "/v1/id")
-    author = guest.call("GET", "/v1/id")["author"]
+    operator = NodeTransport(Home(guests.operator))
+    operator_identity = admin_endpoints.get_identity(operator)
+    author = admin_endpoints.get_identity(guest)["author"]
     # The guest's node must connect over loopback, whichever addresses the invite contains.
     operator_address = guests.home(name).config().bootstrap[0]
 
     def join(link: str) -> bool:
         invite = replace(Invite.parse(link), addresses=(operator_address,))
-        return bool(_post(guest, "/v1/join", address=invite.link())["vouched"])
+        return admin_endpoints.join(guest, address=invite.link())["vouched"]
 
     if not ((signup_invite := guests.came_by(name)) and join(signup_invite)):
-        join(operator.call("GET", "/v1/invite")["link"])
-    if operator.call("GET", "/v1/mailbox")["serves"] != "vouched":
-        _post(operator, "/v1/mailbox/serve", author=author)
-    _post(guest, "/v1/mailbox/use", at=operator_identity["peer_id"])
-
-
-def _post(client: Client, path: str, **body: Any) -> Any:
-    return client.call("POST", path, body=body)
+        join(admin_endpoints.create_invite(operator)["link"])
+    if operator.get("/v1/mailbox")["serves"] != "vouched":
+        operator.post("/v1/mailbox/serve", {"author": author})
+    guest.post("/v1/mailbox/use", {"at": operator_identity["peer_id"]})

@@ -13,7 +13,7 @@ import trio
 from starlette.datastructures import Headers
 from starlette.types import Message, Receive, Scope, Send
 
-from passby.node.api.client import Client
+from passby.node.api import admin_endpoints
 from passby.node.clock import machine_clock
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import (
@@ -23,6 +23,7 @@ from passby.node.features.guest_hosting.limits import (
     FORM_WAITS_S,
     GUESTS_MAX,
 )
+from passby.node.features.guest_hosting.node_transport import NodeTransport
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.data_directory import Home
 from passby.node.web.http_base import FORM_MAX
@@ -159,11 +160,13 @@ class ReverseProxy:
         if (cached := self._addresses.get(guest)) is not None:
             return cached
         home = Home(self._guests.operator) if guest == OPERATOR else self._guests.home(guest)
-        client = Client(home, "")
-        response = await trio.to_thread.run_sync(client.call, "GET", "/v1/passes")
+        client = NodeTransport(home)
+        response = await trio.to_thread.run_sync(
+            lambda: admin_endpoints.list_browser_sessions(client)
+        )
         if response["address"] is None:
             raise NotRunningError(_("Your node is just starting."))
-        self._addresses[guest] = str(response["address"])
+        self._addresses[guest] = response["address"]
         return self._addresses[guest]
 
 

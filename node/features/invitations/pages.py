@@ -8,17 +8,17 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable
-from typing import Any, Final
+from typing import Final
 
 import trio
 from jinja2 import Environment
 from starlette.requests import Request
 from starlette.responses import FileResponse, HTMLResponse, Response
 
+from passby.node.api.listing_types import LotJson
 from passby.node.api.service import Service
 from passby.node.features.invitations.api import InvitationsFeature
 from passby.node.network.token_bucket import Buckets
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.web import avatars
 from passby.node.web.http_base import SHARED_AT_ONCE, SHARED_PER_MINUTE
@@ -82,7 +82,7 @@ class InvitationPages:
             things=[thing_view(lot, now_ms, zone) for lot in offers],
         )
 
-    async def _offers(self) -> list[Json]:
+    async def _offers(self) -> list[LotJson]:
         book = await self._node.lots.book(own=True, newest=True, limit=OFFERS_SHOWN)
         paused_ids = {paused["id"] for paused in book["paused"]}
         return [lot for lot in book["lots"] if lot["remaining"] and lot["id"] not in paused_ids]
@@ -112,7 +112,7 @@ def _download(node: Service, name: str) -> Response:
     return FileResponse(path, 200, _PRIVATE_HEADERS, f"application/{subtype}", filename=name)
 
 
-async def _invite_slot(visit: RequestContext) -> dict[str, Any]:
+async def _invite_slot(visit: RequestContext) -> dict[str, object]:
     """Create an invite and supply the template values for the web UI's invite page.
 
     Adds `scanned` (the link to encode in the QR code) and `ways` (the HTML of the settings for
@@ -125,7 +125,8 @@ async def _invite_slot(visit: RequestContext) -> dict[str, Any]:
     options_html = visit.piece(
         "invitation_ways", made=invitation, at_hand=local_packages, folder=folder
     )
-    return invitation | {
+    return {
+        **invitation,
         "scanned": invitation["page"] or invitation["street"] or invitation["link"],
         "ways": options_html,
     }

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
@@ -14,6 +14,9 @@ from passby.node.features.reminders.api import RemindersFeature
 from passby.node.parsing.times import from_ms, local_zone, to_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.features.reminders.api import ReminderJson
 
 reminder_command = CommandGroup("reminder", help="Be told something when it is time.")
 reminder_command.examples = ('passby reminder add bring back the ladder --when "friday 18:00"',)
@@ -86,6 +89,6 @@ def _in_daytime(at_ms: int) -> int:
 _DAYTIME_HOURS: Final = (9, 13, 18)
 
 
-def _line(one: dict[str, Any]) -> str:
+def _line(one: ReminderJson) -> str:
     values = {"moment": formatting.hour(one["at_ms"]), "text": clean(one["text"])}
     return _("At {moment} you are told: {text}", **values)

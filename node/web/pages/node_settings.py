@@ -5,11 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping
 from random import sample
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import trio
 from starlette.responses import JSONResponse, Response
 
+from passby.node.api.status_types import DoctorCheck, StatusJson
 from passby.node.home.pending_recovery_phrase import WORDS
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.trust.invite_link import seal_link, shown_seal
@@ -88,7 +89,7 @@ _PHONES_AT: Final = "0.0.0.0:4481"
 
 async def node(visit: RequestContext) -> Response:
     """Render the "This node" page: health checks, sessions, devices, backups and settings."""
-    checks: list[dict[str, Any]] | None = None
+    checks: list[DoctorCheck] | None = None
     # The reachability check asks peers to dial back, which takes seconds, so the page does not wait
     # for it.
     with trio.move_on_after(float("inf") if "whole" in visit.query else DOCTOR_WITHIN_S):
@@ -350,34 +351,32 @@ A three-week-old backup may lack a trade or two, but still has the user's neighb
 _PASSED_LABELS: Final = lines_of(_TABLES["well"])
 
 
-def findings(
-    checks: list[dict[str, Any]], status: dict[str, Any], now_ms: int
-) -> list[HealthProblem]:
+def findings(checks: list[DoctorCheck], status: StatusJson, now_ms: int) -> list[HealthProblem]:
     """Return the problems in the `/v1/doctor` checks, and any stale backup, most severe first.
 
     Failed checks that have no description in `_PROBLEM_TEXTS` are omitted.
     """
     failed = {check["name"]: check for check in checks if not check["ok"]}
     if status["chains"] > 1 and last_copy(status) < now_ms - _BACKUP_STALE_MS:
-        failed["backup"] = {"detail": "", "mend": ""}
+        failed["backup"] = {"name": "backup", "ok": False, "detail": "", "mend": ""}
     return [_describe_problem(name, failed[name]) for name in _PROBLEM_TEXTS if name in failed]
 
 
-def _describe_problem(name: str, check: dict[str, Any]) -> HealthProblem:
+def _describe_problem(name: str, check: DoctorCheck) -> HealthProblem:
     heading, consequence = _PROBLEM_TEXTS[name].split(" | ")
     detail = " · ".join(part for part in (check["detail"], check["mend"]) if part)
     fix = _FIX_BUTTONS[name]() if name in _FIX_BUTTONS else None
     return HealthProblem(_ICONS[name], _(heading), _(consequence), detail, fix)
 
 
-def last_copy(status: dict[str, Any]) -> int:
+def last_copy(status: StatusJson) -> int:
     """Return the time of the newest backup that the user or a peer has (Unix ms), or 0 if none."""
     backup = status["backup"]
     created_ms: list[int] = [hosted["made_at_ms"] for hosted in backup["kept"]]
     return max([backup["copied_ms"] or 0, *created_ms])
 
 
-def all_well(checks: list[dict[str, Any]], found: list[HealthProblem]) -> list[str]:
+def all_well(checks: list[DoctorCheck], found: list[HealthProblem]) -> list[str]:
     """Return the labels of the health checks that passed and are not among the problems `found`."""
     headings = {problem.heading for problem in found}
     failed = {

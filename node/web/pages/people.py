@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from starlette.responses import Response
 
-from passby.node.parsing.json_value import Json
+from passby.node.api.common_types import EntryJson
+from passby.node.api.ledger_types import ChainHead
+from passby.node.api.people_types import IncidentCount, ReputationJson, TrustedPerson
 from passby.node.trust.invite_link import Invite, shown_seal
 from passby.node.web import qr_code
 from passby.node.web.avatars import STREET_MAX
@@ -48,7 +51,7 @@ async def said(visit: RequestContext) -> Response:
     log = visit.node.entries.log(
         author=author, before=int(before[:15]) if before.isdecimal() else None, limit=SHOWN_SIGNED
     )
-    entries: list[dict[str, Any]] = log["entries"]
+    entries = log["entries"]
     subjects = SignedSubjects(visit)
     device = entries[0]["author"] if entries else author
     return await visit.page(
@@ -59,7 +62,7 @@ async def said(visit: RequestContext) -> Response:
         lines=[
             SignedLine(
                 await _entry_heading(subjects, entry),
-                _entry_text(entry),
+                _payload_text(entry, "text"),
                 moment(entry["at_ms"], visit.now_ms, visit.zone),
             )
             for entry in entries
@@ -74,16 +77,16 @@ class SignedSubjects:
 
     def __init__(self, visit: RequestContext) -> None:
         self._visit = visit
-        self._entries: dict[str, Json] = {}
+        self._entries: dict[str, EntryJson | None] = {}
 
-    async def thing(self, entry: Json) -> str:
+    async def thing(self, entry: EntryJson) -> str:
         """Return the name of the listing that an entry creates or refers to, or a placeholder."""
         for __ in range(_REFS_FOLLOWED + 1):
-            if name := (entry["payload"] or {}).get("name"):
-                return str(name)
-            if not entry["refs"]:
+            if name := _payload_text(entry, "name"):
+                return name
+            if not entry["refs"] or (referenced := self._entry(entry["refs"][0])) is None:
                 break
-            entry = self._entry(entry["refs"][0])
+            entry = referenced
         return _("something")
 
     async def person(self, author: str) -> str:
@@ -93,32 +96,34 @@ class SignedSubjects:
             return _("a neighbour")
         return str(log["entries"][0]["author_name"] or _("a neighbour"))
 
-    def _entry(self, entry: str) -> Json:
+    def _entry(self, entry: str) -> EntryJson | None:
         if entry not in self._entries:
             try:
                 self._entries[entry] = self._visit.node.entries.entry(entry)
             except LocalError:  # the entry was never received, or has been pruned
-                self._entries[entry] = {"payload": None, "refs": []}
+                self._entries[entry] = None
         return self._entries[entry]
 
 
-def _entry_text(entry: Json) -> str:
-    return str((entry["payload"] or {}).get("text") or "")
+def _payload_text(entry: EntryJson, field: str) -> str:
+    """Return a field of an entry's payload, or "". An unknown type's payload need not be a map."""
+    payload = entry["payload"]
+    return str(payload.get(field) or "") if isinstance(payload, dict) else ""
 
 
-async def _entry_heading(subjects: SignedSubjects, entry: Json) -> str:
+async def _entry_heading(subjects: SignedSubjects, entry: EntryJson) -> str:
     facts = entry["facts"]
     match entry["type_name"]:
         case "genesis":
             return _("Began here")
         case "name":
-            return _("Is called {name} now", name=(entry["payload"] or {}).get("name") or "?")
+            return _("Is called {name} now", name=_payload_text(entry, "name") or "?")
         case "mailbox":
             return _("Said who keeps messages")
         case "statement":
             return _("Said something of a device")
         case "vouch":
-            person_name = await subjects.person(facts[0])
+            person_name = await subjects.person(str(facts[0]))
             return (
                 _("Trusts {who}", who=person_name)
                 if facts[1]
@@ -196,7 +201,7 @@ async def people(visit: RequestContext) -> Response:
         trusted=[_person_row(visit, vouch) for vouch in vouched[:SHOWN_PEOPLE]],
         praised=[_person_row(visit, vouch) for vouch in recommended[:SHOWN_PEOPLE]],
         fresh=[
-            KnownPerson(head["author"], head["name"], _last_seen_text(visit, head))
+            KnownPerson(head["author"], head["name"] or "", _last_seen_text(visit, head))
             for head in newcomers[:SHOWN_PEOPLE]
         ],
         hidden=blocked,
@@ -283,7 +288,7 @@ def _avatar_rows(avatar_keys: list[str]) -> list[str]:
     return [",".join(avatar_keys[:middle]), ",".join(avatar_keys[middle:])]
 
 
-def _last_seen_text(visit: RequestContext, head: dict[str, Any]) -> str:
+def _last_seen_text(visit: RequestContext, head: ChainHead) -> str:
     last_seen = _("last heard of {when}", when=ago(head["at_ms"], visit.now_ms, visit.zone))
     partial = visit.node.partial_chains.of(head["author"])
     if partial is None:
@@ -292,7 +297,7 @@ def _last_seen_text(visit: RequestContext, head: dict[str, Any]) -> str:
     return f"{last_seen} · {state}"
 
 
-def _person_row(visit: RequestContext, vouch: dict[str, Any]) -> KnownPerson:
+def _person_row(visit: RequestContext, vouch: TrustedPerson) -> KnownPerson:
     try:
         reputation = visit.node.people.reputation(author=vouch["author"])
     except LocalError:  # a new peer whose chain has not been synced yet
@@ -302,7 +307,7 @@ def _person_row(visit: RequestContext, vouch: dict[str, Any]) -> KnownPerson:
     )
 
 
-def _trust_reason(reputation: dict[str, Any]) -> str:
+def _trust_reason(reputation: ReputationJson) -> str:
     """Return a short phrase that explains why a person is trusted, or that they have cheated."""
     if reputation["frozen"]:
         return _("is proven to have cheated")
@@ -326,7 +331,7 @@ def _trust_reason(reputation: dict[str, Any]) -> str:
     return _("{name} trusts them", name=name)
 
 
-def _describe_mark(mark: dict[str, Any]) -> str:
+def _describe_mark(mark: IncidentCount) -> str:
     """Describe how often a person's trades had a late return, a no-show or a short delivery."""
     match mark["kind"]:
         case "late":
@@ -353,7 +358,7 @@ def _describe_mark(mark: dict[str, Any]) -> str:
 
 async def invite(visit: RequestContext) -> Response:
     """Render a new single-use invite as a link and a QR code."""
-    invitation = await _create_invite(visit)
+    invitation, scanned = await _create_invite(visit)
     peers = visit.node.peering.peers()["peers"]
     identified = [peer for peer in peers if peer["author"]]
     return await visit.page(
@@ -361,7 +366,7 @@ async def invite(visit: RequestContext) -> Response:
         here="/invite",
         invite=invitation,
         message=invitation.get("message", invitation["link"]),
-        code=qr_code.drawn(invitation.get("scanned", invitation["link"]), error="l"),
+        code=qr_code.drawn(scanned, error="l"),
         newest=max(identified, key=lambda peer: peer["since_ms"], default=None),
         is_first=not peers,
         other_ways=await visit.render_slot("invite-ways"),
@@ -370,8 +375,8 @@ async def invite(visit: RequestContext) -> Response:
 
 async def code(visit: RequestContext) -> Response:
     """Serve the QR code of a new invite as SVG, for pages that show no invite link."""
-    invitation = await _create_invite(visit)
-    svg = qr_code.as_svg(invitation.get("scanned", invitation["link"]))
+    __, scanned = await _create_invite(visit)
+    svg = qr_code.as_svg(scanned)
     return Response(svg, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
@@ -389,11 +394,14 @@ async def state(visit: RequestContext) -> Response:
     return await visit.page("states")
 
 
-async def _create_invite(visit: RequestContext) -> dict[str, Any]:
-    """Create an invite. If a feature provides it, it also has a web page and a message to share."""
-    return (
-        next(iter(await visit.collect_slot("invite")), None) or await visit.node.people.new_invite()
-    )
+async def _create_invite(visit: RequestContext) -> tuple[Mapping[str, object], str]:
+    """Create an invite, and return its template values and the link for its QR code.
+
+    If a feature provides the invite, it also has a web page and a message to share.
+    """
+    provided = next(iter(await visit.collect_slot("invite")), None)
+    invitation: Mapping[str, object] = provided or await visit.node.people.new_invite()
+    return invitation, str(invitation.get("scanned", invitation["link"]))
 
 
 PATHS: Final[list[Path]] = [
