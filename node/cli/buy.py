@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import shlex
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.deposit import deposit_of
@@ -39,8 +40,12 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
+    from passby.node.api.listing_types import LotJson, SearchFilters, SwapJson
+    from passby.node.api.message_types import MessageJson
+    from passby.node.api.trade_types import PartFields, ProposeFields
     from passby.node.parsing.amounts import TypedAmount
     from passby.node.parsing.prices import TypedPrice
+    from passby.node.trade.json_types import SeenTerms
 
 
 @command(
@@ -138,39 +143,57 @@ def _buy_once(
             offer_price(session, lot["id"], named_minor, currency, quantity, text)
             return
         yes = True  # the seller's quote is within the user's price, so skip confirmation
-    body: dict[str, Any] = {"lot": lot["id"], **({"text": text} if text else {})}
-    if quantity is not None:
-        body |= {"amount": quantity, "unit": lot["unit"]}
+    body: ProposeFields = {"lot": lot["id"]}
+    body |= {} if quantity is None else {"amount": quantity, "unit": lot["unit"]}
     line = f"{_line(lot)}."
     if quote is not None:
-        body = {"quote": quote["id"], **({"text": text} if text else {})}
+        body = {"quote": quote["id"]}
         price = formatting.money(quote["total_minor"], quote["currency"])
         line = _("{who} lets you have it for {price}.", who=listed_by(lot), price=price)
+    if text:
+        body["text"] = text
     if deposit := deposit_of(lot):
         line += " " + _("Deposit: {money}", money=deposit) + "."
     if not yes:
         if not session.can_ask:
             propose_line = _asking(session, lot, quantity, quote, text) + " --anyway" * anyway
             raise UsageError(line, _("To ask for it: {asking}", asking=propose_line))
-        seen = seen_in_lot(
-            lot, lot["remaining"] if quantity is None else quantity, formatting.now_ms()
-        )
-        (terms,) = seen if quote is None else [quote]
-        fields = [
-            (_("listing"), with_weekdays(line)),
-            (_("amount"), formatting.amount(terms["amount"], terms["unit"])),
-            (_("total"), formatting.money(terms["total_minor"], terms["currency"])),
-            (_("message"), clean(text or "")),
-        ]
-        click.echo("\n".join(formatting.facts(fields)))
-        agree(question(seen if quote is None else [quote], dates))
+        seen = _confirm_terms(lot, quantity, quote, line, text, dates)
         if quote is None:  # a quote's terms cannot change
             body["seen"] = seen
     elif quote is None:
         body["seen"] = []
-        if deal.price is not None:
+        if deal.price is not None and named_minor is not None:
             body["seen"] = [{"total_minor": named_minor, "currency": deal.price.currency}]
     ask_for(session, body, acknowledged, anyway=anyway)
+
+
+def _confirm_terms(
+    lot: LotJson,
+    quantity: int | None,
+    quote: MessageJson | None,
+    line: str,
+    text: str | None,
+    dates: str | None,
+) -> list[SeenTerms]:
+    """Show the terms of the offer or quote, ask for confirmation, and return what was shown."""
+    seen = seen_in_lot(lot, lot["remaining"] if quantity is None else quantity, formatting.now_ms())
+    terms = seen[0]
+    if quote is not None:
+        terms |= {
+            "amount": quote["amount"],
+            "total_minor": quote["total_minor"],
+            "currency": quote["currency"],
+        }
+    fields = [
+        (_("listing"), with_weekdays(line)),
+        (_("amount"), formatting.amount(terms["amount"], terms["unit"])),
+        (_("total"), formatting.money(terms["total_minor"], terms["currency"])),
+        (_("message"), clean(text or "")),
+    ]
+    click.echo("\n".join(formatting.facts(fields)))
+    agree(question([terms], dates))
+    return [terms]
 
 
 def _is_title(session: Session, words: tuple[str, ...]) -> bool:
@@ -179,12 +202,12 @@ def _is_title(session: Session, words: tuple[str, ...]) -> bool:
 
     if not can_be_done(session, "take", words):
         return False
-    offers = session.get("/v1/which", **{"for": "take"}, words=" ".join(words))["found"]
+    offers = api.resolve_name(session, for_="take", words=" ".join(words))["found"]
     typed = set(telling_words(" ".join(words)))
     return any(typed <= set(telling_words(offer["name"])) for offer in offers)
 
 
-def _quantity_of(lot: dict[str, Any], typed: TypedAmount) -> int:
+def _quantity_of(lot: LotJson, typed: TypedAmount) -> int:
     """Convert a typed amount to the listing's unit. The "6 ft" of a "6 ft ladder" is one piece."""
     if lot["unit"] == Unit.PIECE and typed.unit is not Unit.PIECE:
         from passby.node.nlu.measured_amounts import is_size_in
@@ -205,7 +228,7 @@ def _time_expression(words: tuple[str, ...]) -> str | None:
     return next((" ".join(tokens[start:end]) for start, end in times_in(tokens)), None)
 
 
-def _check_loan_period(session: Session, lot: dict[str, Any], text: str | None) -> bool:
+def _check_loan_period(session: Session, lot: LotJson, text: str | None) -> bool:
     """Print advice if the dates in `text` differ from the loan period of the offer `lot`.
 
     Returns:
@@ -293,9 +316,9 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
     Raises:
         UsageError: there is no open quote, or there are several.
     """
-    quotes: list[dict[str, Any]] = []
+    quotes: list[MessageJson] = []
     with suppress(LocalError):  # if the node is down, still report the missing argument
-        quotes = session.get("/v1/quotes")["quotes"]
+        quotes = api.list_quotes(session)["quotes"]
     if not quotes:
         raise UsageError(
             "Something is missing behind the command.",
@@ -310,7 +333,9 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
         )
     acknowledged = tell_known(session, quotes[0]["lot"], anyway=anyway)
     check_price(session, quotes[0])
-    body = {"quote": quotes[0]["id"], **({"text": text} if text else {})}
+    body: ProposeFields = {"quote": quotes[0]["id"]}
+    if text:
+        body["text"] = text
     ask_for(session, body, acknowledged, anyway=anyway)
 
 
@@ -329,9 +354,7 @@ def _without_loan_period(session: Session, words: tuple[str, ...]) -> tuple[str,
         return words
 
 
-def _lot(
-    session: Session, words: tuple[str, ...], *, is_sure: bool, is_lent: bool
-) -> dict[str, Any]:
+def _lot(session: Session, words: tuple[str, ...], *, is_sure: bool, is_lent: bool) -> LotJson:
     """Return the offer that best matches `words`, and print a note if others match too.
 
     If `is_sure` is true (`--yes`), the best of several matches is never chosen automatically. If
@@ -342,10 +365,9 @@ def _lot(
         RefusedError: nothing matches, or `is_lent` is true and the text search finds only offers
             that are not loans.
     """
-    offers: list[dict[str, Any]] = []
+    offers: list[LotJson] = []
     if (is_lent or not is_sure) and not is_id(words[0]):
-        query = {"side": "offer", "own": 0, "text": " ".join(words)}
-        offers = session.get("/v1/book", **query)["lots"]
+        offers = api.search(session, side="offer", own=False, text=" ".join(words))["lots"]
     if is_lent and offers:
         for_sale, offers = offers[0], [offer for offer in offers if offer["lent_s"]]
         if not offers:
@@ -358,9 +380,9 @@ def _lot(
             offers = []
     if not offers:
         try:
-            offers = [session.get(f"/v1/lots/{which(session, 'take', words)}")]
+            offers = [api.get_lot(session, which(session, "take", words))]
         except LocalError as error:
-            query = {"side": "offer", "own": 0, "limit": 2}
+            query: SearchFilters = {"side": "offer", "own": False, "limit": 2}
             offers = found_otherwise(session, " ".join(words), query)
             if error.exit_code == Exit.REFUSED and not offers and not is_id(words[0]):
                 line = session.line(f"request {'--borrow ' * is_lent}{shell_text(words)}")
@@ -380,13 +402,12 @@ def _lot(
     return offers[0]
 
 
-def _capped_amount(session: Session, lot: dict[str, Any], quantity: int | None) -> int | None:
+def _capped_amount(session: Session, lot: LotJson, quantity: int | None) -> int | None:
     """Cap the requested amount at the offer's per-person and per-day limits.
 
     An amount of None means the whole remaining stock. Prints a note if the amount is reduced.
     """
-    limits = [lot[key] for key in ("per_person", "per_day") if lot.get(key)]
-    limit = min(limits, default=None)
+    limit = min(filter(None, (lot["per_person"], lot["per_day"])), default=None)
     if limit is None or (lot["remaining"] if quantity is None else quantity) <= limit:
         return quantity
     session.note(
@@ -398,7 +419,7 @@ def _capped_amount(session: Session, lot: dict[str, Any], quantity: int | None) 
     return int(limit)
 
 
-def _typed_total(price: TypedPrice, lot: dict[str, Any], quantity: int | None) -> int:
+def _typed_total(price: TypedPrice, lot: LotJson, quantity: int | None) -> int:
     """Return the total, in minor units, that the user's typed price implies for an amount.
 
     A per-unit price is multiplied by the amount, where None means the whole remaining stock.
@@ -407,7 +428,7 @@ def _typed_total(price: TypedPrice, lot: dict[str, Any], quantity: int | None) -
     return price.minor * (amount if price.per not in {None, "all"} else 1)
 
 
-def _asked(lot: dict[str, Any], quantity: int | None) -> int:
+def _asked(lot: LotJson, quantity: int | None) -> int:
     """Return the current asking price, in minor units, for an amount of an offer.
 
     The price is pro rata and rounded up. An amount of None means the whole remaining stock.
@@ -420,7 +441,7 @@ def _asked(lot: dict[str, Any], quantity: int | None) -> int:
     )
 
 
-def _answered(session: Session, lot: dict[str, Any], quantity: int | None) -> dict[str, Any] | None:
+def _answered(session: Session, lot: LotJson, quantity: int | None) -> MessageJson | None:
     """Return the seller's open price quote for this offer and amount, or None if there is none.
 
     A quote takes precedence over the listed price. An amount of None matches a quote for any
@@ -429,23 +450,25 @@ def _answered(session: Session, lot: dict[str, Any], quantity: int | None) -> di
     Raises:
         RefusedError: there is no quote and the offer is available only as a swap.
     """
-    quotes: list[dict[str, Any]] = session.get("/v1/quotes")["quotes"]
+    quotes: list[MessageJson] = api.list_quotes(session)["quotes"]
     for quote in quotes:
         if quote["lot"] == lot["id"] and quantity in {None, quote["amount"]}:
             return quote
     if lot["price"]["minor"] == 0 and lot.get("swap"):
         raise RefusedError(
             _("“{name}” is no gift: its owner wants something for it.", name=lot["name"]),
-            session.line(f"swap YOURS for {shell_text(lot['name'])}"),
+            session.line(
+                f"swap YOURS for {shell_text(lot['name'] or formatting.short(lot['id']))}"
+            ),
         )
     return None
 
 
 def _asking(
     session: Session,
-    lot: dict[str, Any],
+    lot: LotJson,
     quantity: int | None,
-    quote: dict[str, Any] | None,
+    quote: MessageJson | None,
     text: str | None,
 ) -> str:
     """Return the `passby propose` command for this purchase, with `text` as its message."""
@@ -459,7 +482,7 @@ def _asking(
     return taking(session, lot, amount + text_argument, quantity)
 
 
-def _line(lot: dict[str, Any]) -> str:
+def _line(lot: LotJson) -> str:
     quantity = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
     return _(
         "{what}, {price}, from {who}, {distance} away",
@@ -517,13 +540,16 @@ def swap_command(
         own_part, other_part = _resolve_swap(session, mine, theirs)
     acknowledged = tell_known(session, other_part["lot"], anyway=anyway)
     suggestion = _suggested_swap(session, own_part["lot"], other_part["lot"])
-    body: dict[str, Any] = {**other_part, "given": [own_part], "even": True}
+    body: ProposeFields = {"given": [own_part], "even": True}
+    body = {**body, **other_part}
     if "amount" not in other_part and "amount" not in own_part and suggestion:
         body |= {
             "amount": suggestion["gets"],
             "given": [{**own_part, "amount": suggestion["gives"]}],
         }
-    ask_for(session, body | ({"text": text} if text else {}), acknowledged, anyway=anyway)
+    if text:
+        body["text"] = text
+    ask_for(session, body, acknowledged, anyway=anyway)
 
 
 def _swap_sides(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]]:
@@ -545,11 +571,11 @@ def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) ->
     from passby.node.parsing.amounts import show_amount
 
     words = " ".join(theirs.words)
-    category = session.post("/v1/understand", {"words": words, "side": "request"})["category"]
+    category = api.parse_listing(session, {"words": words, "side": "request"})["category"]
     if category is None or can_be_done(session, "offer", mine.words):
         return False
     if can_be_done(session, "take", theirs.words):
-        words = session.get(f"/v1/lots/{which(session, 'take', theirs.words)}")["name"]
+        words = api.get_lot(session, which(session, "take", theirs.words))["name"] or words
     quantity = "1 piece" if theirs.amount is None else formatting.amount(*theirs.amount[:2])
     swap, amount = (f"{quantity} of {category}",), mine.amount and show_amount(mine.amount)
     run_instead(session, offer_command, name=mine.words, amount=amount, swap=swap, text=words)
@@ -558,7 +584,7 @@ def _publish_swap_offer(session: Session, mine: TypedDeal, theirs: TypedDeal) ->
 
 def _resolve_swap(
     session: Session, mine: TypedDeal, theirs: TypedDeal
-) -> tuple[dict[str, Any], dict[str, Any]]:
+) -> tuple[PartFields, PartFields]:
     """Resolve both sides of a swap, returning the user's offer and then the other person's.
 
     If the names do not resolve in the order typed, they are tried in reverse order.
@@ -574,20 +600,20 @@ def _resolve_swap(
             raise error from None
 
 
-def _swap_part(session: Session, purpose: str, deal: TypedDeal) -> dict[str, Any]:
-    lot: dict[str, Any] = {"lot": which(session, purpose, deal.words)}
+def _swap_part(session: Session, purpose: str, deal: TypedDeal) -> PartFields:
+    lot: PartFields = {"lot": which(session, purpose, deal.words)}
     if deal.amount is not None:
         lot |= {"amount": deal.amount.value, "unit": deal.amount.unit.value}
     return lot
 
 
-def _suggested_swap(session: Session, own_id: str, other_id: str) -> dict[str, Any] | None:
+def _suggested_swap(session: Session, own_id: str, other_id: str) -> SwapJson | None:
     """Return the node's suggested swap between two offers, with its amounts, or None.
 
     The arguments are ids or id prefixes of the user's offer and the other person's offer.
     """
-    for swap in session.get("/v1/swaps")["swaps"]:
+    for swap in api.list_swaps(session)["swaps"]:
         if swap["own"]["id"].startswith(own_id) and swap["other"]["id"].startswith(other_id):
-            suggestion: dict[str, Any] = swap
+            suggestion: SwapJson = swap
             return suggestion
     return None

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean, command
 from passby.node.cli.option_parsers import (
     amount_option,
     in_unit,
+    known_unit,
     measure_option,
     price_in,
     text_option,
@@ -24,6 +26,9 @@ from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from passby.node.api.message_types import BidFields, MessageJson, QuoteFields
+    from passby.node.api.parsing_types import Choices
 
 _FILLER_WORDS: Final = frozenset({"offer", "bid", "with", "at", "for", "on", "to", "mit"})
 """Words that name nothing, as in "counter offer 25" and "counter Bo with 25"."""
@@ -75,12 +80,12 @@ def counter_command(
         )
     quantity = theirs["amount"]
     if amount is not None:
-        quantity = in_unit(amount_option(session, amount, measure), theirs["unit"])
+        quantity = in_unit(amount_option(session, amount, measure), known_unit(theirs["unit"]))
     total_minor = typed.minor
     if typed.per not in {None, "all"}:
-        total_minor = typed.price(TypedAmount(quantity, Unit(theirs["unit"]))).total_minor(
-            quantity, 0
-        )
+        total_minor = typed.price(
+            TypedAmount(quantity, Unit(known_unit(theirs["unit"])))
+        ).total_minor(quantity, 0)
     if session.can_ask and not yes:
         fields = [
             (_("recipient"), _sender(theirs)),
@@ -92,14 +97,29 @@ def counter_command(
         ]
         click.echo("\n".join(formatting.facts(fields)))
         agree(_("Send this counter-offer?"), default=True)
-    body = {"lot": _lot_id(theirs), "total_minor": total_minor, "amount": quantity, "text": text}
+    lot = _lot_id(theirs)
     if theirs["kind"] == "bid":
-        send_price(session, "quotes", {**body, "about": theirs["about"], "to": theirs["other"]})
+        quote: QuoteFields = {
+            "lot": lot,
+            "total_minor": total_minor,
+            "amount": quantity,
+            "text": text,
+            "about": theirs["about"],
+            "to": theirs["other"],
+        }
+        send_price(session, "quotes", quote)
     else:
-        send_price(session, "bids", {**body, "currency": typed.currency})
+        bid: BidFields = {
+            "lot": lot,
+            "total_minor": total_minor,
+            "amount": quantity,
+            "text": text,
+            "currency": typed.currency,
+        }
+        send_price(session, "bids", bid)
 
 
-def _message_to_answer(session: Session, words: Sequence[str]) -> dict[str, Any]:
+def _message_to_answer(session: Session, words: Sequence[str]) -> MessageJson:
     """Return the received bid or quote that `words` name by id, listing or sender.
 
     Raises:
@@ -108,7 +128,7 @@ def _message_to_answer(session: Session, words: Sequence[str]) -> dict[str, Any]
     """
     from passby.node.api.fuzzy_name_matching import Candidate, known, named_by, telling_words
 
-    response = session.get("/v1/quotes")
+    response = api.list_quotes(session)
     received = sorted([*response["bids"], *response["quotes"]], key=lambda price: price["at_ms"])
     # Only each person's latest price for a listing is still current.
     messages = list({(price["other"], _lot_id(price)): price for price in received}.values())
@@ -142,21 +162,21 @@ def _message_to_answer(session: Session, words: Sequence[str]) -> dict[str, Any]
         raise RefusedError(
             _("Nothing here is called “{text}”.", text=clean(" ".join(words))), known(candidates)
         )
-    unanswered: dict[str, dict[str, Any]] = {
+    unanswered: dict[str, MessageJson] = {
         price["id"]: price for price in messages if not price.get("answered")
     } or {price["id"]: price for price in messages}
     if len(unanswered) == 1 and not is_guess:
         return next(iter(unanswered.values()))
-    prompt = {
+    prompt: Choices = {
         "question": _("Which price do you want to counter?"),
-        "found": [candidate._asdict() for candidate in candidates if candidate.id in unanswered],
+        "found": [candidate.as_json() for candidate in candidates if candidate.id in unanswered],
     }
     return unanswered[chosen(session, prompt, words)["id"]]
 
 
-def _lot_id(message: dict[str, Any]) -> str:
+def _lot_id(message: MessageJson) -> str:
     return str(message["about"] if message["kind"] == "bid" else message["lot"])
 
 
-def _sender(message: dict[str, Any]) -> str:
+def _sender(message: MessageJson) -> str:
     return formatting.who(message["other_name"], message["other"])

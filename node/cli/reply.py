@@ -6,6 +6,7 @@ from typing import Final
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.cli.framework import Session, command, run_instead
 from passby.node.cli.messages import (
     about_option,
@@ -47,8 +48,8 @@ def answer_command(session: Session, *, words: tuple[str, ...], about: str | Non
         return
     unanswered = [
         thread
-        for thread in session.get("/v1/threads")["threads"]
-        if thread["last"]["state"] == "in" and thread["last"]["kind"] == "say"
+        for thread in api.list_threads(session)["threads"]
+        if thread["last"] and thread["last"]["state"] == "in" and thread["last"]["kind"] == "say"
     ]
     if not unanswered:
         raise LocalError("Nobody waits for an answer.", "`passby messages` shows what was said.")

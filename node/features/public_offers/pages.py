@@ -17,11 +17,12 @@ from markupsafe import Markup
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
+from passby.node.api.listing_types import LotJson
 from passby.node.api.service import Service
 from passby.node.features.public_offers.api import PublicOffersFeature
+from passby.node.features.public_offers.responses import PublicOffer
 from passby.node.home.browser_sessions import BrowserSession
 from passby.node.network.token_bucket import Bucket
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.web import formatting, qr_code
 from passby.node.web.http_base import FOLDER, SHARED_AT_ONCE, SHARED_PER_MINUTE, SHOWN_OWN
@@ -61,7 +62,7 @@ class SharedPages:
 
         async def ask(request: Request) -> Response:
             return await self._handle(
-                request, lambda shared: self._request_page(shared, holder(request))
+                request, lambda lot, shared: self._request_page(lot, shared, holder(request))
             )
 
         return {
@@ -71,21 +72,21 @@ class SharedPages:
         }
 
     async def _handle(
-        self, request: Request, handler: Callable[[Json], Awaitable[Response]]
+        self, request: Request, handler: Callable[[LotJson, PublicOffer], Awaitable[Response]]
     ) -> Response:
         if not self._rate.take(time.monotonic()):
             return self._error_page(429, _("That was too much at once. Try it again in a minute."))
         shared = self._node.feature(PublicOffersFeature).shown(request.path_params["offer"])
         if shared["offer"] is None:
             return self._error_page(404, _("This is no longer on offer."))
-        return await handler(shared)
+        return await handler(shared["offer"], shared)
 
     def _error_page(self, status: int, message: str) -> Response:
         html = self._templates.get_template("scanned_nothing.html").render(message=message)
         return HTMLResponse(html, status, {"Cache-Control": "no-store"})
 
-    async def _page(self, found: Json) -> Response:
-        lot, now_ms, zone = found["offer"], time.time_ns() // 1_000_000, local_zone()
+    async def _page(self, lot: LotJson, found: PublicOffer) -> Response:
+        now_ms, zone = time.time_ns() // 1_000_000, local_zone()
         html = self._templates.get_template("shared.html").render(
             thing=thing_view(lot, now_ms, zone),
             text=lot["text"] or "",
@@ -96,9 +97,8 @@ class SharedPages:
         )
         return HTMLResponse(html, 200, _CACHED_HEADERS)
 
-    async def _picture(self, found: Json) -> Response:
+    async def _picture(self, lot: LotJson, _found: PublicOffer) -> Response:
         """Serve the offer's first photo, or else an illustration as a JPEG (chats show no SVG)."""
-        lot = found["offer"]
         try:
             if pictures := lot["pictures"]:
                 jpeg = await self._node.photos.jpeg(pictures[0])
@@ -108,10 +108,12 @@ class SharedPages:
         illustration = _ILLUSTRATIONS / f"{drawing_of(lot)}.jpg"
         return Response(illustration.read_bytes(), 200, _CACHED_HEADERS, "image/jpeg")
 
-    async def _request_page(self, shared: Json, browser_session: BrowserSession | None) -> Response:
+    async def _request_page(
+        self, lot: LotJson, shared: PublicOffer, browser_session: BrowserSession | None
+    ) -> Response:
         """Redirect a signed-in visitor to the offer, and show others how to join passby."""
         if browser_session is not None:
-            return RedirectResponse(f"/thing/{shared['offer']['id']}", 303)
+            return RedirectResponse(f"/thing/{lot['id']}", 303)
         invite = (await self._node.people.new_invite(open=True))["link"]
         return HTMLResponse(
             ways_to_ask(self._templates, invite, shared["come"]), 200, _UNCACHED_HEADERS
@@ -131,7 +133,7 @@ async def share(visit: RequestContext) -> Response:
     return visit.redirect(f"/thing/{visit.part('id')}?done={'shared' if is_on else 'unshared'}")
 
 
-async def _share_link_slot(visit: RequestContext, lot: Json, *, is_on_offer: bool) -> Markup:
+async def _share_link_slot(visit: RequestContext, lot: LotJson, *, is_on_offer: bool) -> Markup:
     shared = visit.node.feature(PublicOffersFeature).all()
     return visit.piece(
         "shared_link",
@@ -185,7 +187,7 @@ async def sheet(visit: RequestContext) -> Response:
     )
 
 
-def _line(visit: RequestContext, lot: dict[str, Any]) -> dict[str, Any]:
+def _line(visit: RequestContext, lot: LotJson) -> dict[str, Any]:
     """Return the template values, including the price label, for an offer on the printout."""
     view = thing_view(lot, visit.now_ms, visit.zone)
     loan_label = _("to borrow") if lot["lent_s"] else ""
