@@ -12,6 +12,15 @@ from passby.node.api.openapi_tags import TAGS
 
 FREE_FORM: Final = {
     "GET /v1/openapi.json response",  # defined by the OpenAPI specification
+    # The content of a ledger entry depends on its type, which may be unknown to this version.
+    *(
+        f"{record}.{field}"
+        for record in ("Entry", "ExportedEntry")
+        for field in ("details", "facts", "payload")
+    ),
+    "ExportLine.record",  # features add their own kinds of record to the data export
+    "ExportedDocument.document",  # EPCIS and product passports have their own specifications
+    "POST /v1/things/documents document",
 }
 """The places that hold arbitrary JSON, which must be annotated with `object` instead of `Any`."""
 
