@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, NotRequired, TypedDict
+from typing import Literal, TypedDict
 
 
 class PersonJson(TypedDict):
@@ -95,8 +95,6 @@ class EntryJson(EntryFields):
 
     Attributes:
         author_name: The name of the signer, or null if this node does not know it.
-        raw: The entry's encoded bytes. Present only in a response about a single entry.
     """
 
     author_name: str | None
-    raw: NotRequired[str]

@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
+from passby.node.api import admin_endpoints
 from passby.node.cli.framework import Session, clean
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
@@ -36,10 +37,11 @@ def deposit_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
             continue
         try:
             # The entry is the version that was agreed on. The listing may have been edited since.
-            payload = session.get(f"/v1/ledger/entries/{leg['lot']}")["payload"] or {}
+            payload = admin_endpoints.get_entry(session, leg["lot"])["payload"]
         except LocalError:
             continue  # the offer has been pruned
-        if money := deposit_of({"text": payload.get("text"), "lent_s": leg["lent_s"]}):
+        text = payload.get("text") if isinstance(payload, dict) else None
+        if money := deposit_of({"text": text, "lent_s": leg["lent_s"]}):
             facts.append((_("deposit"), _due_text(leg, money)))
     return facts
 

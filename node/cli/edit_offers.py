@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import ALIASES, no_command
@@ -449,20 +450,18 @@ def _before(session: Session, text: str) -> dict[str, Any] | None:
     """
     from passby.node.api.fuzzy_name_matching import Candidate, named_by, telling_words
 
-    entries = session.get("/v1/ledger/log", limit=_PAGE)["entries"]
+    entries = admin_endpoints.list_entries(session, limit=_PAGE)["entries"]
     offers = {
-        log_entry["id"]: log_entry
+        log_entry["id"]: (payload, log_entry["stock"])
         for log_entry in entries
-        if log_entry["type_name"] == "offer" and log_entry["payload"]
+        if log_entry["type_name"] == "offer" and isinstance(payload := log_entry["payload"], dict)
     }
-    candidates = [
-        Candidate(key, "offer", log_entry["payload"]["name"]) for key, log_entry in offers.items()
-    ]
+    candidates = [Candidate(key, "offer", fields["name"]) for key, (fields, __) in offers.items()]
     name_match = named_by(telling_words(text), candidates)
     if not name_match.found or name_match.is_guess:
         return None
-    entry = offers[name_match.found[0].id]
-    payload, amount = entry["payload"], entry["stock"][_OPENED]
+    payload, stock = offers[name_match.found[0].id]
+    amount = stock[_OPENED]
     minor, per_amount, currency, *_ = payload["price"]
     return {
         "side": "offer",

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean, command
@@ -18,18 +19,19 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.message_types import MessageJson
+    from passby.node.api.notification_types import NotificationList
     from passby.node.api.trade_types import LegJson, PartyJson, TradeJson
 
 
 @command("news", "passby news")
 def news_command(session: Session) -> None:
     """Show what is new since you last looked, your turn first."""
-    news = session.get("/v1/news")
+    news = admin_endpoints.list_notifications(session)
     session.out(news, lambda: [*_lines(session, news), *_offer_lines(session, news["seen_ms"])])
-    session.post("/v1/news/seen", {"shown": [notice["id"] for notice in news["notices"]]})
+    admin_endpoints.mark_seen(session, shown=[notice["id"] for notice in news["notices"]])
 
 
-def _lines(session: Session, news: dict[str, Any]) -> list[str]:
+def _lines(session: Session, news: NotificationList) -> list[str]:
     lines = []
     if news["your_turn"]:
         lines.append(click.style(_("Your turn:"), bold=True))
@@ -53,8 +55,8 @@ def _lines(session: Session, news: dict[str, Any]) -> list[str]:
         lines.append(f"  {formatting.moment(notice['at_ms'])}  {clean(notice['text'])}")
         if price := prices.get(notice["id"]):
             lines += [f"    {line}" for line in answer_lines(session, price)]
-        elif notice.get("command"):
-            lines.append(f"    {session.line(notice['command'].removeprefix('passby '))}")
+        elif command := notice.get("command"):
+            lines.append(f"    {session.line(command.removeprefix('passby '))}")
     if any(notice["kind"] == "fits" for notice in unseen):
         command = session.line("garage alerts off")
         lines.append(_("To turn off alerts about offers that fit: {command}", command=command))
@@ -130,7 +132,7 @@ def notify_off(session: Session) -> None:
 @notify_command.add("status", "passby notify status")
 def notify_status(session: Session) -> None:
     """Show how you are told, and whether that works."""
-    status = session.get("/v1/notify")
+    status = admin_endpoints.get_channels(session)
     session.out(
         status,
         lambda: [
@@ -144,7 +146,7 @@ def notify_status(session: Session) -> None:
 @notify_command.add("test", "passby notify test")
 def notify_test(session: Session) -> int:
     """Be told something now, to see that it works. The exit code is 1 if it does not."""
-    results = session.post("/v1/notify/test")["told"]
+    results = admin_endpoints.send_test_notification(session)["told"]
     lines = [
         f"{result['way']}: {clean(result['fault']) if result['fault'] else _('told')}"
         for result in results

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli.framework import Session, clean
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
@@ -20,7 +21,7 @@ def ask_pickup_address(session: Session, unit: str | None) -> None:
         return
     if session.can_ask and (address := _prompt()):
         try:
-            session.post("/v1/settings", {"key": "place", "value": address})
+            admin_endpoints.change_setting(session, key="place", value=address)
         except LocalError as error:  # the acceptance has succeeded, so the command must not fail
             session.note(clean(error.message))
         else:

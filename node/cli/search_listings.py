@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.empty_market import why_empty
@@ -171,7 +172,7 @@ def _limit_note(limit: int) -> str:
 
 def _partial_chain_notes(session: Session, lots: list[LotJson]) -> list[str]:
     """Return a warning if listings may be missing because chains are only partly stored."""
-    chains = session.get("/v1/ledger/partial")["chains"]
+    chains = admin_endpoints.list_partial_chains(session)["chains"]
     chains = [chain for chain in chains if chain["remedy"] != "unblock"]
     if not chains:
         return []

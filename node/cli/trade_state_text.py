@@ -16,6 +16,8 @@ from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
+    from passby.node.api.people_types import ReputationJson
+    from passby.node.api.status_types import StatusJson
     from passby.node.api.trade_types import IncidentJson, LegJson, OpenPostponement, TradeJson
 
 _TABLES: Final = tables(__file__)
@@ -221,7 +223,7 @@ def _overdue_mark(trade: TradeJson) -> IncidentJson | None:
     return next(late, None)
 
 
-def late_facts(session: Session, status: dict[str, Any]) -> list[tuple[str, str]]:
+def late_facts(session: Session, status: StatusJson) -> list[tuple[str, str]]:
     """Return a `passby status` line for each overdue loan that has a command to deal with it."""
     return [
         ("late", f"{clean(loan['words'])}: {click.style(step_line(session, loan), fg='yellow')}")
@@ -230,7 +232,7 @@ def late_facts(session: Session, status: dict[str, Any]) -> list[tuple[str, str]
     ]
 
 
-def counted_marks(answer: dict[str, Any]) -> list[str]:
+def counted_marks(answer: ReputationJson) -> list[str]:
     """Return lines that count the incidents in a person's trades, from their reputation report."""
     lines = []
     for mark in answer.get("marks", []):

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TextIO, TypedDict
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.cancel_listing import cancel_listing
@@ -221,7 +222,7 @@ def ask_for(
 
 def _note_offline_sellers(session: Session, trade: TradeJson) -> None:
     """Print a note if a seller's node is not a connected peer, as they may not respond in time."""
-    connected = {peer["author"] for peer in session.get("/v1/peers")["peers"]}
+    connected = {peer["author"] for peer in admin_endpoints.list_peers(session)["peers"]}
     offline_names = {
         formatting.who(leg["lister_name"], leg["lister"])
         for leg in trade["legs"]

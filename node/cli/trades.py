@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 import textwrap
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean, command
@@ -20,6 +21,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
+    from passby.node.api.people_types import ReputationJson
     from passby.node.api.trade_types import LegJson, StepFields, TradeJson
 
 trade_command = CommandGroup("trade", help="See your trades: what was agreed, and what is next.")
@@ -299,11 +301,11 @@ def reputation_command(session: Session, *, author: tuple[str, ...]) -> None:
     What counts is with how many different people they were. You trust those you have traded with,
     and half as much those whom they have traded with, and so on.
     """
-    response = session.get("/v1/reputation", author=which_person(session, author))
+    response = admin_endpoints.get_reputation(session, author=which_person(session, author))
     session.out(response, lambda: _reputation_lines(response))
 
 
-def _reputation_lines(report: dict[str, Any]) -> list[str]:
+def _reputation_lines(report: ReputationJson) -> list[str]:
     name = formatting.who(report["name"], report["author"])
     notes = [_("You have blocked {who}.", who=name)] if report["blocked"] else []
     if report["frozen"]:
@@ -359,7 +361,7 @@ def _reputation_lines(report: dict[str, Any]) -> list[str]:
     ]
 
 
-def _supplied_lines(report: dict[str, Any]) -> list[str]:
+def _supplied_lines(report: ReputationJson) -> list[str]:
     """Return a line with the categories that a person has supplied, with counts and ratings."""
     summaries = [
         _(
@@ -373,7 +375,7 @@ def _supplied_lines(report: dict[str, Any]) -> list[str]:
     return [_("They have given {given}.", given=", ".join(summaries))] if summaries else []
 
 
-def _cancellation_lines(report: dict[str, Any]) -> list[str]:
+def _cancellation_lines(report: ReputationJson) -> list[str]:
     """Return lines that count a person's cancellations of agreed trades and list the latest."""
     marks = report["called_off"]
     if not marks:
@@ -392,7 +394,7 @@ def _cancellation_lines(report: dict[str, Any]) -> list[str]:
     ]
 
 
-def _stars_lines(report: dict[str, Any]) -> list[str]:
+def _stars_lines(report: ReputationJson) -> list[str]:
     """Return lines listing a person's ratings from trusted people, and counting the others."""
     ratings = report["ratings"]
     counted = [rating for rating in ratings if rating["trust"]]

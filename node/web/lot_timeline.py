@@ -77,7 +77,7 @@ async def tally_of(visit: RequestContext, lot: LotJson) -> Tally | None:
     )
     if recount["fault"] is not None:
         return Tally((), "", "", _failure_message(recount["fault"], name))
-    left = formatting.amount(recount["left"], unit)
+    left = formatting.amount(recount["left"] or 0, unit)
     discrepancy = ""
     if recount["left"] != recount["stored"] or recount["left"] != lot["remaining"]:
         discrepancy = _(

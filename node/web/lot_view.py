@@ -10,6 +10,7 @@ from functools import cache
 from typing import Any, Final, NamedTuple
 
 from passby.node.api.listing_types import LotJson, OfferTerms
+from passby.node.api.people_types import ReputationJson
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.name_classifier import listed_names
 from passby.node.parsing.amounts import TypedAmount
@@ -240,7 +241,7 @@ def where_of(lot: LotJson) -> str:
     return ", ".join(part for part in (place, formatting.walk(lot["distance_m"])) if part)
 
 
-def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
+def trust_of(known: ReputationJson, me: str) -> tuple[House, ...]:
     """Return the chain of people through whom the user trusts the person in `known`.
 
     `known` is a `/v1/reputation` result. The last person's `joined` label is empty if there is no
@@ -280,7 +281,7 @@ async def with_stars(visit: RequestContext, lots: Sequence[LotJson]) -> list[Lis
     ]
 
 
-def reputation_summary(known: dict[str, Any]) -> str:
+def reputation_summary(known: ReputationJson) -> str:
     """Summarise a person's reputation in one sentence, given a `/v1/reputation` result."""
     name = known["name"] or _("a neighbour")
     if known["frozen"]:

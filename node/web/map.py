@@ -25,6 +25,7 @@ from passby.geo.cells import (
 )
 from passby.geo.map_cells import map_around, map_cell
 from passby.geo.places.reverse_geocode import known_around
+from passby.node.api.admin_types import PlaceMatch
 from passby.node.api.listing_types import CellCount
 from passby.node.home.named_places import LANDMARKS_MAX
 from passby.node.web.request_context import RequestContext
@@ -192,7 +193,7 @@ def _resolution(requested: str, cell: str | None) -> int:
     return min(max(resolution, _WIDEST), _CLOSEST)
 
 
-def _own_place_names(places: Iterable[dict[str, Any]], resolution: int) -> dict[int, str]:
+def _own_place_names(places: Iterable[PlaceMatch], resolution: int) -> dict[int, str]:
     """Map cells to the names of the user's places. If a cell has several, the first one wins.
 
     The home location comes first, followed by the other places in the order in which they were

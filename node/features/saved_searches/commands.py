@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import CommandSuggestionError, or_list, words_end
 from passby.node.cli.framework import TYPED, CommandGroup, Session, agree, clean
@@ -222,7 +223,7 @@ def _garage_alerts(session: Session, *, state: str | None) -> None:
         is_on = session.home.config().fits_alerts
     else:
         is_on = state == "on"
-        session.post("/v1/settings", {"key": "fits_alerts", "value": str(is_on).lower()})
+        admin_endpoints.change_setting(session, key="fits_alerts", value=str(is_on).lower())
     text = (
         _("Notifications about offers that fit are on.")
         if is_on
