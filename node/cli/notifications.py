@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.api import admin_endpoints
+from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean, command
 from passby.node.cli.option_parsers import change
@@ -15,16 +17,21 @@ from passby.node.cli.resolve_names import which
 from passby.protocol.errors import Exit, RefusedError
 from passby.protocol.i18n import gettext as _
 
+if TYPE_CHECKING:
+    from passby.node.api.message_types import MessageJson
+    from passby.node.api.notification_types import NotificationList
+    from passby.node.api.trade_types import LegJson, PartyJson, TradeJson
+
 
 @command("news", "passby news")
 def news_command(session: Session) -> None:
     """Show what is new since you last looked, your turn first."""
-    news = session.get("/v1/news")
+    news = admin_endpoints.list_notifications(session)
     session.out(news, lambda: [*_lines(session, news), *_offer_lines(session, news["seen_ms"])])
-    session.post("/v1/news/seen", {"shown": [notice["id"] for notice in news["notices"]]})
+    admin_endpoints.mark_seen(session, shown=[notice["id"] for notice in news["notices"]])
 
 
-def _lines(session: Session, news: dict[str, Any]) -> list[str]:
+def _lines(session: Session, news: NotificationList) -> list[str]:
     lines = []
     if news["your_turn"]:
         lines.append(click.style(_("Your turn:"), bold=True))
@@ -48,19 +55,19 @@ def _lines(session: Session, news: dict[str, Any]) -> list[str]:
         lines.append(f"  {formatting.moment(notice['at_ms'])}  {clean(notice['text'])}")
         if price := prices.get(notice["id"]):
             lines += [f"    {line}" for line in answer_lines(session, price)]
-        elif notice.get("command"):
-            lines.append(f"    {session.line(notice['command'].removeprefix('passby '))}")
+        elif command := notice.get("command"):
+            lines.append(f"    {session.line(command.removeprefix('passby '))}")
     if any(notice["kind"] == "fits" for notice in unseen):
         command = session.line("garage alerts off")
         lines.append(_("To turn off alerts about offers that fit: {command}", command=command))
     return lines
 
 
-def _open_prices(session: Session) -> dict[str, dict[str, Any]]:
+def _open_prices(session: Session) -> dict[str, MessageJson]:
     """Return the bids and quotes that the user can still answer, by notification id."""
     from passby.node.notifications.notice_store import notice_id  # imports trio
 
-    response = session.get("/v1/quotes")
+    response = api.list_quotes(session)
     return {
         notice_id(bytes.fromhex(message["id"])): message
         for message in (*response["bids"], *response["quotes"])
@@ -72,7 +79,7 @@ def _pickup_code_lines(session: Session) -> list[str]:
     lines = [
         f"  {clean(leg['name'] or '?')}, {formatting.who(leg['lister_name'], leg['lister'])}:"
         f" {click.style(clean(leg['code']), bold=True)}"
-        for trade in session.get("/v1/trades", state="open")["trades"]
+        for trade in api.list_trades(session, state="open")["trades"]
         if trade["state"] == "CONFIRMED"
         for leg in trade["legs"]
         if leg["code"]
@@ -86,7 +93,7 @@ _OFFERS_SHOWN = 5
 
 def _offer_lines(session: Session, seen_ms: int | None) -> list[str]:
     """Return lines listing other people's newest offers since `seen_ms`, or no lines if none."""
-    lots = session.get("/v1/book", side="offer", own=0, limit=1000)["lots"]
+    lots = api.search(session, side="offer", own=False, limit=1000)["lots"]
     recent = sorted(
         (lot for lot in lots if lot["at_ms"] > (seen_ms or 0)), key=lambda lot: -lot["at_ms"]
     )
@@ -125,7 +132,7 @@ def notify_off(session: Session) -> None:
 @notify_command.add("status", "passby notify status")
 def notify_status(session: Session) -> None:
     """Show how you are told, and whether that works."""
-    status = session.get("/v1/notify")
+    status = admin_endpoints.get_channels(session)
     session.out(
         status,
         lambda: [
@@ -139,7 +146,7 @@ def notify_status(session: Session) -> None:
 @notify_command.add("test", "passby notify test")
 def notify_test(session: Session) -> int:
     """Be told something now, to see that it works. The exit code is 1 if it does not."""
-    results = session.post("/v1/notify/test")["told"]
+    results = admin_endpoints.send_test_notification(session)["told"]
     lines = [
         f"{result['way']}: {clean(result['fault']) if result['fault'] else _('told')}"
         for result in results
@@ -159,7 +166,7 @@ _REMINDER_INTERVAL_MS: Final = 86_400_000
 @click.argument("words", nargs=-1, metavar="[NAME|THING]")
 def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
     """Remind somebody, in friendly words, of what you wait for from them."""
-    trade = session.get(f"/v1/trades/{which(session, 'remind', words)}")
+    trade = api.get_trade(session, which(session, "remind", words))
     recipient, text = reminder_for(trade)
     if (
         last_ms := _last_sent_ms(trade, text)
@@ -175,18 +182,18 @@ def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
     if session.can_ask:
         click.echo(_("To {name}: {text}", name=recipient, text=text))
         agree(_("Send it?"), default=True)
-    response = session.post(f"/v1/trades/{trade['id']}/say", {"text": text})
+    response = api.trade_step(session, trade["id"], "say", {"text": text})
     session.out(response, lambda: [_("Sent to {name}: {text}", name=recipient, text=text)])
 
 
-def _last_sent_ms(trade: dict[str, Any], text: str) -> int:
+def _last_sent_ms(trade: TradeJson, text: str) -> int:
     """Return when a message with exactly `text` was last sent in a trade (Unix ms), or 0."""
     return max(
         (message["at_ms"] for message in trade["talk"] if message.get("text") == text), default=0
     )
 
 
-def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
+def reminder_for(trade: TradeJson) -> tuple[str, str]:
     """Return the name of the party that a trade is waiting for, and a reminder to send them.
 
     Raises:
@@ -207,7 +214,7 @@ def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
         )
     elif unpaid_leg is not None:
         recipient = formatting.who(trade["taker_name"], trade["taker"])
-        money = formatting.money(unpaid_leg["total_minor"], unpaid_leg["currency"])
+        money = formatting.money(unpaid_leg["total_minor"] or 0, unpaid_leg["currency"] or "")
         text = _(
             "Hello {name}, do you think of the {money} for “{thing}”?",
             name=recipient,
@@ -242,15 +249,15 @@ def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
     return recipient, text
 
 
-def is_owed(leg: dict[str, Any]) -> bool:
+def is_owed(leg: LegJson) -> bool:
     """Return whether the buyer owes the user money for a handed-over item (leg) of a trade."""
     return bool(leg["own"] and leg["handed_over"] and leg["total_minor"] and not leg["paid"])
 
 
-def _leg(trade: dict[str, Any], number: int) -> dict[str, Any]:
-    legs: list[dict[str, Any]] = trade["legs"]
+def _leg(trade: TradeJson, number: int) -> LegJson:
+    legs: list[LegJson] = trade["legs"]
     return next((leg for leg in legs if leg["number"] == number), legs[0])
 
 
-def _name(party: dict[str, Any]) -> str:
+def _name(party: PartyJson) -> str:
     return formatting.who(party["name"], party["party"])

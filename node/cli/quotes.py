@@ -7,10 +7,11 @@ price to one buyer.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Literal, TypedDict
 
 import click
 
+from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree, clean, command, run_instead
@@ -39,6 +40,8 @@ from passby.protocol.units import Unit
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from passby.node.api.message_types import BidFields, MessageJson, QuoteFields
+    from passby.node.api.trade_types import ProposeFields
     from passby.node.parsing.prices import TypedPrice
 
 _DELIVERY_NOTE = "If their node is off, it arrives when their node is back."
@@ -92,8 +95,16 @@ def quote_command(
     # An offer whose bids are all answered can still get a new price.
     is_requote = not is_named(session, "wanted", request) and is_named(session, "offer", request)
     about = which(session, "offer" if request and is_requote else "wanted", request)
-    fields = {"about": about, "text": text, "to": to, **_priced(session, price, amount, measure)}
-    currency = fields.pop("currency")
+    terms = _priced(session, price, amount, measure)
+    currency = terms["currency"]
+    fields: QuoteFields = {
+        "about": about,
+        "lot": about,
+        "text": text,
+        "to": to,
+        "total_minor": terms["total_minor"],
+        "amount": terms["amount"],
+    }
     price = formatting.money(fields["total_minor"], currency)
     if amount is None and session.can_ask and (line := _current_demand_line(session, about, to)):
         click.echo(line)
@@ -101,12 +112,12 @@ def quote_command(
     if valid is not None:
         fields["valid_within_s"] = max(1, (moment_option(valid) - formatting.now_ms()) // 1000)
     if place is not None:
-        fields["at"] = list(place_option(session, place).at)
+        fields["at"] = place_option(session, place).at
     if window is not None:
         fields["window"] = span_option(window)
     if lot is not None:
         fields["lot"] = which(session, "offer", lot)
-    elif (listing := session.get(f"/v1/lots/{about}"))["own"]:
+    elif (listing := api.get_lot(session, about))["own"]:
         fields["lot"] = about
     elif not new_offer and (not request or is_id(request[0])) and is_only_offer(session):
         fields["lot"] = which(session, "offer", None)
@@ -122,9 +133,12 @@ def quote_command(
     send_price(session, "quotes", fields)
 
 
-def send_price(session: Session, resource: Literal["bids", "quotes"], body: dict[str, Any]) -> None:
+def send_price(
+    session: Session, resource: Literal["bids", "quotes"], body: BidFields | QuoteFields
+) -> None:
     """Send a bid or a quote and print it. Fields whose value is None are omitted."""
-    response = session.post(
+    # The body's type depends on `resource`, and unset fields are omitted for older nodes.
+    response: MessageJson = session.post(
         f"/v1/{resource}", {key: value for key, value in body.items() if value is not None}
     )
     session.out(response, lambda: [*_price_lines(response), _(_DELIVERY_NOTE)])
@@ -137,17 +151,17 @@ def _current_demand_line(session: Session, about: str, to: str | None) -> str:
     from `to` if given. For another person's request, it is the current quantity if the request was
     edited. Returns "" if there is no such bid or edit.
     """
-    lot = session.get(f"/v1/lots/{about}")
+    lot = api.get_lot(session, about)
     if not lot["own"]:
         placeholders = {
-            "amount": formatting.amount(lot["amount"], lot["unit"]),
-            "what": clean(lot["name"]),
+            "amount": formatting.amount(lot["remaining"], lot["unit"]),
+            "what": clean(lot["name"] or "?"),
         }
         is_changed = lot["entry"] != lot["id"]
         return _("They want {amount} of {what} now.", **placeholders) if is_changed else ""
     bids = [
         bid
-        for bid in session.get("/v1/quotes")["bids"]
+        for bid in api.list_quotes(session)["bids"]
         if bid["about"] == lot["entry"]
         and (to is None or bid["other"].startswith(to) or bid["other_name"] == to)
     ]
@@ -177,7 +191,7 @@ def bid_command(
     terms = _priced(session, price, amount, measure)
     deal = deal_in(session, lot)
     lot_id = which(session, "take", deal.words)
-    if (listing := session.get(f"/v1/lots/{lot_id}"))["own"]:
+    if (listing := api.get_lot(session, lot_id))["own"]:
         if amount is None and deal.amount is not None:
             amount = formatting.amount(*deal.amount[:2])
         options = {"price": price, "amount": amount, "text": text, "measure": measure}
@@ -185,12 +199,12 @@ def bid_command(
         return
     quantity = terms.get("amount")
     if quantity is None and deal.amount is not None:
-        quantity = in_unit(deal.amount, session.get(f"/v1/lots/{lot_id}")["unit"])
+        quantity = in_unit(deal.amount, api.get_lot(session, lot_id)["unit"])
     total = terms["total_minor"]
     if (unit_price := _unit_price(session, price)) is not None:
         from passby.node.parsing.amounts import TypedAmount
 
-        offer = session.get(f"/v1/lots/{lot_id}")
+        offer = api.get_lot(session, lot_id)
         typed_amount = TypedAmount(
             offer["remaining"] if quantity is None else quantity, Unit(offer["unit"])
         )
@@ -215,7 +229,7 @@ def offer_price(
     confirmation if the bid exceeds the current asking price.
     """
     if session.can_ask:
-        offer = session.get(f"/v1/lots/{lot}")
+        offer = api.get_lot(session, lot)
         (asking_terms,) = seen_in_lot(offer, much or offer["remaining"], formatting.now_ms())
         if total_minor > asking_terms["total_minor"] and currency == asking_terms["currency"]:
             placeholders = {
@@ -224,7 +238,7 @@ def offer_price(
             }
             question = _("It costs {now} now. Offer {price} all the same?", **placeholders)
             agree(f"{clean(offer['name'] or '?')}: {question}")
-    body = {
+    body: BidFields = {
         "lot": lot,
         "total_minor": total_minor,
         "currency": currency,
@@ -247,12 +261,12 @@ def take_bid(session: Session, words: Sequence[str]) -> bool:
 
 def take_bid_by_id(session: Session, prefix: str) -> bool:
     """Accept the bid whose id starts with `prefix`, and return whether there is one."""
-    bids = session.get("/v1/quotes")["bids"]
+    bids = api.list_quotes(session)["bids"]
     bid = next((bid for bid in bids if bid["id"].startswith(prefix)), None)
     if bid is None:
         return False
     check_price(session, bid)
-    body = {
+    body: QuoteFields = {
         "about": bid["about"],
         "lot": bid["about"],
         "total_minor": bid["total_minor"],
@@ -260,7 +274,7 @@ def take_bid_by_id(session: Session, prefix: str) -> bool:
         "to": bid["other"],
         "seen": [{"total_minor": bid["total_minor"], "amount": bid["amount"]}],
     }
-    response = session.post("/v1/quotes", body)
+    response = api.send_quote(session, body)
     bidder = formatting.who(bid["other_name"], bid["other"])
     next_step = _("Accepted. `passby news` shows when the trade with {who} is agreed.", who=bidder)
     if response.get("recalls"):
@@ -270,20 +284,20 @@ def take_bid_by_id(session: Session, prefix: str) -> bool:
     return True
 
 
-def take_quote(session: Session, words: Sequence[str]) -> dict[str, Any]:
+def take_quote(session: Session, words: Sequence[str]) -> ProposeFields:
     """Resolve a seller's quote by name and return the `POST /v1/trades` body that accepts it.
 
     An interactive session asks the user to confirm the price first.
     """
     quote_id = which(session, "quote", words)
-    quotes = session.get("/v1/quotes")["quotes"]
+    quotes = api.list_quotes(session)["quotes"]
     for quote in quotes:
         if quote["id"].startswith(quote_id):
             check_price(session, quote)
     return {"quote": quote_id}
 
 
-def check_price(session: Session, said: dict[str, Any]) -> None:
+def check_price(session: Session, said: MessageJson) -> None:
     """In an interactive session, show the bid or quote `said` and ask the user to confirm it.
 
     A newer price may have replaced the one that the user last saw.
@@ -309,7 +323,7 @@ def refuse_bid(
     tokens = " ".join(words).split()
     if {plain(word) for word in tokens} <= BIDDEN:
         tokens = []
-    bids = [bid for bid in session.get("/v1/quotes")["bids"] if not bid["answered"]]
+    bids = [bid for bid in api.list_quotes(session)["bids"] if not bid["answered"]]
     if tokens and is_id(tokens[0]):
         bid = next((bid for bid in bids if bid["id"].startswith(tokens[0].rstrip("…"))), None)
         rest = tokens[1:]
@@ -321,7 +335,7 @@ def refuse_bid(
     if bid is None:
         return False
     text = reason or " ".join(rest).strip(" ,.;:-")
-    response = session.post(f"/v1/bids/{bid['id']}/refuse", {"text": text} if text else {})
+    response = api.refuse_bid(session, bid["id"], **({"text": text} if text else {}))
     placeholders = {
         "who": formatting.who(bid["other_name"], bid["other"]),
         "price": formatting.money(bid["total_minor"], bid["currency"]),
@@ -344,7 +358,7 @@ def refuse_bid(
 @command("quotes", "passby quotes")
 def quotes_command(session: Session) -> None:
     """List the prices that others ask from you, and what they offer for your things."""
-    response = session.get("/v1/quotes")
+    response = api.list_quotes(session)
 
     def lines() -> list[str]:
         bids = [bid for bid in response["bids"] if not bid["answered"]]
@@ -387,7 +401,7 @@ def quotes_command(session: Session) -> None:
     session.out(response, lines)
 
 
-def answer_lines(session: Session, message: dict[str, Any]) -> list[str]:
+def answer_lines(session: Session, message: MessageJson) -> list[str]:
     """Return the command that accepts a received bid or quote, followed by the alternatives."""
     short_id = formatting.short(message["id"])
     counter = _("or make a counter-offer: {command}", command=session.line(f"counter {short_id}"))
@@ -397,19 +411,19 @@ def answer_lines(session: Session, message: dict[str, Any]) -> list[str]:
     return [session.line(f"accept {short_id}"), counter, decline]
 
 
-def command_to_take(session: Session, quote: dict[str, Any]) -> str:
+def command_to_take(session: Session, quote: MessageJson) -> str:
     """Return the `passby propose` command line that accepts a seller's price quote."""
     return session.line(
         f"propose {formatting.short(quote['lot'])} --quote {formatting.short(quote['id'])}"
     )
 
 
-def _price_lines(message: dict[str, Any]) -> list[str]:
+def _price_lines(message: MessageJson) -> list[str]:
     """Format a bid or quote, followed by the recalls of its offer."""
     return [price_line(message), *recall_lines(message.get("recalls", ()))]
 
 
-def price_line(message: dict[str, Any]) -> str:
+def price_line(message: MessageJson) -> str:
     """Format a buyer's bid or seller's quote, such as "Bo offers 3.00 EUR for jam, 2 pc"."""
     placeholders = {
         "who": formatting.who(message.get("other_name"), message["other"]),
@@ -470,13 +484,15 @@ def split_price(
     raise UsageError(_("At what price?"), "Say it like this: `passby bid sofa 30 euro`")
 
 
-def _priced(
-    session: Session, price: str, amount: str | None, measure: str | None
-) -> dict[str, Any]:
+class _Terms(TypedDict):
+    total_minor: int
+    currency: str
+    amount: int | None
+
+
+def _priced(session: Session, price: str, amount: str | None, measure: str | None) -> _Terms:
     from passby.node.parsing.prices import parse_price
 
     parsed = parse_price(price, session.home.config().currency)
-    terms: dict[str, Any] = {"total_minor": parsed.minor, "currency": parsed.currency}
-    if amount is not None:
-        terms["amount"] = amount_option(session, amount, measure).value
-    return terms
+    quantity = None if amount is None else amount_option(session, amount, measure).value
+    return {"total_minor": parsed.minor, "currency": parsed.currency, "amount": quantity}

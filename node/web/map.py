@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import textwrap
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
@@ -25,6 +25,8 @@ from passby.geo.cells import (
 )
 from passby.geo.map_cells import map_around, map_cell
 from passby.geo.places.reverse_geocode import known_around
+from passby.node.api.admin_types import PlaceMatch
+from passby.node.api.listing_types import CellCount
 from passby.node.home.named_places import LANDMARKS_MAX
 from passby.node.web.request_context import RequestContext
 from passby.protocol.errors import LocalError
@@ -114,7 +116,7 @@ def _count_label(number: int) -> str:
 async def map_view(
     visit: RequestContext,
     cell: str | None = None,
-    lots: Sequence[dict[str, Any]] | None = None,
+    lots: Sequence[Mapping[str, Any]] | None = None,
     counted_as: Callable[[int], str] = _count_label,
 ) -> MapView:
     """Build the map of listings around the user's home cell.
@@ -165,8 +167,8 @@ _SCALE_NOTES: Final = {
 
 
 def _count_by_cell(
-    lots: Iterable[dict[str, Any]], resolution: int, cells: Iterable[int]
-) -> list[dict[str, Any]]:
+    lots: Iterable[Mapping[str, Any]], resolution: int, cells: Iterable[int]
+) -> list[CellCount]:
     """Count `lots` per map cell, in the format in which the API counts all listings."""
     visible, totals, rough = set(cells), Counter[int](), Counter[int]()
     for lot in lots:
@@ -191,7 +193,7 @@ def _resolution(requested: str, cell: str | None) -> int:
     return min(max(resolution, _WIDEST), _CLOSEST)
 
 
-def _own_place_names(places: Iterable[dict[str, Any]], resolution: int) -> dict[int, str]:
+def _own_place_names(places: Iterable[PlaceMatch], resolution: int) -> dict[int, str]:
     """Map cells to the names of the user's places. If a cell has several, the first one wins.
 
     The home location comes first, followed by the other places in the order in which they were
@@ -217,7 +219,7 @@ def _wrap_label(name: str) -> str:
 
 def _build_patch(
     projection: _Projection,
-    cell_count: dict[str, Any],
+    cell_count: CellCount,
     own_names: dict[int, str],
     max_count: int,
     counted_as: Callable[[int], str],

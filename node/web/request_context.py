@@ -9,7 +9,7 @@ from datetime import tzinfo
 from hashlib import sha256
 from inspect import isawaitable
 from secrets import token_hex
-from typing import Any, Final
+from typing import Any, Final, TypeVar, overload
 from urllib.parse import quote
 
 from jinja2 import Environment
@@ -17,12 +17,12 @@ from markupsafe import Markup
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
+from passby.node.api.common_types import Problem
 from passby.node.api.route_registration import validate_arguments
 from passby.node.api.service import Service
 from passby.node.home.browser_sessions import BrowserSession
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.manifest import Slot, web_uis
-from passby.node.parsing.json_value import Json
 from passby.node.parsing.times import local_zone
 from passby.node.parsing.typed_text import escape_undecodable
 from passby.node.trust.invite_link import Invite
@@ -33,6 +33,8 @@ from passby.node.web.session_scopes import may, node_for
 from passby.node.web.status_bar import StatusCache
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
+
+_R = TypeVar("_R")
 
 _FORWARDED: Final = 'by=_passby;proto={scheme};host="{host}"'
 _FORWARDED_PATTERN: Final = re.compile(r'by=_passby;proto=(https?);host="([^"]+)"')
@@ -226,7 +228,11 @@ class RequestContext:
         text = escape_undecodable(text)  # a page may show the data directory's path
         return HTMLResponse(text if self.is_owner else without_forbidden(text, self.may), status)
 
-    async def call(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
+    @overload
+    async def call(self, ability: Callable[..., Awaitable[_R]], *ids: str, **said: Any) -> _R: ...
+    @overload
+    async def call(self, ability: Callable[..., _R], *ids: str, **said: Any) -> _R: ...
+    async def call(self, ability: Callable[..., object], *ids: str, **said: Any) -> object:
         """Validate form input and call one of the node's API methods with it. Return the result.
 
         Args:
@@ -239,13 +245,16 @@ class RequestContext:
                 another of the user's devices will perform the action once it is online.
         """
         result = ability(**validate_arguments(ability, *ids, **said))
-        response: Json = await result if isawaitable(result) else result
-        return response
+        return await result if isawaitable(result) else result
 
-    async def do(self, ability: Callable[..., Any], *ids: str, **said: Any) -> Json:
+    @overload
+    async def do(self, ability: Callable[..., Awaitable[_R]], *ids: str, **said: Any) -> _R: ...
+    @overload
+    async def do(self, ability: Callable[..., _R], *ids: str, **said: Any) -> _R: ...
+    async def do(self, ability: Callable[..., object], *ids: str, **said: Any) -> object:
         """Call an API method like `call`, but only once if a form is submitted twice."""
 
-        async def call_once() -> Json | LocalError:
+        async def call_once() -> object:
             try:
                 return await self.call(ability, *ids, **said)
             except LocalError as error:
@@ -259,12 +268,12 @@ class RequestContext:
             raise outcome
         return outcome
 
-    async def put_up(self, lot: Json) -> str:
+    async def put_up(self, lot: Mapping[str, object]) -> str:
         """Publish a listing, only once per form submission, and return its ID."""
         (result,) = (await self.do(self.node.lots.add, lots=[lot]))["results"]
         if error := result.get("error"):
             raise UsageError(error["message"], error["hint"])
-        return str(result["id"])
+        return result["id"]
 
     def own_place(self) -> str:
         """Return the user's pickup address (the `place` setting), or "" if it is not set."""
@@ -348,7 +357,13 @@ def without_ids(error: LocalError, ids: Collection[str]) -> LocalError:
     return LocalError(_("This is not here any more."), hint, error.exit_code)
 
 
-def shown_error(error: LocalError) -> Json:
+class ShownError(Problem):
+    """An error for display. `back` is an invite link that the user should send back, or ""."""
+
+    back: str
+
+
+def shown_error(error: LocalError) -> ShownError:
     """Return the template values of an error: `message`, `hint` and any invite link (`back`).
 
     Hints that mention a CLI command are dropped, because they are of no use in the web app. An

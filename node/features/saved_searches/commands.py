@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import shlex
 from difflib import get_close_matches
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import CommandSuggestionError, or_list, words_end
 from passby.node.cli.framework import TYPED, CommandGroup, Session, agree, clean
@@ -24,6 +25,9 @@ from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
+
+if TYPE_CHECKING:
+    from passby.node.api.listing_types import SavedSearch
 
 _WISH_ALIASES: Final = (
     dict.fromkeys(["add", "create", "for"], "save")
@@ -144,7 +148,7 @@ _EXAMPLE_SEARCH = 'wish save "Ladder" --price 20EUR'
 _EXAMPLE_ITEM = "garage add VW Golf 2009"
 
 
-def _search_lines(session: Session, wishes: list[dict[str, Any]]) -> list[str]:
+def _search_lines(session: Session, wishes: list[SavedSearch]) -> list[str]:
     if not wishes:
         return [
             _(
@@ -219,7 +223,7 @@ def _garage_alerts(session: Session, *, state: str | None) -> None:
         is_on = session.home.config().fits_alerts
     else:
         is_on = state == "on"
-        session.post("/v1/settings", {"key": "fits_alerts", "value": str(is_on).lower()})
+        admin_endpoints.change_setting(session, key="fits_alerts", value=str(is_on).lower())
     text = (
         _("Notifications about offers that fit are on.")
         if is_on

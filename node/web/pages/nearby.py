@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from itertools import product
-from typing import Any, Final
+from typing import Final
 from urllib.parse import urlencode
 
 from starlette.responses import Response
 
 from passby.geo.lexicon.name_index import KIND
+from passby.node.api.common_types import Problem
+from passby.node.api.listing_types import LotJson
 from passby.node.home.named_places import LANDMARK_NAME_MAX
 from passby.node.market.name_classifier import listed_names
 from passby.node.parsing.journey_phrases import take_on_the_way
@@ -45,7 +47,7 @@ async def look_for(visit: RequestContext) -> Response:
     preview = await preview_form(visit, fields, "request")
     lot = preview.lot
     if lot is None and not preview.faults and not preview.readings:
-        error = {"message": _("What is it? One word is enough."), "hint": ""}
+        error: Problem = {"message": _("What is it? One word is enough."), "hint": ""}
         preview = preview._replace(faults={"what": error})
     if lot is None or preview.faults:
         return await _render_request_form(visit, fields, preview, status=422)
@@ -96,7 +98,7 @@ async def near(visit: RequestContext) -> Response:
     filters = [kind for kind in _FILTERS if kind in visit.request.query_params.getlist("only")]
     categories: list[str | None] = [kind for kind in filters if kind in _CATEGORIES]
     cell = visit.query.get("cell") or None
-    matches: dict[str, dict[str, Any]] = {}
+    matches: dict[str, LotJson] = {}
     for index, (side, category) in enumerate(product(("offer", "request"), categories or [None])):
         book = await visit.node.lots.book(
             side=side,
@@ -142,9 +144,7 @@ async def near(visit: RequestContext) -> Response:
     )
 
 
-async def _related_offers(
-    visit: RequestContext, text: str, cell: str | None
-) -> list[dict[str, Any]]:
+async def _related_offers(visit: RequestContext, text: str, cell: str | None) -> list[LotJson]:
     """Return nearby offers of the product in `text` or a related one.
 
     For example, "Fahrrad" (German for bicycle) also finds racing bikes. The result is empty if the
@@ -155,10 +155,10 @@ async def _related_offers(
         return []
     category = product_type.partition("/")[0]
     book = await visit.node.lots.book(own=False, category=category, cell=cell, limit=SHOWN_NEAR)
-    return [lot for lot in book["lots"] if names.same(text, lot["name"]) >= KIND]
+    return [lot for lot in book["lots"] if names.same(text, lot["name"] or "") >= KIND]
 
 
-def _passes_filters(lot: dict[str, Any], filters: Sequence[str], now_ms: int) -> bool:
+def _passes_filters(lot: LotJson, filters: Sequence[str], now_ms: int) -> bool:
     if "free" in filters and (lot["price"]["minor"] or lot["swap"] or lot["side"] == "request"):
         return False
     if "lent" in filters and not lot["lent_s"]:
