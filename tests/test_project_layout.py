@@ -12,11 +12,9 @@ from importlib import metadata
 from importlib.util import find_spec
 from pathlib import Path
 
-import click
 import pytest
 
 import passby
-from passby.node import cli
 from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
 from passby.node.manifest import Manifest, manifests
@@ -165,15 +163,8 @@ def test_the_command_line_starts_without_the_heavy_packages(home: str) -> None:
     assert not (HEAVY | SLOW | {"msgspec"}) & imported
 
 
-def test_the_help_says_of_commands_what_they_say_and_imports_none(
-    capsys: pytest.CaptureFixture[str],
-) -> None:
+def test_the_help_imports_no_command() -> None:
     assert "passby.node.cli.option_parsers" not in imported_by("--help")
-    assert cli.run(["--help"]) == 0
-    said = " ".join(capsys.readouterr().out.split())
-    for name in (name for names in cli.DAILY.values() for name in names):
-        command = cli.passby.get_command(click.Context(cli.passby), name)
-        assert f" {name} {command.get_short_help_str(1000)} " in said
 
 
 @pytest.mark.parametrize(

@@ -212,8 +212,8 @@ MEANT: Final = meanings_of(_TABLES["meant"])
 
 SEVERAL: Final = {
     "undo": ("cancel", "close", "resume"),
-    "serve": ("up", "street on"),
-    "server": ("up", "street on"),
+    "serve": ("up", "street"),
+    "server": ("up", "street"),
 }
 """Words that could mean several commands, mapped to the commands to suggest."""
 

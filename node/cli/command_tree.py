@@ -81,8 +81,8 @@ CONTAINERS: Final = {
 """The groups that have no internal path and only collect other commands, with their examples."""
 
 _ITEM_VERBS: Final = (
-    "list show add keep note open use measure put take lose find recycle throw-away sold split merge "
-    "undo offer give lend link history account scan label import export notices answer mute"
+    "list show add keep note open use measure put take lose find recycle throw-away sold split "
+    "merge undo offer give lend link history account scan label import export notices answer mute"
 )
 _COMMUNITY_VERBS: Final = "on off status open link leave"
 

@@ -22,7 +22,12 @@ def completion_script(shell: str) -> str:
     completion_class = get_completion_class(shell)
     assert completion_class is not None, shell
     # The subclass for bash would run the local bash to check its version, even for a package.
-    return ShellComplete.source(completion_class(completion_command, {}, "passby", VARIABLE))
+    script = ShellComplete.source(completion_class(completion_command, {}, "passby", VARIABLE))
+    # click's script for fish would cut each description at its first comma.
+    script = script.replace('string split ","', 'string split --max 1 ","')
+    # When zsh loads it from $fpath, it would spend the second Tab on registering its function.
+    call = '    _passby_completion "$@"\n'
+    return script.replace(call, f"    compdef _passby_completion passby\n{call}")
 
 
 @click.command("completion", cls=Command)

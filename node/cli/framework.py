@@ -293,7 +293,7 @@ class CommandGroup(LocalisedCommand, click.Group):
         )
 
 
-ELSEWHERE: Final = ("init", "device backup", "device add", "community witness key")
+ELSEWHERE: Final = ("init", "backup", "device add", "witness key")
 """Commands to which `Session.addressed` does not add `--home` in a hint.
 
 Hints suggest running these commands on a different data directory from the current one.
@@ -455,7 +455,8 @@ class Session:
         def rewritten(match: re.Match[str]) -> str:
             command = match[1] or match[2]
             is_command = match[1] or command.split()[0] in {*COMMANDS, *UNLISTED, *TOP_LEVEL}
-            if not is_command or documented(command).startswith(ELSEWHERE) or "--home " in command:
+            is_elsewhere = " ".join(internal_path(command.split())).startswith(ELSEWHERE)
+            if not is_command or is_elsewhere or "--home " in command:
                 return match[0]
             return self.line(command)
 

@@ -37,7 +37,8 @@ def test_the_example_feature_adds_a_route_a_command_and_a_page(tmp_path, monkeyp
     node.start(RUNNER)
     try:
         node.wait_until_up()
-        command = [sys.executable, "-m", RUNNER, "--home", str(node.home.path), "bins", "Tuesday"]
+        command = [sys.executable, "-m", RUNNER, "--home", str(node.home.path)]
+        command += ["node", "bins", "Tuesday"]
         assert subprocess.check_output(command, text=True) == "Collection day: Tuesday\n"
         browser = Browser(node)
         assert 'href="/bins"' in browser.get("/node").page

@@ -29,6 +29,7 @@ from tests.node.web.read_page import Form, Page, route
 
 from passby.geo.lexicon.classify import called, names_in
 from passby.node.cli import passby
+from passby.node.cli.command_lookup import subcommands, walk
 from passby.node.cli.root_group import run
 from passby.node.home.config import KEYS
 from passby.node.i18n.catalogue import MARKED, catalogue
@@ -90,12 +91,11 @@ def printed(home: Path, line: str) -> str:
 def faults_of_help(home: Path) -> list[str]:
     """Return what is not German in the help of any command; its examples are there to be typed."""
     faults = []
-    for words, command in commands():
-        if words.partition(" ")[0] not in {"simulate", "bench"}:
+    for path, command in (((), passby), *walk()):
+        words = " ".join(path)
+        if words not in {"dev simulate", "dev bench"}:
             text = re.sub(r"(?m)^  passby (?:.*\\\n)*.*", "", printed(home, f"{words} --help"))
-            typed = " ".join(
-                [*(name for name, _ in commands(command)), *map(_typed, command.params)]
-            )
+            typed = " ".join([*subcommands(path), *map(_typed, command.params)])
             faults += faults_in(f"`{words} --help`", text, frozenset(_WORD.findall(typed)))
     return faults
 

@@ -1,0 +1,156 @@
+"""The documented tree covers every command once, and changes neither aliases nor sentences."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import click
+import pytest
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, told
+
+from passby.node.cli import COMMANDS, UNLISTED, run
+from passby.node.cli.command_lookup import VIEWS, direct_command, load_command, walk
+from passby.node.cli.command_tree import MOVED, TOP_LEVEL, documented, internal_path
+from passby.node.cli.framework import Session
+
+ROOT = Path(__file__).parents[3]
+TREE = dict(walk())
+
+
+def output(capsys: Capture, *args: str) -> tuple[int, str, str]:
+    code = run(list(args))
+    return code, *capsys.readouterr()
+
+
+@pytest.mark.parametrize("language", ["en", "de"])
+def test_the_help_has_at_most_35_entries_of_one_line_each(
+    capsys: Capture, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, language: str
+) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    (tmp_path / "config.toml").write_text(f'language = "{language}"')
+    _, shown, _ = output(capsys, "--home", str(tmp_path), "--help")
+    listed = "\n".join(shown.split("\n\n")[2:-2])
+    rows = [line.split(maxsplit=1) for line in listed.splitlines() if line.startswith(" ")]
+    assert [name for name, _summary in rows] == list(TOP_LEVEL)
+    assert len(rows) <= 35
+
+
+def test_every_command_has_exactly_one_documented_path() -> None:
+    sentence_shortcuts = {"name", "hide", "unhide", "undo"}
+    expected = []
+    for name in {*COMMANDS, *UNLISTED} - sentence_shortcuts:
+        command = load_command(name)
+        members = command.commands if isinstance(command, click.Group) else [""]
+        expected += [f"{name} {member}".strip() for member in members]
+    leaves = [
+        " ".join(internal_path(path))
+        for path, command in TREE.items()
+        if not isinstance(command, click.Group) and path not in VIEWS
+    ]
+    assert sorted(leaves) == sorted([*expected, "completion"])
+
+
+def test_help_is_shown_under_the_documented_path_however_it_is_requested(capsys: Capture) -> None:
+    for path, command in TREE.items():
+        code, shown, _ = expected = output(capsys, *path, "--help")
+        assert code == 0
+        assert shown.startswith(f"Usage: passby {' '.join(path)} [OPTIONS]")
+        assert output(capsys, "help", *path) == expected
+        if path not in VIEWS:
+            assert output(capsys, *internal_path(path), "--help") == expected
+        if isinstance(command, click.Group):
+            members = [member[-1] for member in TREE if member[:-1] == path]
+            listed = shown.split("Commands:")[1].split("Example")[0]
+            assert re.findall(r"(?m)^  (\S+)", listed) == members
+
+
+def test_an_alias_fails_exactly_like_its_command(capsys: Capture) -> None:
+    for path, alias in MOVED.items():
+        failure = output(capsys, *path, "--no-such-option", "--json")
+        assert failure[0] == 2
+        assert failure == output(capsys, *alias, "--no-such-option", "--json")
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("book", "search"),
+        ("book ladder --radius 2km", "search ladder --radius 2km"),
+        ("book 3fa9c2d1", "listing show 3fa9c2d1"),
+        ("book decade", "search decade"),
+        ("book --own --wanted", "listing list --wanted"),
+        ('say bo "two  spaces"', 'message send bo "two  spaces"'),
+        ("garage drop 7b1c", "item garage remove 7b1c"),
+        ("device add KEY", "device add KEY"),
+        ("thing bike", "thing bike"),  # `item bike` would be a sentence
+    ],
+)
+def test_hints_use_the_documented_spelling(line: str, expected: str) -> None:
+    assert Session(None, as_json=False).line(line) == f"passby {expected}"
+    assert documented(expected) == expected
+
+
+def test_no_known_sentence_is_taken_for_a_documented_path() -> None:
+    files = [*ROOT.glob("scripts/reader/sentences/*.txt"), ROOT / "tests/node/cli/intents.txt"]
+    text = "\n".join(file.read_text(encoding="utf-8") for file in files)
+    sentences = [
+        *re.sub(r"@?\[\w+ |\]| =>.*", "", text).splitlines(),
+        "listing my bike for 20 euro",
+        "item is broken",
+        "item repaired",
+        "alert me when somebody offers a ladder",
+        "message Ben",
+        "message --about 3fa9c2d1 hello",
+        "community garden needs a spade",
+        "notifications off",
+        "completion of the sale",
+    ]
+    assert len(sentences) > 10_000
+    for words in map(str.split, sentences):
+        assert (internal_path(words), direct_command(words)) == (words, None)
+
+
+@pytest.mark.parametrize(
+    ("typed", "suggested"),
+    [
+        ("daemon", "passby up"),
+        ("serve", "passby up"),
+        ("serve", "passby community"),
+        ("verify", "passby audit"),
+        ("listings", "passby listing"),
+        ("comunity", "passby community"),
+        ("listing lsit", "passby listing list"),
+    ],
+)
+def test_a_wrong_guess_gets_a_suggestion(capsys: Capture, typed: str, suggested: str) -> None:
+    code, _, error = output(capsys, *typed.split())
+    assert code == 2
+    assert suggested in error
+
+
+@pytest.mark.e2e
+def test_python_m_passby_runs_the_cli() -> None:
+    command = [sys.executable, "-m", "passby", "audit", "--no-such-option", "--json"]
+    result = subprocess.run(command, capture_output=True, check=False)
+    assert result.returncode == json.loads(result.stderr)["error"]["exit_code"] == 64
+
+
+@pytest.mark.e2e
+def test_documented_paths_run_with_sentences_and_previews(pair: Pair, capsys: Capture) -> None:
+    anna, bo = pair
+    told(anna, capsys, "list my bike for 20 euro")
+    (listing,) = anna.says(capsys, "listing", "list")["lots"]
+    assert anna.says(capsys, "listing", "show", listing["entry"][:8])["name"] == "bike"
+    assert "[Y/n]" in at_terminal(anna, "listing edit bike 15 euro", "y")
+    assert "15.00" in told(anna, capsys, "listing list")
+    finds(bo, capsys, "bike")
+    assert "bike" in told(bo, capsys, "search bike")
+    told(bo, capsys, "alert add kayak")
+    told(bo, capsys, "alert me when somebody offers a ladder")
+    assert len(bo.says(capsys, "alert")["wishes"]) == 2
+    told(anna, capsys, "listing remove bike")
+    assert anna.says(capsys, "listing", "list")["lots"] == []
