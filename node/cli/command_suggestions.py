@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Final
 
 from passby.node.cli.command_tree import TOP_LEVEL, documented
 from passby.node.manifest import manifests
-from passby.node.nlu.phrase_matcher import plain
 from passby.node.parsing.word_table_loader import meanings_of, tables
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -66,10 +65,16 @@ def deed_instead(command: str | None, words: Sequence[str]) -> list[str] | None:
     raise CommandSuggestionError(intent.line)
 
 
+def _plain(word: str) -> str:
+    from passby.node.nlu.phrase_matcher import plain  # loads the tokenizer
+
+    return plain(word)
+
+
 def is_rule(words: Sequence[str], currency: str = "EUR") -> bool:
     """Return whether a sentence is an automation rule, like "when the oil runs out, buy more"."""
     sentence = " ".join(words)
-    if _CONDITION_WORDS.isdisjoint(map(plain, sentence.split())) and "," not in sentence:
+    if _CONDITION_WORDS.isdisjoint(map(_plain, sentence.split())) and "," not in sentence:
         return False  # a comma can replace "when": "coffee under 200 g, ask for more"
     for manifest in manifests():
         if manifest.parse_rule:
@@ -113,7 +118,7 @@ def own_list(line: Sequence[str]) -> list[str] | None:
     if (
         command not in _OWN_LIST_COMMANDS
         or not words
-        or not _LIST_WORDS.issuperset(map(plain, words))
+        or not _LIST_WORDS.issuperset(map(_plain, words))
     ):
         return None
     return _OWN_LIST_COMMANDS[command].split()

@@ -192,6 +192,7 @@ _GUESSES: Final = {
     "listing add": "offer",
     "listing close": "close",
     "listing delete": "close",
+    "item gave": "thing gave",
     "alert delete": "wish drop",
     "trade accept": "accept",
     "trade handover": "handover",

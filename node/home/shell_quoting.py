@@ -11,7 +11,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 # Unlike `shlex.quote`, this leaves non-ASCII letters unquoted. zsh expands a leading "=".
-_SAFE: Final = re.compile(r"(?!=)[\w@%+=:,./\x80-\U0010ffff-]+")
+# They are matched by negation, because a range of all of Unicode takes 2 ms to compile.
+_SAFE: Final = re.compile(r"(?!=)(?:[\w@%+=:,./-]|[^\x00-\x7f])+", re.ASCII)
 
 
 def shell_word(word: str | os.PathLike[str]) -> str:
