@@ -61,7 +61,7 @@ def test_every_folder_of_the_package_is_a_relative_link_to_the_real_one(storey: 
 
 def test_the_package_holds_its_folders_and_nothing_else() -> None:
     within = {path.name for path in (ROOT / "src" / "passby").iterdir()} - {"__pycache__"}
-    assert within == {*STOREYS, "__init__.py", "py.typed"}
+    assert within == {*STOREYS, "__init__.py", "__main__.py", "py.typed"}
 
 
 def test_tables_templates_and_pictures_are_installed_with_the_modules_that_read_them() -> None:
