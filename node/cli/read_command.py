@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from passby.node.cli.command_table import PREVIEWED
+from passby.node.cli.command_tree import internal_path
 from passby.node.cli.framework import Session, clean, command, dry_run, run_line
 from passby.node.cli.listing_preview import listing_arguments
 from passby.node.cli.resolve_names import choice_lines
@@ -45,6 +46,7 @@ def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -
     if not "".join(words).strip():
         context = click.get_current_context()
         raise click.MissingParameter(ctx=context, param=context.command.params[0])
+    words = tuple(internal_path(words))
     parsed = heard(session, words, now=None if now is None else _reference_time(now), steps=True)
     if now is None and session.is_running:
         parsed |= _planned(session, list(words))
