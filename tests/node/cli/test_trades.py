@@ -280,6 +280,24 @@ def test_what_a_seller_types_first_about_days_and_code_words_is_understood(
     assert anna.says(capsys, "handover", trade, *code.split())["legs"][0]["handed_over"]
 
 
+def test_the_response_to_accept_waits_for_the_buyer(pair: Pair, capsys: Capture) -> None:
+    anna, bo = pair
+    lot = anna.says(capsys, "offer", "Ladder", "--price", "10EUR")["id"]
+    until(lambda: lot[:8] in bo.shows(capsys, "book"))
+    trade = bo.says(capsys, "propose", lot)["id"]
+    until(lambda: trade[:8] in anna.shows(capsys, "trade", "list"))
+    # The buyer's node has normally confirmed by now. The second call makes that certain.
+    for _ in range(2):
+        accepted = anna.says(capsys, "accept", trade)
+        assert [(step["party"], step["name"]) for step in accepted["waiting_for"]] == [
+            (accepted["taker"], "Bo")
+        ]
+        until(lambda: anna.says(capsys, "trade", "show", trade)["state"] == "CONFIRMED")
+    assert accepted["waiting_for"][0]["step"] == "receipt"
+    # The seller's own handover comes first, so the text does not mention the buyer's receipt.
+    assert accepted["waiting_for"][0]["words"] not in anna.shows(capsys, "accept", trade)
+
+
 def test_nothing_is_proposed_to_whom_one_has_blocked(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     lot = anna.says(capsys, "give", "Jars", "--category", "own/jars")["id"][:8]
@@ -300,21 +318,3 @@ def test_nothing_is_proposed_to_whom_one_has_blocked(pair: Pair, capsys: Capture
     lids = anna.says(capsys, "give", "Lids", "--category", "own/lids")["id"][:8]
     until(lambda: lids in bo.shows(capsys, "book"))
     anna.says(capsys, "close", lids)
-
-
-def test_the_response_to_accept_waits_for_the_buyer(pair: Pair, capsys: Capture) -> None:
-    anna, bo = pair
-    lot = anna.says(capsys, "offer", "Ladder", "--price", "10EUR")["id"]
-    until(lambda: bo.says(capsys, "book")["lots"])
-    trade = bo.says(capsys, "propose", lot)["id"]
-    until(lambda: trade[:8] in anna.shows(capsys, "trade", "list"))
-    # The buyer's node has normally confirmed by now. The second call makes that certain.
-    for _ in range(2):
-        accepted = anna.says(capsys, "accept", trade)
-        assert [(step["party"], step["name"]) for step in accepted["waiting_for"]] == [
-            (accepted["taker"], "Bo")
-        ]
-        until(lambda: anna.says(capsys, "trade", "show", trade)["state"] == "CONFIRMED")
-    assert accepted["waiting_for"][0]["step"] == "receipt"
-    # The seller's own handover comes first, so the text does not mention the buyer's receipt.
-    assert accepted["waiting_for"][0]["words"] not in anna.shows(capsys, "accept", trade)
