@@ -54,7 +54,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import LotTerms, Offer
 from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_model import CallOff, Custody, brought_to, custody_of
-from passby.protocol.trade_next_steps import Step
+from passby.protocol.trade_next_steps import Step, is_to_come
 
 TRADES_AT_ONCE: Final = 64
 """Number of trades to process before yielding to the event loop. Each takes about 0.1 ms."""
@@ -183,12 +183,15 @@ def shown_trade(node: Participant, trade: Trade, *, entries: bool = False) -> Tr
 
 
 def pending_receipts(node: Participant, trade: Trade) -> list[AwaitedStep]:
-    """Return the steps in which other people confirm goods that are not handed over yet."""
-    builder = _TradeJsonBuilder(node, trade)
+    """Return the receipts that other people will owe once the user has handed over the goods."""
+    builder, own = _TradeJsonBuilder(node, trade), node.circle.own
     return [
-        builder.awaited_json(next_step.step)
-        for next_step in _next_steps(node, trade)
-        if next_step.is_unclaimed and next_step.step.party not in node.circle.own
+        builder.awaited_json(Step(receiver, EntryType.RECEIPT, leg.number, None))
+        for leg in trade.legs
+        if leg.lister in own
+        and is_to_come(trade, leg)
+        and (receiver := trade.party(leg.to))
+        and receiver not in own
     ]
 
 

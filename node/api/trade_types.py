@@ -388,7 +388,7 @@ class TradeJson(TypedDict):
         needs_acknowledgement: True if the trade can continue only after you accept its recalls.
         your_turn: The steps that you can take now.
         waiting_for: The steps that other parties must take before the trade can continue. In the
-            response to `accept`, the recipient's `receipt` if no other step is awaited.
+            response to `accept`, once the nodes have confirmed, the recipient's later `receipt`.
         debts: The money that you owe or are owed.
         custody: Who has the goods, for each leg.
         request: The id of the buyer's request that the trade fulfils.

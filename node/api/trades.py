@@ -451,8 +451,8 @@ class TradesApi(ApiComponent):
         """
         shown = await self._take_step(id, step, body)
         if step == "accept" and not shown["waiting_for"]:
-            # Clients read the other party from this list. The buyer's confirmation, which used to
-            # be in it, has normally arrived by now, so list the buyer's next step instead.
+            # Clients read the other party from this list. The buyer's confirmation has normally
+            # arrived by now, so list the buyer's next step instead.
             trade = self._node.desk.trade(bytes.fromhex(shown["id"]))
             shown["waiting_for"] = pending_receipts(self._node, trade)
         return shown

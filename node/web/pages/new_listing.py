@@ -125,9 +125,8 @@ async def _parse_form(
     if preview.readings:  # the kind will be clear once the user resolves the ambiguity
         return _ChosenDeal(typed.get("way", ""), is_picked=False), preview
     if (lot := preview.lot) is None:
-        return _ChosenDeal(
-            "sell" if "price" in preview.faults else "give", is_picked=False
-        ), preview
+        name = "sell" if "price" in preview.faults else "give"
+        return _ChosenDeal(name, is_picked=False), preview
     # A sum that stayed in the name may be the price, so the form asks instead of assuming a gift.
     # A name in quotation marks is taken literally.
     is_quoted = typed.get("what", "").lstrip().startswith(('"', "“", "„", "«"))
