@@ -8,7 +8,7 @@ exception, because they are sorted and grouped by trade first.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Mapping
 from typing import Final
 
 import msgspec
@@ -40,7 +40,7 @@ _SECRET_SETTINGS: Final = ("ntfy", "ntfy_auth", "notify_command")
 
 Anyone who knows the ntfy topic can read its notifications, and a command may contain a password.
 """
-Found = tuple[str, Json]
+Found = tuple[str, Mapping[str, object]]
 """One exported record, as (kind, JSON object)."""
 
 
@@ -134,13 +134,10 @@ class ExportRecords:
 
     def _trade_json(self, trade: Trade, messages: list[StoredMessage]) -> Json:
         trade_json = shown_trade(self._node, trade, entries=True)
-        for field in _OMITTED_TRADE_FIELDS:
-            trade_json.pop(field, None)
-        for leg in trade_json["legs"]:
-            leg.pop("code", None)
         names = self._node.names
         return {
-            **trade_json,
+            **_without(trade_json, *_OMITTED_TRADE_FIELDS),
+            "legs": [_without(leg, "code") for leg in trade_json["legs"]],
             "deals": self._service.deals_of(trade.id.hex()),
             "talk": [self._message_json(stored) for stored in messages],
             "ratings": [
@@ -154,13 +151,13 @@ class ExportRecords:
             ],
         }
 
-    def _message_json(self, stored: StoredMessage) -> Json:
+    def _message_json(self, stored: StoredMessage) -> Mapping[str, object]:
         """Return a message as JSON, adding the listing's currency to a price that has none."""
         message_json = self._talking.shown(stored)
         if "total_minor" in message_json and "currency" not in message_json:
             lot = bytes.fromhex(message_json.get("lot") or message_json["about"])
             listing = said_in(self._node.chains.reader.record(lot))
-            message_json["currency"] = listing.price.currency if listing else None
+            return {**message_json, "currency": listing.price.currency if listing else None}
         return message_json
 
     def _messages(self) -> Iterator[StoredMessage]:
@@ -184,6 +181,10 @@ class ExportRecords:
                 "followed": author in followed,
                 "blocked": node.blocking.has(author),
             }
+
+
+def _without(record: Mapping[str, object], *omitted: str) -> dict[str, object]:
+    return {key: value for key, value in record.items() if key not in omitted}
 
 
 def _payload_json(listing: Offer | Request) -> Json:

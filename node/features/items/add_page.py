@@ -14,14 +14,19 @@ from typing import Any, Final, NamedTuple
 from starlette.responses import Response
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.api.common_types import Problem
+from passby.node.api.trade_types import TradeJson
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.batch_label import batch_label
+from passby.node.features.items.item_fields import product_or_blank
+from passby.node.features.items.responses import ItemJson
 from passby.node.features.items.standards.gs1_barcodes import is_makers_code, read_minted_code
 from passby.node.features.items.standards.item_draft import bought_thing
 from passby.node.features.items.timeline import ItemView, in_short, kept_thing
 from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.item_description import ParsedItem, name_and_notes, read_said_thing
+from passby.node.parsing.listing_types import ListingDraft
 from passby.node.parsing.shelf_life import parse_future_best_before
 from passby.node.web import formatting
 from passby.node.web.listing_form_preview import FormPreview, preview_form
@@ -29,6 +34,7 @@ from passby.node.web.request_context import Path, RequestContext, shown_error, w
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
+from passby.protocol.units import Unit
 
 
 async def add(visit: RequestContext) -> Response:
@@ -54,7 +60,7 @@ async def write_down(visit: RequestContext) -> Response:
         visit.refused = visit.refused_photo
         return await _render_form(visit, typed, parsed)
     if parsed.new is None and not parsed.read.faults and not parsed.read.readings:
-        error = {"message": _("What is it? One word is enough."), "hint": ""}
+        error: Problem = {"message": _("What is it? One word is enough."), "hint": ""}
         parsed = parsed._replace(read=parsed.read._replace(faults={"what": error}))
     if parsed.new is None or parsed.read.faults or visit.refused_photo:
         visit.refused = visit.refused_photo
@@ -135,7 +141,7 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> Parsed
     The main fields of `typed` are "what", "place", "code", "good" (the best-before date), "text"
     and "pictures". Validation errors are returned in the result's `read.faults`.
     """
-    text, errors = typed.get("what", "").strip(), dict[str, dict[str, Any]]()
+    text, errors = typed.get("what", "").strip(), dict[str, Problem]()
     code = await _parse_code(visit, typed, errors)
     parsed = ParsedItem({}, {}, "", "")
     try:
@@ -179,8 +185,9 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> Parsed
     new_item = {"product": product, "amount": lot["amount"], "notes": notes}
     if code.minted:
         new_item["code"] = code.minted
-    view = kept_thing(_preview_json(new_item), visit.now_ms, visit.zone)
-    return ParsedItemForm(preview, new_item, view, _summary(view, product, notes), code.known)
+    item = _preview_json(new_item)
+    view = kept_thing(item, visit.now_ms, visit.zone)
+    return ParsedItemForm(preview, new_item, view, _summary(view, item), code.known)
 
 
 class _CodeInfo(NamedTuple):
@@ -200,7 +207,7 @@ class _CodeInfo(NamedTuple):
 
 
 async def _parse_code(
-    visit: RequestContext, typed: Mapping[str, str], errors: dict[str, dict[str, Any]]
+    visit: RequestContext, typed: Mapping[str, str], errors: dict[str, Problem]
 ) -> _CodeInfo:
     if not (text := typed.get("code", "").strip()):
         return _CodeInfo()
@@ -216,18 +223,21 @@ async def _parse_code(
         errors["code"] = shown_error(error)
         return _CodeInfo()
     items = [await visit.node.feature(ItemsFeature).get(item_id) for item_id in scan["things"]]
-    matches = tuple((f"/at-home/{item['id']}", item["product"]["name"]) for item in items)
-    facts = scan["facts"] or {}
-    amount_source = scan if scan["amount"] else facts
-    amount_text = (
-        formatting.typed_amount(amount_source["amount"], amount_source["unit"])
-        if amount_source.get("amount")
-        else ""
+    matches = tuple(
+        (f"/at-home/{item['id']}", product_or_blank(item["product"])["name"] or _("Something"))
+        for item in items
     )
+    facts = scan["facts"] or {}
+    amount, unit = (
+        (scan["amount"], scan["unit"])
+        if scan["amount"]
+        else (facts.get("amount"), facts.get("unit"))
+    )
+    amount_text = formatting.typed_amount(amount, unit or Unit.PIECE.value) if amount else ""
     if minted:
         return _CodeInfo(minted, amount_text, text, matches)
-    fields = {name: facts[name] for name in ("name", "brand") if facts.get(name)}
-    fields |= {name: scan[name] for name in _BARCODE_FIELDS if scan[name] is not None}
+    fields = {name: value for name in ("name", "brand") if (value := facts.get(name))}
+    fields |= {name: value for name in _BARCODE_FIELDS if (value := scan.get(name)) is not None}
     return _CodeInfo(fields, amount_text, "", matches)
 
 
@@ -236,7 +246,7 @@ def _currency(visit: RequestContext) -> str:
     return next((row["value"] for row in rows if row["key"] == "currency"), "") or "EUR"
 
 
-def _owner_notes(typed: Mapping[str, str], lot: dict[str, Any]) -> dict[str, Any]:
+def _owner_notes(typed: Mapping[str, str], lot: ListingDraft) -> dict[str, Any]:
     """Return the item's private notes. A price in the description becomes the price paid."""
     notes: dict[str, Any] = {
         "text": typed.get("text", "").strip(),
@@ -255,23 +265,37 @@ def place_of(typed: str) -> list[str]:
     return [part[:1].upper() + part[1:] for part in parts if part]
 
 
-def _preview_json(new_item: dict[str, Any]) -> dict[str, Any]:
+def _preview_json(new_item: dict[str, Any]) -> ItemJson:
     """Return an unsaved item in the JSON form that the API uses for stored items."""
-    ends_ms = new_item["product"].get("best_before_ms")
+    product, amount = new_item["product"], new_item["amount"]
     return {
-        **new_item,
         "id": "",
-        "whole": new_item["amount"],
-        "best_before_ms": ends_ms,
+        "product": product,
+        "amount": amount,
+        "whole": amount,
+        "owners": 1,
+        "opened_ms": None,
+        "best_before_ms": product.get("best_before_ms"),
         "is_lost": False,
+        "came_by": None,
+        "last": "registered",
+        "is_here": True,
+        "notes": new_item["notes"],
+        "published": None,
     }
 
 
-def _summary(view: ItemView, product: dict[str, Any], notes: dict[str, Any]) -> str:
+def _summary(view: ItemView, item: ItemJson) -> str:
+    product, notes = product_or_blank(item["product"]), item["notes"]
     paid = notes.get("paid_minor")
     price = _("paid {price}", price=formatting.money(paid, notes["currency"])) if paid else ""
-    shown = product | {"batch": batch_label(product)}
-    numbers = (shown.get(name) for name in ("brand", "model", "serial", "batch", "gtin"))
+    numbers = (
+        product.get("brand"),
+        product.get("model"),
+        product.get("serial"),
+        batch_label(product),
+        product.get("gtin"),
+    )
     parts = (view.name, view.left, *numbers, price, view.ends, view.place)
     return ", ".join(part for part in parts if part)
 
@@ -293,7 +317,7 @@ class GotThing(NamedTuple):
     is_coming: bool = False
 
 
-async def got_thing(visit: RequestContext, trade: dict[str, Any]) -> GotThing | None:
+async def got_thing(visit: RequestContext, trade: TradeJson) -> GotThing | None:
     """Return the inventory status of the goods that the user recently received in a trade.
 
     `trade` is the trade's API JSON. Returns None if it brought nothing to add to the inventory, as
@@ -323,7 +347,7 @@ async def keep_got(visit: RequestContext, trade_id: str) -> str:
         return status.path
     new_items = []
     for leg in (candidate for candidate in trade["legs"] if candidate["received"]):
-        lot: dict[str, Any] = {}
+        lot: Mapping[str, object] = {}
         with suppress(LocalError):  # The offer may have ended and no longer be stored.
             lot = visit.node.lots.lot(leg["first"])
         new_items.append(bought_thing(trade, leg, lot))
