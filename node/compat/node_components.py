@@ -15,6 +15,7 @@ from passby.node.api.service import Service
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.inventory import Inventory
 from passby.node.features.items.provenance_checks import ProvenanceChecker
+from passby.node.features.items.responses import ItemRecallJson
 from passby.node.features.makers.anonymous_replies import MakerNotices
 from passby.node.features.makers.owner_contact import MakerContact
 from passby.node.features.rides.api import RidesFeature
@@ -123,7 +124,7 @@ def make_auto_buy(home: Home, service: Service) -> AutoBuy:
     return service.feature(SavedSearchesFeature)._parts.buying  # noqa: SLF001
 
 
-def recalls_of(node: Participant, life: ItemState) -> list[Json]:
+def recalls_of(node: Participant, life: ItemState) -> list[ItemRecallJson]:
     """Return the recalls that apply to an item with history `life`, most urgent first."""
     # If the node has a `MakerContact`, the notice store's `is_known` callback is bound to it.
     contact = getattr(node.part(MakerNotices).held.is_known, "__self__", None)

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import Session, clean, command, export_all, run_instead, used_alone
@@ -174,7 +175,7 @@ def import_command(
     )
     columns = Columns(_parse_pairs("--map", mapped), field_values)
     if not dry_run:
-        session.get("/v1/status")
+        admin_endpoints.get_status(session)
     drafts = read_file(file, reading, columns)
     table = drafts if isinstance(drafts, TableLots) else None
     started_s = time.monotonic()

@@ -495,7 +495,7 @@ class TablePhotos:
         if not names or "exported" not in lot:
             return False
         try:
-            listing = self._session.get(f"/v1/lots/{lot['exported']}")
+            listing = market_endpoints.get_lot(self._session, lot["exported"])
         except LocalError:
             return False
         is_active = (

@@ -340,7 +340,7 @@ async def things_on_offer(visit: RequestContext) -> dict[str, list[LotJson]]:
     for lot in (await visit.node.lots.book(own=True, limit=SHOWN_OWN))["lots"]:
         if entry_id := lot.get("thing"):
             item_entry = visit.node.entries.entry(entry_id)
-            offers_by_item.setdefault(item_entry["facts"][0], []).append(lot)
+            offers_by_item.setdefault(str(item_entry["facts"][0]), []).append(lot)
     return offers_by_item
 
 

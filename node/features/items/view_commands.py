@@ -11,7 +11,7 @@ from typing import Final
 
 import click
 
-from passby.node.api import market_endpoints
+from passby.node.api import admin_endpoints, market_endpoints
 from passby.node.api.listing_types import LotJson
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
@@ -272,7 +272,7 @@ def offers_of(session: Session, thing: ItemJson, *, lent: bool = False) -> list[
         if (entry := lot.get("thing")) and not (
             (lot["lent_s"] and not lent) or lot["other_device"]
         ):
-            (item_id, *_) = session.get(f"/v1/ledger/entries/{entry}")["facts"]
+            (item_id, *_) = admin_endpoints.get_entry(session, entry)["facts"]
             offers += [lot] if item_id == thing["id"] else []
     return offers
 

@@ -9,6 +9,7 @@ from typing import Final
 import click
 
 from passby.node.api.terms_snapshot import seen_in_lot
+from passby.node.api.trade_types import ProposeFields
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean
 from passby.node.cli.resolve_names import chosen_line, which
@@ -177,7 +178,7 @@ def _order(
     acknowledged = tell_known(session, lot["id"], anyway=anyway)
     (seen,) = seen_in_lot(lot, source["amount"], formatting.now_ms())
     seen |= {"total_minor": limit[0], "currency": limit[1]}
-    body = {"lot": lot["id"], "amount": source["amount"], "seen": [seen]}
+    body: ProposeFields = {"lot": lot["id"], "amount": source["amount"], "seen": [seen]}
     ask_for(session, body, acknowledged, anyway=anyway)
 
 

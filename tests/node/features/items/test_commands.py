@@ -40,7 +40,7 @@ def test_a_bottle_is_written_down_and_used_up_in_words(pair: Pair, capsys: Captu
     assert thing["notes"]["place"] == ["cellar", "shelf 2"]
     assert (thing["notes"]["paid_minor"], thing["notes"]["currency"]) == (1800, "EUR")
     assert "before 2090-03-31" in " ".join(told(anna, capsys, "thing show fluid").split())
-    assert "passby thing note" in " ".join(refused(anna, capsys, "thing note fluid now"))
+    assert thing["id"][:8] in refused(anna, capsys, "thing note fluid now")[-1]
     assert "746 ml" in told(anna, capsys, "thing use brake fluid 200 ml")
     assert "700 ml" in told(anna, capsys, "I used 46 ml of the brake fluid for the car")
     told(anna, capsys, "I opened the brake fluid")

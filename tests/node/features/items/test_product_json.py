@@ -47,8 +47,7 @@ def test_the_documented_values_are_those_of_the_enums() -> None:
     assert set(get_args(battery_status)) == set(payloads.BatteryStatus)
 
 
-def test_a_description_with_a_serial_number_proof_is_plain_json() -> None:
-    # The data export writes items with the standard library's encoder, which rejects bytes.
+def test_keys_and_codes_are_in_hex_and_the_path_of_a_proof_is_in_base64() -> None:
     proof = payloads.Minted(b"\x01" * 32, 3, (b"\xff" * 32,))
     product = payloads.Product(name="Oil", maker=b"\x02" * 32, minted=proof, code=b"\xab")
     assert json.loads(json.dumps(item_draft_json(ThingDraft(product=product))))["product"] == {
