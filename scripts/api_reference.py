@@ -98,13 +98,13 @@ class _Renderer:
         yield _wrap(operation["summary"])
         yield _markdown(operation.get("description", ""))
         for location in ("path", "query"):
-            lines = [
-                line
+            parameters = {
+                parameter["name"]: parameter["schema"] | parameter
                 for parameter in operation["parameters"]
                 if parameter.get("in") == location
                 and (parameter["name"] != "id" or "description" in parameter)
-                for line in self._field(parameter["name"], parameter["schema"] | parameter, "")
-            ]
+            }
+            lines = [*self._fields({"properties": parameters, "required": parameters}, "")]
             if lines:
                 yield f"{location.capitalize()} parameters:"
                 yield "\n".join(lines)
@@ -141,23 +141,26 @@ class _Renderer:
         return self._records[names[0]] if names else {}
 
     def _fields(self, record: Schema, indent: str) -> Iterator[str]:
+        """Yield a list item for each field. Fields with the same description share an item."""
+        groups: dict[tuple[str, str], list[str]] = {}
         for name, schema in record.get("properties", {}).items():
-            is_optional = name not in record.get("required", ())
-            yield from self._field(name, schema, indent, is_optional=is_optional)
+            key = (schema.get("description", ""), repr(self._inlined(schema)))
+            groups.setdefault(key, []).append(name)
+        for (description, _), names in groups.items():
+            nested = self._inlined(record["properties"][names[0]])
+            labels = ", ".join(self._label(record, name) for name in names)
+            details = nested.get("description", "").partition("\n\n")[2]
+            yield _wrap(" ".join(f"- {labels}: {description} {details}".split()), indent)
+            yield from self._fields(nested, indent + "  ")
 
-    def _field(
-        self, name: str, schema: Schema, indent: str, *, is_optional: bool = False
-    ) -> Iterator[str]:
+    def _label(self, record: Schema, name: str) -> str:
+        schema = record["properties"][name]
         notes = [self._type(schema)]
         if schema.get("default"):
-            notes.append(f"default `{json.dumps(schema['default']).strip(chr(34))}`")
-        elif is_optional:
+            notes.append(f"default {_literal(schema['default'])}")
+        elif name not in record.get("required", ()):
             notes.append("optional")
-        record = self._inlined(schema)
-        details = record.get("description", "").partition("\n\n")[2]
-        description = " ".join(f"{schema.get('description', '')} {details}".split())
-        yield _wrap(f"- `{name}` ({', '.join(notes)}): {description}", indent)
-        yield from self._fields(record, indent + "  ")
+        return f"`{name}` ({', '.join(notes)})"
 
     def _type(self, schema: Schema) -> str:
         if "$ref" in schema:
@@ -166,9 +169,9 @@ class _Renderer:
         if "anyOf" in schema:
             return " or ".join(map(self._type, schema["anyOf"]))
         if "enum" in schema:
-            return " or ".join(f"`{json.dumps(value).strip(chr(34))}`" for value in schema["enum"])
+            return " or ".join(map(_literal, schema["enum"]))
         if "prefixItems" in schema:
-            return f"list of [{', '.join(map(self._type, schema['prefixItems']))}]"
+            return f"tuple of ({', '.join(map(self._type, schema['prefixItems']))})"
         if "items" in schema:
             return f"list of {self._member_type(schema['items'])}{_bounds(schema)}"
         if isinstance(values := schema.get("additionalProperties"), dict):
@@ -178,7 +181,11 @@ class _Renderer:
 
     def _member_type(self, schema: Schema) -> str:
         text = self._type(schema)
-        return f"({text})" if " or " in text or ", " in text else text
+        return f"({text})" if " or " in text or text.endswith("]") else text
+
+
+def _literal(value: object) -> str:
+    return f"`{value if value and isinstance(value, str) else json.dumps(value)}`"
 
 
 def _bounds(schema: Schema) -> str:
@@ -186,10 +193,10 @@ def _bounds(schema: Schema) -> str:
         low, high = schema.get(lower, 0), schema.get(upper, _HUGE)
         if high < _HUGE:
             if low == high:
-                return f", {low:,}{unit}"
-            return f", {low:,} to {high:,}{unit}" if low else f", up to {high:,}{unit}"
+                return f" [{low:,}{unit}]"
+            return f" [{low:,} to {high:,}{unit}]" if low else f" [up to {high:,}{unit}]"
         if low:
-            return f", at least {low:,}{unit}"
+            return f" [at least {low:,}{unit}]"
     return ""
 
 

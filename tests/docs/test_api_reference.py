@@ -4,16 +4,12 @@ from __future__ import annotations
 
 import re
 import runpy
-from unittest.mock import MagicMock
 
-import pytest
 from tests.node.api.page import EVENTS, ROOT, read_page, sections
-from tests.node.api.schema_check import components, response_schema
+from tests.node.api.schema_check import components, operations, response_schema
 
 from passby.node.api.error_json import ERROR_STATUSES
 from passby.node.api.json_schema import REF_PREFIX
-from passby.node.api.trades import TradesApi
-from passby.protocol.errors import UsageError
 
 
 def test_the_generated_reference_is_up_to_date() -> None:
@@ -35,9 +31,10 @@ def test_the_events_page_lists_every_event_with_its_fields() -> None:
     assert declared == EVENTS
 
 
-async def test_the_trades_page_lists_every_step() -> None:
-    steps = dict(sections(read_page("trades.md"), 2))["Trade steps"]
-    with pytest.raises(UsageError) as caught:
-        await TradesApi(MagicMock(), MagicMock(), MagicMock()).step("0e25c1be", "x", MagicMock())
-    known = caught.value.hint.rpartition(": ")[2].rstrip(".").split(", ")
-    assert {title.strip("`") for title, _ in sections(steps, 3)} == set(known)
+def test_the_reference_describes_every_trade_step() -> None:
+    operation = operations()["POST /v1/trades/{id}/{step}"]
+    (step,) = (
+        parameter for parameter in operation["parameters"] if parameter.get("name") == "step"
+    )
+    described = re.findall(r"(?m)^- `(\w+)`:", operation["description"])
+    assert sorted(described) == sorted(step["schema"]["enum"])

@@ -12,13 +12,22 @@ from pathlib import Path
 from tests.node.api.test_api_responses import running_pair
 from tests.openapi.fuzz import fuzz
 
+# The generator knows only a few media types, and must be told to treat the others as bytes.
+_GENERATOR_CONFIG = {
+    "content_type_overrides": dict.fromkeys(
+        ("image/jpeg", "application/x-ndjson"), "application/octet-stream"
+    )
+}
+
 
 def trade_with_generated_client(tools: Path, scratch: Path) -> bool:
     """Generate a client from the served document, and return whether it completes a trade."""
     with running_pair(scratch) as (anna, bo):
         (scratch / "openapi.json").write_text(json.dumps(anna("GET /v1/openapi.json")))
+        (scratch / "generator.json").write_text(json.dumps(_GENERATOR_CONFIG))
         generate = [tools / "bin" / "openapi-python-client", "generate", "--fail-on-warning"]
         generate += ["--path", "openapi.json", "--meta", "none", "--output-path", "passby_client"]
+        generate += ["--config", "generator.json"]
         trade = [tools / "bin" / "python", Path(__file__).with_name("generated_client_trade.py")]
         trade += [anna.node.home.socket_path, bo.node.home.socket_path]
         environment = os.environ | {"PYTHONPATH": str(scratch)}
