@@ -17,6 +17,27 @@ import schemathesis
 
 _REAL_SHARE: Final = 0.8
 """The share of generated requests that are mixed with real values."""
+_EXTREME_SHARE: Final = 0.4
+"""The share of those requests in which one value is then replaced by one of `_EXTREMES`."""
+_EXTREMES: Final[dict[type, tuple[Any, ...]]] = {
+    int: (-(2**63), -1, 0, 2**31, 10**15, 2**63 - 1, 2**63, 2**64 - 1, 10**30),
+    float: (-1e308, -90.0, 0.0, 5e-324, 180.0, 1e308),
+    str: (
+        "",
+        " ",
+        "\0",
+        "\n",
+        "²",
+        "-1",
+        "nan",
+        "1e999",
+        "9" * 5000,
+        "ff" * 32,
+        "[",
+        "//[",
+        "💥" * 2000,
+    ),
+}
 _RECENT_IDS: Final = 30
 
 _random = random.Random()
@@ -51,6 +72,17 @@ def _mutated(valid: Any, generated: Any) -> Any:
     return generated
 
 
+def _with_extreme(value: Any) -> Any:
+    """Return a copy of a value in which one scalar is extreme, or one list is empty."""
+    if isinstance(value, dict) and value:
+        key = _random.choice(list(value))
+        return value | {key: _with_extreme(value[key])}
+    if isinstance(value, list) and value:
+        at = _random.randrange(len(value) + 1)
+        return [*value[:at], _with_extreme(value[at]), *value[at + 1 :]] if value[at:] else []
+    return _random.choice(_EXTREMES.get(type(value), (value,)))
+
+
 for _call in json.loads(Path("calls.json").read_text()):
     _calls[_call["route"]].append(_call)
     _ids[_collection(_call["route"])] += _call["ids"][:1]
@@ -59,10 +91,11 @@ for _call in json.loads(Path("calls.json").read_text()):
 
 @schemathesis.hook
 def before_call(context: Any, case: Any, kwargs: Any) -> None:
+    # A generated key is often repeated, and would then only get status 422.
+    if case.headers and _random.random() < 0.9:
+        case.headers.pop("Idempotency-Key", None)
     if _random.random() > _REAL_SHARE:
         return
-    # A generated key is often repeated, and would then only get status 422.
-    (case.headers or {}).pop("Idempotency-Key", None)
     call = _random.choice(_calls[case.operation.label] or [{"ids": [], "query": "", "body": {}}])
     if case.path_parameters:
         case.path_parameters.update(zip(("id", "step"), call["ids"], strict=False))
@@ -72,6 +105,10 @@ def before_call(context: Any, case: Any, kwargs: Any) -> None:
     case.query = _mutated(dict(parse_qsl(call["query"][1:])), case.query or {})
     if call["body"] and isinstance(case.body, dict):
         case.body = _mutated(call["body"], case.body)
+    if _random.random() < _EXTREME_SHARE:
+        case.query = _with_extreme(case.query)
+        if isinstance(case.body, dict):
+            case.body = _with_extreme(case.body)
 
 
 @schemathesis.hook
