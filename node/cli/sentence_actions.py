@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
     from pathlib import Path
 
+    from passby.node.api.parsing_types import SentenceStep
     from passby.node.cli.framework import Session
-    from passby.node.parsing.json_value import Json
 
     _LineToRun = Callable[[list[str], Path | None], list[str]]
 
@@ -51,8 +51,7 @@ def last_line(
     end = words_end([word if word != "-" else "" for word in args])  # a lone dash is punctuation
     words, options, has_yes = args[:end], args[end:], "--yes" in args
     parsed = heard(session, words, commands, steps=True) if session.is_running else {}
-    *earlier_steps, last = parts = parsed.get("steps") or [None]
-    if last is None:
+    if not (parts := parsed.get("steps")):
         line, first = _line(session, words, options, line_to_run), words[0].casefold()
         is_explicit = first not in VAGUE and line[0] in (first, *ALIASES.get(first, ())[:1])
         is_explicit = is_explicit and parsed.get("sure", True) and line[0] not in PREVIEWED
@@ -62,13 +61,14 @@ def last_line(
         return line
     # Do not start a sequence that would stop halfway at a prompt. Steps that only confirm receipt,
     # as in "got it and paid", need no `--yes`.
+    *earlier_steps, last = parts
     only_receipts = all(part["choices"][0]["line"][:1] == ["receive"] for part in parts)
     needs_no_prompt = (has_yes or only_receipts) and all(part["sure"] for part in parts)
     if earlier_steps and not (session.can_ask or needs_no_prompt):
         lines = (line for part in parts for line in choice_lines(session, choices_of(part)))
         raise UsageError(_("Those are several steps:"), "\n".join(lines))
 
-    def line_of(number: int, part: Json) -> list[str]:
+    def line_of(number: int, part: SentenceStep) -> list[str]:
         if earlier_steps:
             session.note(click.style(f"{number}/{len(parts)}  {clean(part['words'])}", bold=True))
         choices = choices_of(part)
