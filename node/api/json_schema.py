@@ -97,7 +97,7 @@ def fields_of(record: Any) -> list[Field]:
             )
         )
     if is_struct and (config := record.__struct_config__).tag_field:
-        tag = Literal[config.tag]
+        tag = Literal[config.tag]  # type: ignore[name-defined]  # built at run time
         fields.insert(
             0, Field(config.tag_field, tag, is_required=True, description="The record's type.")
         )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 from collections import Counter
 from pathlib import Path
@@ -73,13 +74,10 @@ def _logged_exceptions(caller: Caller) -> Counter[str]:
     """Count the tracebacks in a node's logs by their innermost frames and their exception."""
     tracebacks: Counter[str] = Counter()
     for path in caller.node.home.log_path.parent.glob(f"{caller.node.home.log_path.name}*"):
-        for text in path.read_text(errors="replace").split("Traceback (most recent call last):")[
-            1:
-        ]:
-            lines = text.replace("\\n", "\n").splitlines()[1:]
-            end = next((at for at, line in enumerate(lines) if not line.startswith(" ")), -1)
-            frames = [line for line in lines[:end] if "/passby/" in line]
-            tracebacks["\n".join([*frames[-4:], lines[end][:160]])] += 1
+        for line in path.read_text(errors="replace").splitlines():
+            if line.startswith("{") and (traceback := json.loads(line).get("exception")):
+                frames = re.findall(r'File ".*/passby/.*', traceback)
+                tracebacks["\n".join([*frames[-4:], traceback.splitlines()[-1][:160]])] += 1
     return tracebacks
 
 

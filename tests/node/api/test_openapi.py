@@ -15,7 +15,7 @@ FREE_FORM: Final = {
     # The content of a ledger entry depends on its type, which may be unknown to this version.
     *(
         f"{record}.{field}"
-        for record in ("Entry", "ExportedEntry")
+        for record in ("Entry", "EntryWithBytes", "ExportedEntry")
         for field in ("details", "facts", "payload")
     ),
     "ExportLine.record",  # features add their own kinds of record to the data export
