@@ -20,7 +20,7 @@ _REAL_SHARE: Final = 0.8
 _EXTREME_SHARE: Final = 0.4
 """The share of those requests in which one value is then replaced by one of `_EXTREMES`."""
 _EXTREMES: Final[dict[type, tuple[Any, ...]]] = {
-    int: (-(2**63), -1, 0, 2**31, 10**15, 2**63 - 1, 2**63, 2**64 - 1, 10**30),
+    int: (-(2**63), -1, 0, 2**31, 2**48 - 1, 10**15, 2**63 - 1, 2**63, 2**64 - 1, 10**30),
     float: (-1e308, -90.0, 0.0, 5e-324, 180.0, 1e308),
     str: (
         "",

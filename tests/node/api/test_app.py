@@ -136,3 +136,10 @@ def test_a_boolean_query_parameter_takes_words_and_digits(
     send(node, "POST", "/v1/lots", "k3", json={"lots": [OFFER | {"name": "Mine"}]})
     lots = send(node, "GET", f"/v1/book?own={value}").json()["lots"]
     assert [lot["name"] for lot in lots].count("Mine") == count
+
+
+@pytest.mark.parametrize("at_ms", [-(2**63), 2**48, 10**30])
+def test_a_track_with_an_impossible_time_is_refused(node: LocalNode, at_ms: int) -> None:
+    track = [[52.375, 4.884, time.time_ns() // 1_000_000], [52.4, 4.9, at_ms]]
+    assert send(node, "POST", "/v1/commutes", json={"trips": [track]}).status_code == 400
+    assert send(node, "POST", "/v1/rides", json={"track": track}).status_code == 400
