@@ -1,7 +1,8 @@
 """Import hooks that keep the old names of moved or renamed modules and objects working.
 
 A name in a moved module is looked up in the module's new location, under its new name if it was
-renamed. Each use emits a `DeprecationWarning` that gives the current name.
+renamed. Each use emits a `DeprecationWarning` that gives the current name. A moved module also
+remains an attribute of its old package, and is imported on first access.
 
 When you move or rename a public name, add it to `data/former_names.txt`, whose table headers
 explain the format. A test imports every name that was ever public.
@@ -12,6 +13,7 @@ from __future__ import annotations
 import os
 import sys
 import warnings
+from contextlib import suppress
 from functools import cache, partial
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
@@ -97,7 +99,7 @@ class FormerNames:
         if package == "passby" and (new_path := _current_path(old)):
             return ModuleSpec(fullname, _DeprecatedAliasLoader(new_path), is_package=old in ROOMS)
         if package != "passby" or not any(
-            old in table for table in (MODULES, NAMES, JOINED, LIMITS, CALLED)
+            old in table for table in (MODULES, NAMES, JOINED, LIMITS, CALLED, _reorganised_packages())
         ):
             return None
         if old in MODULES and old not in PACKAGES:
@@ -121,6 +123,13 @@ def _current_path(old: str) -> str | None:
     # The module may have been renamed again after its package moved.
     moved = f"{ROOMS[package]}.{module_name}"
     return ROOMS.get(moved, moved)
+
+
+@cache
+def _reorganised_packages() -> set[str]:
+    """Return the current paths of the packages from which a submodule has moved."""
+    parents = {old.rpartition(".")[0] for old in (*ROOMS, *MODULES)}
+    return {_current_path(parent) or parent for parent in parents}
 
 
 class FormerSiblings:
@@ -199,13 +208,30 @@ def _deprecated_getattr(old: str, own_getattr: Callable[[str], Any] | None, name
     try:
         module, new_name = _resolve_name(old, name)
     except AttributeError:
-        if own_getattr is None:
-            raise
-        return own_getattr(name)
+        # As in `from package import name`, an attribute takes precedence over a submodule.
+        if own_getattr is not None:
+            with suppress(AttributeError):
+                return own_getattr(name)
+        if old in _reorganised_packages() and (submodule := _import_submodule(old, name)):
+            return submodule
+        raise
     value = getattr(import_module(f"passby.{module}"), new_name)
     message = f"passby.{old}.{name} is passby.{module}.{new_name} now"
     warnings.warn(message, DeprecationWarning, stacklevel=2)
     return value
+
+
+def _import_submodule(package: str, name: str) -> ModuleType | None:
+    """Import a current or former public submodule of `package`. Return None if there is none."""
+    if name.startswith("_") or not name.isidentifier():
+        return None
+    path = f"passby.{package}.{name}"
+    try:
+        return import_module(path)
+    except ModuleNotFoundError as error:
+        if error.name != path:
+            raise
+        return None
 
 
 def _resolve_name(old: str, name: str) -> tuple[str, str]:
@@ -232,3 +258,5 @@ def install() -> None:
     """Install the import hooks that resolve deprecated module paths and names."""
     sys.meta_path.insert(0, FormerNames())
     sys.meta_path.append(FormerSiblings())
+    # This package was imported before the hooks, because it contains them.
+    _install_getattr(sys.modules["passby.node"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 import sys
 import warnings
 from importlib import import_module
@@ -59,6 +60,48 @@ def test_every_module_of_before_is_had_from_its_package(path: Path) -> None:
         if not hasattr(__import__(package, fromlist=[name]), name):
             gone.add(module)
     assert not gone
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize("path", LISTS, ids=[path.stem for path in LISTS])
+def test_every_moved_module_is_an_attribute_of_its_old_package(
+    path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    checked, missing = 0, []
+    for old in sorted({module for module, _ in offered(path)}):
+        parent, _, name = old.rpartition(".")
+        package, module = import_module(parent), import_module(old)
+        if module.__name__ == f"{package.__name__}.{name}" and "__file__" in vars(module):
+            continue  # still a submodule of this package
+        # The import above has set the attribute, which would hide the fault.
+        monkeypatch.delitem(vars(package), name, raising=False)
+        checked += 1
+        if not hasattr(package, name):
+            missing.append(old)
+    assert checked > 100
+    assert not missing
+
+
+def test_a_former_submodule_is_imported_on_first_access_with_a_warning() -> None:
+    code = (
+        "import sys, passby.node.web.pages as pages;"
+        "assert 'passby.node.web.pages.year' not in sys.modules;"
+        "assert not hasattr(pages, 'never_there');"
+        "print(pages.year is sys.modules['passby.node.web.pages.year'])"
+    )
+    result = subprocess.run(
+        [sys.executable, "-W", "default", "-c", code], capture_output=True, text=True, check=False
+    )
+    assert result.stdout == "True\n", result.stderr
+    assert "DeprecationWarning: passby.node.web.pages.year is " in result.stderr
+
+
+def test_a_submodule_that_its_package_used_to_import_is_still_an_attribute(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    rides = import_module("passby.node.features.rides")
+    monkeypatch.delitem(vars(rides), "ride", raising=False)
+    assert rides.ride.__name__ == "passby.node.features.rides.ride"
 
 
 def test_a_moved_class_is_the_one_of_today() -> None:
