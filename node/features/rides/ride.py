@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 from msgspec import Meta
 
-from passby.node.parsing.json_value import Latitude, Longitude
+from passby.node.parsing.json_value import Latitude, Longitude, SchemaOf
+from passby.node.parsing.listing_types import ListingJson
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
@@ -48,6 +49,7 @@ TRIPS_MAX: Final = 10_000
 Each trip is compared with every commute found so far.
 """
 _AtMs = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
+_Listing = Annotated[Mapping[str, object], SchemaOf(ListingJson)]
 
 
 class Vehicle(StrEnum):
@@ -73,6 +75,7 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
         places: the waypoints in travel order, as latitude and longitude in degrees.
         track: the recorded points to follow, as latitude, longitude and Unix milliseconds.
         heading_deg: the direction of travel in a straight line. 0 is north and 90 is east.
+        vehicle: the means of transport.
         speed_km_h: the speed on the route and on detours, or None for the vehicle's default.
         depart_ms: the earliest departure time. Ignored for a track, which has its own times.
         until_ms: the latest arrival time, or 0 to arrive as early as possible.
@@ -155,16 +158,19 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
 
 class RidePlan(Ride, frozen=True, kw_only=True):
-    """The API request for adding a route, including the listings to publish for it.
+    """A journey to plan, with the listings to publish for it.
+
+    Describe the route with two or more `places`, with a recorded `track`, or with one place and
+    `heading_deg`.
 
     Attributes:
-        wish: a request for goods, to publish in every H3 cell along the route that is a pub/sub
-            topic.
-        rooms: offers of seats or cargo space on the route.
+        wish: A request for goods, which the node publishes in each topic cell along the journey.
+        rooms: Offers of seats or cargo space on the journey.
+        listed, id: Accepted, but ignored.
     """
 
-    wish: dict[str, Any] | None = None
-    rooms: Annotated[tuple[dict[str, Any], ...], Meta(max_length=RIDE_ROOMS_MAX)] = ()
+    wish: _Listing | None = None
+    rooms: Annotated[tuple[_Listing, ...], Meta(max_length=RIDE_ROOMS_MAX)] = ()
 
     def ride(self) -> Ride:
         """Convert the request to a plain `Ride` with a parsed category and no listings yet."""
