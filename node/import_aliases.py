@@ -99,7 +99,8 @@ class FormerNames:
         if package == "passby" and (new_path := _current_path(old)):
             return ModuleSpec(fullname, _DeprecatedAliasLoader(new_path), is_package=old in ROOMS)
         if package != "passby" or not any(
-            old in table for table in (MODULES, NAMES, JOINED, LIMITS, CALLED, _reorganised_packages())
+            old in table
+            for table in (MODULES, NAMES, JOINED, LIMITS, CALLED, _reorganised_packages())
         ):
             return None
         if old in MODULES and old not in PACKAGES:

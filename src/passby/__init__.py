@@ -1,8 +1,26 @@
-"""A peer-to-peer marketplace for a neighbourhood, with no central server."""
+"""A peer-to-peer marketplace for a neighbourhood, with no central server.
+
+`Client` controls a running node from Python. It is imported on first use.
+"""
 
 import os
+from typing import TYPE_CHECKING
 
 from passby.node import import_aliases
+
+__all__ = ["Client"]
+
+if TYPE_CHECKING:
+    from passby.node.python_client import Client
+else:
+
+    def __getattr__(name: str) -> object:
+        if name != "Client":
+            raise AttributeError(f"module 'passby' has no attribute {name!r}")
+        from passby.node.python_client import Client
+
+        return Client
+
 
 import_aliases.install()
 

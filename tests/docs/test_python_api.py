@@ -16,7 +16,9 @@ pytestmark = pytest.mark.e2e
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "python-api.md"
 # Unpacking fails if the page gains an example that is not tested here.
-CLIENT_EXAMPLE, AUDIT_EXAMPLE = re.findall(r"(?ms)^```python\n(.*?)^```", PAGE.read_text("utf-8"))
+PUBLISH_EXAMPLE, CLIENT_EXAMPLE, AUDIT_EXAMPLE = re.findall(
+    r"(?ms)^```python\n(.*?)^```", PAGE.read_text("utf-8")
+)
 
 
 @pytest.fixture
@@ -41,7 +43,9 @@ def run_example(source: str, node: Neighbour) -> subprocess.CompletedProcess[str
     )
 
 
-def test_the_client_example_prints_the_name_or_fails_if_the_node_is_down(node: Neighbour) -> None:
+def test_the_client_examples_work_or_fail_if_the_node_is_down(node: Neighbour) -> None:
+    result = run_example(PUBLISH_EXAMPLE, node)
+    assert (result.returncode, result.stdout) == (0, "Jam 3 750\n"), result.stderr
     result = run_example(CLIENT_EXAMPLE, node)
     assert (result.returncode, result.stdout) == (0, "Anna\n"), result.stderr
     node.down()

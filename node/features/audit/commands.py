@@ -369,7 +369,11 @@ def _audit_bundle(session: Session, path: Path, page: Path | None, *, quiet: boo
     report, context = checked.report, _bundle_context(checked.bundle)
     if not quiet:
         session.out(
-            findings_text.plain(report, None, context) | {"scope": "bundle"} | proof.plain(checked),
+            {
+                **findings_text.plain(report, None, context),
+                "scope": "bundle",
+                **proof.plain(checked),
+            },
             lambda: [*proof.lines(checked), *_report_lines(report, context)],
         )
     if page is not None:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from passby.ledger.audit import AllScope, AuditScope, AuthorScope, ItemScope, LotScope, TradeScope
 from passby.ledger.audit_chain import Finding, Report, Severity
 from passby.node.cli.formatting import count, short
 from passby.node.cli.framework import clean
+from passby.node.features.audit.report_types import AuditFinding, AuditReport
 from passby.node.parsing.display_formatting import integer
 from passby.protocol.i18n import gettext as _
 
@@ -97,7 +98,7 @@ def finding_lines(findings: list[Finding], context: FindingContext) -> list[str]
 
 def plain(
     report: Report, scope: AuditScope | None = None, context: FindingContext | None = None
-) -> dict[str, Any]:
+) -> AuditReport:
     """Return an audit report as a JSON object. docs/reference/api/ describes the keys."""
     kind, subject = scope_of(scope)
     return {
@@ -141,7 +142,7 @@ def plain(
     }
 
 
-def plain_finding(finding: Finding, context: FindingContext) -> dict[str, Any]:
+def plain_finding(finding: Finding, context: FindingContext) -> AuditFinding:
     """Return a finding as a JSON object."""
     return {
         "severity": str(finding.severity),
