@@ -19,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -33,7 +34,8 @@ _HERE: Final = Path(__file__).parent
 _RUN_WITHIN_S: Final = 3600
 _GENERATED_STEPS: Final = "include: generated steps"
 _SCENARIO_ONLY: Final = re.compile(
-    r"(start|up|down|open|autostart|demo|simulate|bench|sensor watch|(street|host) on)\b"
+    r"(start|up|down|leave|move|open|autostart|demo|simulate|bench"
+    r"|sensor watch|(street|host) on)\b"
 )
 """Commands that start or stop processes, or run for long. Only the scenario decides when to."""
 _NOT_LITERAL: Final = re.compile(r"://|\d+\.\d+\.\d+\.\d+|[\s:][/~]|[<>*]|\.\.\.| -$")
@@ -210,8 +212,10 @@ def _compare(folder: Path) -> int:
     steps = list(_steps(inventory))
     scenario = folder / "steps.txt"
     scenario.write_text("\n".join(step.line for step in steps), encoding="utf-8")
-    old = _record(old_sources, folder / "old", scenario)
-    new = _record(new_sources, folder / "new", scenario)
+    with ThreadPoolExecutor() as pool:
+        old, new = pool.map(
+            _record, (old_sources, new_sources), (folder / "old", folder / "new"), (scenario,) * 2
+        )
     results = [row for row in zip(steps, old, new, strict=True) if row[0].section != "setup"]
     problems = _report_coverage(inventory, results) + _report_differences(results)
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
