@@ -9,8 +9,7 @@ malformed message from ending the process. `host` implements the interface, usin
 from __future__ import annotations
 
 # These come first, because they change libp2p before the other modules import it.
-import passby.node.net_libp2p.partial_import  # noqa: F401 - the order matters
-from passby.node.net_libp2p import patches  # noqa: F401 - the order matters
+from passby.node.net_libp2p import partial_import, patches  # noqa: F401 - the order matters
 from passby.node.net_libp2p.host import Libp2pNetwork
 
 __all__ = ["Libp2pNetwork"]

@@ -11,6 +11,8 @@ from passby.node import import_aliases
 __all__ = ["Client"]
 
 if TYPE_CHECKING:
+    # No module may use a plain `import passby.x`: mypy would then see a cycle through this import,
+    # and fail to infer the types of the endpoints.
     from passby.node.python_client import Client
 else:
 
