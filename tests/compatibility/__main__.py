@@ -34,10 +34,10 @@ _HERE: Final = Path(__file__).parent
 _RUN_WITHIN_S: Final = 3600
 _GENERATED_STEPS: Final = "include: generated steps"
 _SCENARIO_ONLY: Final = re.compile(
-    r"(start|up|down|leave|move|open|autostart|demo|simulate|bench"
-    r"|sensor watch|(street|host) on)\b"
+    r"(start|up|down|leave|move|name|open|autostart|demo|simulate|bench"
+    r"|sensor watch|maker mint --serials|(street|host) (on|off))\b"
 )
-"""Commands that start or stop processes, or run for long. Only the scenario decides when to."""
+"""Commands that start, stop or restart a node, or run for long. Only the scenario runs them."""
 _NOT_LITERAL: Final = re.compile(r"://|\d+\.\d+\.\d+\.\d+|[\s:][/~]|[<>*]|\.\.\.| -$")
 """Marks an example that names a host or an outside file, has a placeholder, or needs a shell."""
 _ISOLATED: Final = (
