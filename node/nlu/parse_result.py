@@ -33,7 +33,10 @@ class ReadSentence(NamedTuple):
 
     def as_json(self) -> dict[str, Any]:
         """Return the intent and its fields as JSON for the API and for `--json` output."""
-        return {"do": self.do, **self.values, "words": self.words, "unused": list(self.unused)}
+        words = dict(self.words)
+        if "price" in words:
+            words.setdefault("currency", words["price"])
+        return {"do": self.do, **self.values, "words": words, "unused": list(self.unused)}
 
 
 class Question(NamedTuple):
