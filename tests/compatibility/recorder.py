@@ -53,6 +53,8 @@ def _outcome(code: int, output: str, *, succeeded: bool) -> Outcome:
         for line in output.splitlines():
             with suppress(ValueError):
                 values.append(json.loads(line.removeprefix("data:")))
+    # A line of text or binary data can happen to be a JSON number.
+    values = [value for value in values if isinstance(value, dict | list)]
     return {"code": code, "succeeded": succeeded, "values": values, "output": output[:_OUTPUT_MAX]}
 
 
