@@ -45,6 +45,7 @@ check: .venv/.installed ## check lint, formatting, types and import contracts; c
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
+	$(BIN)/mypy examples
 	$(BIN)/lint-imports --no-logo
 	@sh scripts/lines.sh
 

@@ -93,7 +93,7 @@ def test_no_other_python_package_lies_at_the_top() -> None:
     if listing.returncode:
         pytest.skip("not a git checkout")
     tops = {line.split("/")[0] for line in listing.stdout.splitlines()}
-    assert tops <= {*STOREYS, "src", "tests", "docs", "scripts"}
+    assert tops <= {*STOREYS, "src", "tests", "docs", "scripts", "examples"}
 
 
 @pytest.mark.parametrize("storey", STOREYS)

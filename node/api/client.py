@@ -223,15 +223,23 @@ class Client:
         """
         return b"".join(self._exchange("GET", path, None, None, ANSWER_WITHIN_S))
 
-    def lines(self, path: str, query: dict[str, Any] | None = None) -> Iterator[str]:
+    def lines(
+        self,
+        path: str,
+        query: dict[str, Any] | None = None,
+        *,
+        within_s: float | None = ANSWER_WITHIN_S,
+    ) -> Iterator[str]:
         """GET `path` and yield the response's lines as they arrive, for NDJSON and event streams.
+
+        `within_s` limits the silence between two chunks, in seconds. None means no limit.
 
         Raises:
             NotRunningError: no daemon is running on this data directory.
             LocalError: the daemon rejected the request, or the response was cut off.
         """
         partial_line = b""
-        for chunk in self._exchange("GET", path, None, query, ANSWER_WITHIN_S):
+        for chunk in self._exchange("GET", path, None, query, within_s):
             *complete_lines, partial_line = (partial_line + chunk).split(b"\n")
             for line in complete_lines:
                 yield line.decode()
@@ -244,7 +252,7 @@ class Client:
         path: str,
         body: dict[str, Any] | bytes | None,
         query: dict[str, Any] | None,
-        within_s: float,
+        within_s: float | None,
         key: str = "",
     ) -> Iterator[bytes]:
         """Send one request and yield the response body in chunks, or raise `LocalError`."""
@@ -288,7 +296,7 @@ class Client:
                     _("Its log may say why: {log_path}", log_path=self._home.log_path),
                 ) from None
 
-    def _connect(self, within_s: float) -> socket.socket:
+    def _connect(self, within_s: float | None) -> socket.socket:
         path = self._home.reachable_socket()
         sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         sock.settimeout(within_s)
