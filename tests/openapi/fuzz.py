@@ -40,8 +40,8 @@ content_type_conformance.enabled = true
 response_headers_conformance.enabled = true
 response_schema_conformance.enabled = true
 """
-_STOP_ROUTES: Final = ("/v1/restart", "/v1/shutdown")
-"""Routes that stop the node. Each gets a single request, after all other routes."""
+_STOP_ROUTES: Final = ("POST /v1/repairs/ledger", "POST /v1/restart", "POST /v1/shutdown")
+"""Routes that can stop or restart the node. Each gets a single request, after all other routes."""
 _OPEN_TRADES: Final = 6
 
 
@@ -97,11 +97,16 @@ def fuzz(tools: Path, scratch: Path, options: list[str]) -> bool:
         # The hooks prefer recent ids, so Anna's own come last.
         (scratch / "calls.json").write_text(json.dumps([*bo.calls, *anna.calls]))
         with relay(anna.node.home.socket_path) as url:
-            results = [run(url, f"--exclude-path-regex=^({'|'.join(_STOP_ROUTES)})$", *options)]
+            results = [run(url, f"--exclude-name-regex=^({'|'.join(_STOP_ROUTES)})$", *options)]
         # Bo's node takes these, because fuzzed settings may keep Anna's from starting again.
         with relay(bo.node.home.socket_path, START_WITHIN_S) as url:
             once = ("--phases=fuzzing", "--mode=positive", "--max-examples=1")
-            results += [run(url, "--include-path", path, *once) for path in _STOP_ROUTES]
+            results += [run(url, "--include-name", name, *once) for name in _STOP_ROUTES]
+    if not all(results):
+        print(
+            "The end of the node's log:",
+            anna.node.home.log_path.read_text(errors="replace")[-3000:],
+        )
     exceptions = _logged_exceptions(anna) + _logged_exceptions(bo)
     for traceback, count in exceptions.most_common():
         print(f"\nLogged {count} times:\n{traceback}")
