@@ -143,3 +143,8 @@ def test_a_track_with_an_impossible_time_is_refused(node: LocalNode, at_ms: int)
     track = [[52.375, 4.884, time.time_ns() // 1_000_000], [52.4, 4.9, at_ms]]
     assert send(node, "POST", "/v1/commutes", json={"trips": [track]}).status_code == 400
     assert send(node, "POST", "/v1/rides", json={"track": track}).status_code == 400
+
+
+def test_a_sentence_without_words_is_not_a_server_error(node: LocalNode) -> None:
+    for words in (" ", "\n", "\0", "["):
+        assert send(node, "POST", "/v1/read", json={"words": words}).status_code in (200, 400)
