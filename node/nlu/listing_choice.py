@@ -135,13 +135,11 @@ def _is_about_time(question: Question | None) -> bool:
 
 
 def _is_first_person(text: str) -> bool:
-    return any(plain(word).partition("'")[0] in SPEAKERS for word in text.split(maxsplit=1)[:1])
+    return plain(text.split(maxsplit=1)[0]).partition("'")[0] in SPEAKERS
 
 
 def _is_chat(text: str) -> bool:
     tokens = text.split()
-    if not tokens:
-        return False
     return _is_first_person(text) or is_question(tokens) or plain(tokens[0]) in _ANYONE
 
 
