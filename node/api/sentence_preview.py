@@ -377,7 +377,7 @@ class SentenceApi(RunningApiComponent):
     @route("POST /v1/read")
     async def read(
         self,
-        words: Annotated[str, Meta(min_length=1, max_length=4 * SENTENCE_MAX)],
+        words: Annotated[str, Meta(min_length=1, max_length=4 * SENTENCE_MAX, pattern=r"\S")],
         commands: Annotated[tuple[str, ...], Meta(max_length=400)] = (),
         *,
         steps: bool = False,

@@ -20,8 +20,7 @@ from passby.node.features.rides.responses import (
     RideListJson,
     StoppedRideJson,
 )
-from passby.node.features.rides.ride import TRIPS_MAX, RidePlan
-from passby.node.parsing.json_value import Latitude, Longitude
+from passby.node.features.rides.ride import TRIPS_MAX, RidePlan, TrackFix
 from passby.protocol.errors import LocalError, RefusedError
 
 if TYPE_CHECKING:
@@ -146,7 +145,7 @@ class RidesFeature(NodeFeature):
     @route("POST /v1/commutes")
     async def learn(
         self,
-        trips: Annotated[list[list[tuple[Latitude, Longitude, int]]], Meta(max_length=TRIPS_MAX)],
+        trips: Annotated[list[list[TrackFix]], Meta(max_length=TRIPS_MAX)],
         more: bool = False,  # noqa: FBT001, FBT002 - an API parameter
     ) -> CommuteListJson:
         """Detect your commutes from recorded trips, and return all known commutes.

@@ -49,6 +49,8 @@ TRIPS_MAX: Final = 10_000
 Each trip is compared with every commute found so far.
 """
 _AtMs = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
+TrackFix = tuple[Latitude, Longitude, Annotated[int, Meta(ge=0, le=2**47)]]
+"""A recorded point with its Unix time in milliseconds, which must fit a calendar date."""
 _Listing = Annotated[Mapping[str, object], SchemaOf(ListingJson)]
 
 
@@ -169,6 +171,8 @@ class RidePlan(Ride, frozen=True, kw_only=True):
         listed, id: Accepted, but ignored.
     """
 
+    # Stricter than in `Ride`, which must still read whatever older releases have stored.
+    track: Annotated[tuple[TrackFix, ...], Meta(max_length=WAY_FIXES_MAX)] = ()
     wish: _Listing | None = None
     rooms: Annotated[tuple[_Listing, ...], Meta(max_length=RIDE_ROOMS_MAX)] = ()
 
