@@ -26,7 +26,7 @@ install: .venv/.installed ## create .venv with passby and the development tools
 	@PYTHON='$(PYTHON)' sh scripts/install.sh
 
 demo: .venv/.installed ## play the main story on local nodes; ARGS="--exit" stops afterwards
-	@$(BIN)/passby demo $(ARGS)
+	@$(BIN)/passby dev demo $(ARGS)
 
 test: .venv/.installed ## run the tests; T="tests/ledger -k fork" selects some
 	@sh scripts/test-deps.sh --check
@@ -69,7 +69,7 @@ api-client: .venv/.installed ## complete a trade with a client generated from Op
 	@sh scripts/api-check.sh client
 
 bench: .venv/.installed ## run a benchmark; for example ARGS="ledger --json"
-	@$(BIN)/passby bench $(ARGS)
+	@$(BIN)/passby dev bench $(ARGS)
 
 interop: .venv/.installed ## test against the JavaScript peer (needs Node.js 20 or newer and npm)
 	@npm ci --prefix tests/interop --no-audit --no-fund --silent

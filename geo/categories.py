@@ -84,10 +84,10 @@ def parse_category(text: str) -> str:
     path = SEPARATOR.join("-".join(segment.split()) for segment in segments)
     if not is_category(path):
         raise UsageError(
-            _("{text!r} is no category.", text=text),
+            _("{text!r} is not a valid category.", text=text),
             _(
-                "Write up to {category_depth_max} words or phrases with {separator} between, "
-                "as in fluids/brake-fluid.",
+                "Use up to {category_depth_max} words or phrases separated by {separator},"
+                " such as fluids/brake-fluid.",
                 category_depth_max=CATEGORY_DEPTH_MAX,
                 separator=SEPARATOR,
             ),

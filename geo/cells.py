@@ -84,18 +84,18 @@ def cell_at(latitude: float, longitude: float, resolution: int = PUBLISHED_RESOL
     """
     if not (math.isfinite(latitude) and -90 <= latitude <= 90):
         raise UsageError(
-            _("{latitude} is no latitude.", latitude=latitude),
-            "Write latitude first, between -90 and 90 degrees, as in 52.375,4.884.",
+            _("{latitude} is not a valid latitude.", latitude=latitude),
+            "Give the latitude first, between -90 and 90 degrees, as in 52.375,4.884.",
         )
     if not (math.isfinite(longitude) and -180 <= longitude <= 180):
         raise UsageError(
-            _("{longitude} is no longitude.", longitude=longitude),
-            "Write longitude second, between -180 and 180 degrees, as in 52.375,4.884.",
+            _("{longitude} is not a valid longitude.", longitude=longitude),
+            "Give the longitude second, between -180 and 180 degrees, as in 52.375,4.884.",
         )
     if not 0 <= resolution <= CELL_RESOLUTION_MAX:
         raise UsageError(
-            _("{resolution} is no cell resolution.", resolution=resolution),
-            "Choose 0 (widest) to 15 (a square metre).",
+            _("{resolution} is not a valid cell resolution.", resolution=resolution),
+            "Choose a resolution from 0 (coarsest) to 15 (about one square metre).",
         )
     return int(h3.latlng_to_cell(latitude, longitude, resolution))
 
@@ -116,8 +116,8 @@ def parse_place(text: str, resolution: int = PUBLISHED_RESOLUTION) -> int:
         latitude, longitude = (float(part) for part in parts)
     except ValueError:
         raise UsageError(
-            _("{text!r} is no place.", text=text),
-            "Write latitude and longitude in degrees, as in 52.375,4.884, or an H3 cell.",
+            _("{text!r} is not a valid location.", text=text),
+            "Enter a latitude and longitude, such as 52.375,4.884, or an H3 cell ID.",
         ) from None
     return cell_at(latitude, longitude, resolution)
 
@@ -132,8 +132,8 @@ def parse_cell(text: str) -> int:
     value = int(hex_match[1], 16) if hex_match else -1
     if not is_cell(value):
         raise UsageError(
-            _("{text!r} is no H3 cell.", text=text),
-            "A cell is 15 hexadecimal digits, as in 881969516bfffff.",
+            _("{text!r} is not a valid H3 cell.", text=text),
+            "An H3 cell ID has 15 hexadecimal digits, such as 881969516bfffff.",
         )
     return value
 

@@ -141,13 +141,13 @@ def _describe_part(part: ScorePart, features: Features) -> tuple[int, str]:
         case ScorePart.EXPIRY:
             left_s = features.left_s
             if left_s is None:
-                return 0, _("does not spoil")
-            return left_s, _("best before {span} from now", span=_format_duration(left_s))
+                return 0, _("no expiry date")
+            return left_s, _("expires in {span}", span=_format_duration(left_s))
         case ScorePart.TRUST:
             trust = features.trust
             if trust == 0:
                 return 0, _("nobody you trust has traded with them")
-            return trust, _("trusted {percent} %", percent=trust * 100 // TRUST_SCALE)
+            return trust, _("trust score {percent}%", percent=trust * 100 // TRUST_SCALE)
         case ScorePart.FRESHNESS:
             return features.age_s, _("listed {span} ago", span=_format_duration(features.age_s))
         case _:
@@ -158,14 +158,17 @@ def _describe_surplus(features: Features) -> str:
     if features.total_minor == 0:
         return _("free of charge")
     if features.limit_minor >= ANY_PRICE_MINOR:
-        return _("no limit was named")
+        return _("no maximum price")
     percent = 100 * (features.limit_minor - features.total_minor) // features.limit_minor
-    return _("{percent} % below the limit" if percent else "just within the limit", percent=percent)
+    return _(
+        "{percent}% below the maximum price" if percent else "just within the maximum price",
+        percent=percent,
+    )
 
 
 def _describe_distance(distance_m: int) -> str:
     if distance_m == 0:
-        return _("in the same cell")
+        return _("in the same area")
     if formats := current_formats():
         return _("{distance} away", distance=formats.distance(distance_m))
     if distance_m < 1000:

@@ -580,7 +580,8 @@ class ChainAudit:
         elif is_known_bad:
             # Any peer can forward such an entry inside a run, so it is not damage to this disk.
             text = _(
-                "the signature of entry {seq} arrived invalid and awaits a new copy", seq=last.seq
+                "entry {seq} arrived with an invalid signature and must be fetched again",
+                seq=last.seq,
             )
             self._add_finding(Severity.INCOMPLETE, text, last.seq)
         else:

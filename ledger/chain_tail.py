@@ -104,7 +104,9 @@ def describe_partial(reader: SqliteReader, author: bytes) -> Iterator[str]:
     if partial.skipped_to:
         yield _(
             "partly stored: entries 2 to {seq} were skipped because of the storage quota."
-            " `passby follow {author}` fetches them, as does the public `passby vouch {author}`",
+            " To fetch them, run `passby neighbour follow {author}`, or"
+            " `passby neighbour vouch {author}` to"
+            " vouch publicly as well",
             seq=partial.skipped_to,
             author=author.hex()[:12],
         )

@@ -136,21 +136,21 @@ def compose_batch(
             check_shape(body)
         except RemoteError as error:
             raise UsageError(
-                _("This cannot be said in one entry: {detail}.", detail=error.detail)
+                _("Could not create a valid ledger entry: {detail}.", detail=error.detail)
             ) from None
         record = Record(sign(key, body), payload_salt, draft.payload)
         match ingest(overlay, record.entry):
             case Append() as verdict:
                 append_signed(overlay, record, verdict, batch)
             case Breach(rule=rule):
-                raise RefusedError(_("The stock rule forbids it: {rule}.", rule=rule))
+                raise RefusedError(_("This would break a stock rule: {rule}.", rule=rule))
             case Frozen():
                 raise RefusedError(
                     _(
-                        "Nothing that is said here counts any more: this device was blocked, or a "
-                        "copy of it has spoken, too."
+                        "This device can no longer add entries. It was removed, or a copy"
+                        " of it wrote conflicting entries."
                     ),
-                    "Go on with another device: `passby device list` shows them.",
+                    "Use another of your devices. See `passby device list`.",
                 )
             case Duplicate() | Fork() | Missing() as verdict:
                 raise AssertionError(f"an own entry at the head cannot be {verdict}")
@@ -171,11 +171,11 @@ def _stock(move: Move | None, view: View, author: bytes, seq: int) -> tuple[int,
             if amount > lot.remaining:
                 raise RefusedError(
                     _(
-                        "Only {remaining} of it is left, not {amount}.",
+                        "Not enough left: {remaining} available, {amount} requested.",
                         remaining=lot.remaining,
                         amount=amount,
                     ),
-                    "Ask for less, or look for another offer with `passby book`.",
+                    "Request a smaller amount, or find another offer with `passby search`.",
                 )
             available, new_reserved = lot.remaining - amount, lot.reserved + amount
             return (lot_seq, lot.last_seq, 0, amount, available, new_reserved)
@@ -193,15 +193,15 @@ def _stock(move: Move | None, view: View, author: bytes, seq: int) -> tuple[int,
         case Change(lot_seq, remaining):
             lot = _lot(view, author, lot_seq)
             if remaining == lot.remaining:
-                raise RefusedError("There is as much of it already.")
+                raise RefusedError("The listing already has that quantity.")
             amount = abs(remaining - lot.remaining)
             return (lot_seq, lot.last_seq, 0, amount, remaining, lot.reserved)
         case Close(lot_seq):
             lot = _lot(view, author, lot_seq)
             if lot.reserved:
                 raise RefusedError(
-                    _("{reserved} of it is set aside.", reserved=lot.reserved),
-                    "End that trade first: `passby trade list` shows it.",
+                    _("Some of it is reserved ({reserved}).", reserved=lot.reserved),
+                    "Finish or cancel that trade first. See `passby trade list`.",
                 )
             return (lot_seq, lot.last_seq, 0, lot.remaining, 0, 0)
         case _:
@@ -211,7 +211,7 @@ def _stock(move: Move | None, view: View, author: bytes, seq: int) -> tuple[int,
 def _lot(view: View, author: bytes, lot_seq: int) -> LotStock:
     lot = view.lot_at(author, lot_seq)
     if lot is None:
-        raise RefusedError("That is no offer or request of this device.")
+        raise RefusedError("That is not a listing from this device.")
     if lot.closed:
-        raise RefusedError("This has ended.", "Offer what is left anew.")
+        raise RefusedError("This listing has ended.", "Create a new offer for what is left.")
     return lot

@@ -323,7 +323,8 @@ def _perfect_root(rows: HashReader, level: int, index: int) -> bytes:
     )
     if len(row) != 1 << levels_above:
         raise DamagedError(
-            "Hashes of a chain's tree are missing.", "Run passby audit to see what is damaged."
+            "Hashes are missing from a chain's Merkle tree.",
+            "Run `passby audit` to see what is damaged.",
         )
     return perfect_row(row, levels_above)[0]
 

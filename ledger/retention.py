@@ -97,8 +97,8 @@ def to_drop(reader: SqliteReader, author: bytes, blocks: Iterable[int]) -> Itera
 
 def _checkpoint_mismatch() -> DamagedError:
     return DamagedError(
-        "A chain is not what its checkpoint says; nothing of it was pruned.",
-        "Run passby audit to see what is damaged.",
+        "A chain does not match its checkpoint, so it was not pruned.",
+        "Run `passby audit` to see what is damaged.",
     )
 
 

@@ -207,7 +207,7 @@ def _awaited_tails(reader: SqliteReader, numbers: tuple[int, int]) -> Iterator[F
     ):
         if isinstance(head_seq, int) and 0 <= head_seq < last_seq:
             text = _(
-                "the newest entries, up to {seq}, were quarantined and are not back yet",
+                "the newest entries, up to {seq}, were quarantined and have not been restored yet",
                 seq=last_seq,
             )
             yield Finding(Severity.INCOMPLETE, text, author, (head_seq + 1,))

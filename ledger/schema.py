@@ -42,7 +42,10 @@ def reading_options(path: Path) -> str:
     if wal_file.exists() and wal_file.stat().st_size:
         raise LocalError(
             _("The newest entries of {path} cannot be read on a read-only disk.", path=path),
-            _("Copy {folder} to another disk, and name it with --home.", folder=path.parent),
+            _(
+                "Copy {folder} to a writable disk and pass the new path to --home.",
+                folder=path.parent,
+            ),
             Exit.IO,
         )
     return "mode=ro&immutable=1"
@@ -422,15 +425,16 @@ def open_reader(path: Path) -> Connection:
             if version == 0:
                 raise ConfigError(
                     _(
-                        "The ledger {path} was never finished, or its log is lost or damaged.",
+                        "The ledger {path} was never fully created, or its write-ahead log"
+                        " is missing or damaged.",
                         path=path,
                     ),
-                    "Start the node: neighbours give back what is missing.",
+                    "Start the node to fetch the missing entries from your peers.",
                 )
             if version < READABLE_FROM:
                 raise ConfigError(
-                    _("The ledger {path} is of an older passby.", path=path),
-                    "Start the node once to renew it.",
+                    _("The ledger {path} is from an older version of passby.", path=path),
+                    "Start the node once to upgrade it.",
                 )
         except BaseException:
             connection.close()
@@ -463,8 +467,8 @@ def open_disposable(path: Path) -> Connection:
 def later_version(path: Path) -> ConfigError:
     """Return the error to raise for a database written by a later version of passby."""
     return ConfigError(
-        _("{path} was written by a later passby.", path=path),
-        "Install that version again; nothing was changed.",
+        _("{path} was written by a newer version of passby.", path=path),
+        "Reinstall the newer version. Nothing was changed.",
     )
 
 
@@ -532,18 +536,18 @@ def _check_version(connection: Connection, path: Path) -> None:
     if tables and not is_ledger:
         raise ConfigError(
             _("{path} is a database, but not a passby ledger.", path=path),
-            "Choose another home folder.",
+            "Choose a different data directory.",
         )
     if version > VERSION:
         raise ConfigError(
             _(
-                "The ledger {path} was written by a later passby "
-                "(schema {version}, this one knows {known}).",
+                "The ledger {path} was written by a newer version of passby (schema"
+                " {version}; this version supports {known}).",
                 path=path,
                 version=version,
                 known=VERSION,
             ),
-            "Install that version again; nothing was changed.",
+            "Reinstall the newer version. Nothing was changed.",
         )
 
 
@@ -599,28 +603,28 @@ def _translate_error(path: Path, error: sqlite3.DatabaseError) -> LocalError:
         case sqlite3.SQLITE_FULL:
             return LocalError(
                 _(
-                    "No space is left for the ledger {path}; nothing of the last step was written.",
+                    "No disk space is left for the ledger {path}. The last change was not saved.",
                     path=path,
                 ),
-                "Free some disk space and try again; what was saved before is safe.",
+                "Free up disk space and try again. Data that was already saved is safe.",
                 Exit.IO,
             )
         case sqlite3.SQLITE_BUSY | sqlite3.SQLITE_LOCKED:
             return LocalError(
-                _("Another process is writing the ledger {path}.", path=path),
-                "Stop the other passby that uses this home folder.",
+                _("Another process is writing to the ledger {path}.", path=path),
+                "Stop the other passby process that is using this data directory.",
                 Exit.IO,
             )
         case sqlite3.SQLITE_CANTOPEN | sqlite3.SQLITE_PERM | sqlite3.SQLITE_READONLY:
             return LocalError(
-                _("The ledger {path} cannot be opened for this: {error}.", path=path, error=error),
-                "Look at whose the file and its folder are, and at their modes.",
+                _("Could not access the ledger {path}: {error}.", path=path, error=error),
+                "Check the owner and permissions of the file and its directory.",
                 Exit.IO,
             )
         case sqlite3.SQLITE_IOERR:
             return LocalError(
-                _("The disk failed under the ledger {path}: {error}.", path=path, error=error),
-                "Copy the home folder to another disk before anything else.",
+                _("Disk error while accessing the ledger {path}: {error}.", path=path, error=error),
+                "Copy the data directory to another disk before you do anything else.",
                 Exit.IO,
             )
         case _:
@@ -639,8 +643,8 @@ def damaged(path: Path, what: str) -> LedgerDamagedError:
     """Return the error to raise for a corrupt database, with `what` describing the damage."""
     return LedgerDamagedError(
         f"The ledger {path} is damaged: {what}.",
-        "`passby doctor --mend` keeps the damaged file, takes over what can be read, and lets"
-        " the neighbours give back the rest.",
+        "Run `passby doctor --mend`. It keeps the damaged file, recovers what is readable"
+        " and fetches the rest from your peers.",
         path=path,
     )
 

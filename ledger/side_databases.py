@@ -79,8 +79,8 @@ def open_private_reader(path: Path, version: int) -> Connection:
                 raise later_version(path)
             if stored_version < version:
                 raise ConfigError(
-                    _("{path} is of an older passby.", path=path),
-                    "Start the node once to renew it.",
+                    _("{path} is from an older version of passby.", path=path),
+                    "Start the node once to upgrade it.",
                 )
         except BaseException:
             connection.close()
@@ -117,7 +117,7 @@ def put_into_one_file(path: Path) -> None:
     if mode != "delete":
         raise LocalError(
             _("Another process is reading {path}.", path=path),
-            "Wait until it is done, and try again.",
+            "Wait for it to finish, then try again.",
             Exit.IO,
         )
 

@@ -193,9 +193,9 @@ def prefix_bytes(prefix: str) -> tuple[bytes, bytes]:
     digits = prefix.lower()
     if not PREFIX_MIN <= len(digits) <= 2 * HASH_BYTES or set(digits) - set("0123456789abcdef"):
         raise UsageError(
-            _("{prefix!r} is no id.", prefix=prefix),
+            _("{prefix!r} is not a valid ID.", prefix=prefix),
             _(
-                "Give {prefix_min} to {hash_bytes} hex digits of one.",
+                "Enter {prefix_min} to {hash_bytes} hex digits from the start of the ID.",
                 prefix_min=PREFIX_MIN,
                 hash_bytes=2 * HASH_BYTES,
             ),

@@ -150,9 +150,10 @@ def parse_policy(data: bytes) -> Policy:
     """Parse a witness policy file. Raises ConfigError if it is invalid."""
     if len(data) > POLICY_MAX or not _ALLOWED_BYTES.issuperset(data):
         raise ConfigError(
-            "The policy is no text file of a policy's size.",
+            "The witness policy is too large or is not a text file.",
             _(
-                "It holds at most {policy_max} bytes, and no control characters but tabs.",
+                "The file can be at most {policy_max} bytes long and must not contain"
+                " control characters other than tabs.",
                 policy_max=POLICY_MAX,
             ),
         )
@@ -205,7 +206,8 @@ class _PolicyParser:
     def end(self) -> Policy:
         if self._quorum is None:
             raise ConfigError(
-                "The policy has no quorum line.", "End it with quorum NAME, or with quorum none."
+                "The witness policy has no `quorum` line.",
+                "Add `quorum NAME` or `quorum none` as the last line.",
             )
         return Policy(self._witnesses, self._groups, self._quorum)
 
@@ -266,7 +268,7 @@ _DEFINE_FIRST_HINT: Final = "Define witnesses and groups before the lines that n
 
 def _line_error(line_number: int, problem: str, hint: str) -> ConfigError:
     return ConfigError(
-        _("Line {number} of the policy: {what}.", number=line_number, what=problem), hint
+        _("Witness policy, line {number}: {what}.", number=line_number, what=problem), hint
     )
 
 

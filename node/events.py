@@ -56,7 +56,8 @@ class Events:
         }
         if len(self._listeners) >= EVENT_READERS_MAX:
             raise RefusedError(
-                "Too many programs follow the events already.", "Stop one of them, and try again."
+                "Too many clients are already subscribed to events.",
+                "Stop one of them, and try again.",
             )
         send, receive = trio.open_memory_channel[Event](EVENTS_WAITING_MAX)
         self._listeners.add(send)

@@ -196,7 +196,7 @@ class Manifest(NamedTuple):
             this feature is disabled too.
         services: loads its `NodeFeature` classes, which hold its state and API routes.
         commands: its top-level CLI commands.
-        thing_subcommands: loads the commands that it adds to `passby thing`.
+        thing_subcommands: loads the commands that it adds to `passby item`.
         trade_subcommands: loads the commands that it adds to `passby trade`.
         command_hooks: loads its additions to other commands.
         phrases: a file in the package that maps sentences to command lines, in the format of

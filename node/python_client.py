@@ -203,7 +203,7 @@ class Client:
         return report
 
     def save_proof(self, subject_id: str, path: str | os.PathLike[str]) -> None:
-        """Write a proof of a trade, offer or entry to a new file, like `passby proof`."""
+        """Write a proof of a trade, offer or entry to a new file, like `passby ledger proof`."""
         self._run_command("proof", _checked(subject_id), "--out", str(Path(path).absolute()))
 
     def _run_command(self, *args: str) -> Any:

@@ -87,17 +87,17 @@ def stretch(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
     unknown = [word for word in words if word not in _WORD_SET]
     if unknown:
         raise UsageError(
-            _("“{unknown}” is not a code word.", unknown=unknown[0][:20]),
-            "Ask for the four words again.",
+            _("“{unknown}” is not a valid word in a pickup code.", unknown=unknown[0][:20]),
+            "Ask for the four-word code again.",
         )
     if len(words) != CODE_WORDS:
         raise UsageError(
             _(
-                "A code has {code_words} words, not {number}.",
+                "A pickup code has {code_words} words, but you entered {number}.",
                 code_words=CODE_WORDS,
                 number=len(words),
             ),
-            "Ask for the four words again.",
+            "Ask for the four-word code again.",
         )
     salt = hashlib.sha256(propose + giver + holder).digest()[: pwhash.argon2id.SALTBYTES]
     return pwhash.argon2id.kdf(

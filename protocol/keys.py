@@ -102,7 +102,7 @@ def root_from_words(words: str) -> SigningKey:
     phrase = " ".join(words.split()).lower()
     if not _MNEMONIC.check(phrase):
         raise UsageError(
-            "These backup words do not fit together.",
+            "This recovery phrase is invalid.",
             "Check the spelling and the order of all 24 words.",
         )
     return SigningKey(hashlib.sha256(b"passby root\x00" + _MNEMONIC.to_entropy(phrase)).digest())

@@ -242,14 +242,14 @@ def cancel_names(trade: Trade) -> tuple[bytes, ...]:
 
 
 _WORDS: Final[dict[EntryType, str]] = {
-    EntryType.RESERVE: "say yes or no",
+    EntryType.RESERVE: "accept or decline",
     EntryType.CONFIRM: "confirm",
-    EntryType.COMMIT: "promise it",
+    EntryType.COMMIT: "commit to the trade",
     EntryType.HANDOVER: "hand over",
-    EntryType.RECEIPT: "say what came",
+    EntryType.RECEIPT: "confirm what was received",
     EntryType.CANCEL: "cancel",
-    EntryType.RELEASE: "free what is set aside",
-    EntryType.ADJUST: "put the returned goods back",
+    EntryType.RELEASE: "release the reservation",
+    EntryType.ADJUST: "relist the returned items",
 }
 _FORWARD_TYPES: Final = (
     EntryType.RESERVE,
@@ -262,11 +262,11 @@ _FORWARD_TYPES: Final = (
 
 
 _ENDS: Final[dict[TradeState, str]] = {
-    TradeState.DECLINED: "the answer was no",
-    TradeState.LAPSED: "no answer came in time",
-    TradeState.WITHDRAWN: "it was taken back",
-    TradeState.CANCELLED: "it was called off",
-    TradeState.RETURNED: "the goods were given back",
+    TradeState.DECLINED: "the request was declined",
+    TradeState.LAPSED: "there was no reply in time",
+    TradeState.WITHDRAWN: "the request was withdrawn",
+    TradeState.CANCELLED: "it was cancelled",
+    TradeState.RETURNED: "the items were returned",
     TradeState.NO_SHOW: "nobody came",
 }
 _MOVED_STATES: Final = frozenset({TradeState.IN_CUSTODY, TradeState.DELIVERED})
@@ -290,7 +290,7 @@ def why_not(
     if any(step.party == party and step.type == step_type for step in steps):
         return ""
     if party not in trade.parties():
-        return _("You are no party to this trade.")
+        return _("You are not involved in this trade.")
     awaited = [step for step in steps if step.type in _FORWARD_TYPES and not step.back]
     if not awaited:
         own_actions = {_WORDS[step.type] for step in steps if step.party == party and not step.back}
@@ -302,7 +302,9 @@ def why_not(
             else ended_text
         )
     if step_type in (EntryType.CANCEL, EntryType.RELEASE) and trade.state in _MOVED_STATES:
-        return _("Goods of this trade have changed hands: nobody can call it off any more.")
+        return _(
+            "The items have already been handed over, so this trade can no longer be cancelled."
+        )
     next_step = min(
         awaited, key=lambda step: (_FORWARD_TYPES.index(step.type), step.number, step.party)
     )
@@ -311,15 +313,15 @@ def why_not(
         next_step.type == EntryType.RECEIPT
         and next_step.party == trade.legs[next_step.number - 1].lister
     ):
-        action = _("say that the money has come")
+        action = _("confirm receiving the payment")
     action_with_deadline = f"{action}{_format_deadline(next_step.by_ms, tz)}"
     if next_step.party == party:
-        return _("It is your own turn: {do}.", do=action_with_deadline)
+        return _("It's your turn to {do}.", do=action_with_deadline)
     if awaited_from is not None:
         return awaited_from(next_step)
     if next_step.party == trade.taker:
-        return _("It is the turn of whoever gets it: {do}.", do=action_with_deadline)
-    return _("It is the turn of whoever gives it: {do}.", do=action_with_deadline)
+        return _("Waiting for the buyer to {do}.", do=action_with_deadline)
+    return _("Waiting for the seller to {do}.", do=action_with_deadline)
 
 
 def _format_deadline(by_ms: int | None, tz: tzinfo) -> str:

@@ -76,31 +76,33 @@ def _product(line: str, category: str) -> ThingLine:
         category, colon, line = line.partition(":")
         if not colon:
             raise UsageError(
-                "No category stands before the names.", "Write it like this: tools: ladder | Leiter"
+                "The line must start with a category and a colon.",
+                "Use this format: tools: ladder | Leiter",
             )
         category = parse_category(category.strip())
     columns = line.split("|")
     if len(columns) > len(LANGUAGES):
         raise UsageError(
             f"There are {len(columns)} parts, and {len(LANGUAGES)} languages.",
-            "Put | between English, German, Dutch, French and Spanish, and commas within.",
+            "Separate the languages (English, German, Dutch, French, Spanish) with |, and"
+            " names in the same language with commas.",
         )
     names = tuple(tuple(filter(None, map(str.strip, column.split(",")))) for column in columns)
     name = next((alias for column in names for alias in column), "")
     if not name:
         raise UsageError(
-            "No name stands in it.", "Write it like this: ladder, step ladder | Leiter"
+            "The line contains no name.", "Use this format: ladder, step ladder | Leiter"
         )
     if sum(map(len, names)) > WAYS_OF_A_THING_MAX:
         raise UsageError(
-            f"{name!r} has more than {WAYS_OF_A_THING_MAX} names.", "Leave the rare ones out."
+            f"{name!r} has more than {WAYS_OF_A_THING_MAX} names.", "Remove the less common names."
         )
     if too_long := next(
         (alias for column in names for alias in column if len(alias) > WAY_LENGTH_MAX), ""
     ):
         raise UsageError(
             f"The name {too_long[:20]!r}... is longer than {WAY_LENGTH_MAX} letters.",
-            "Write it shorter.",
+            "Use a shorter name.",
         )
     return ThingLine(f"{category}/{slug(name)}", names)
 

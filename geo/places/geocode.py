@@ -159,7 +159,11 @@ def place_of_code(text: str, country: str) -> Place | None:
         ),
     )
     nearest = row.partition("\t")[0]
-    note = _("{code} is not in the list; {nearest} is the nearest.", code=digits, nearest=nearest)
+    note = _(
+        "Postcode {code} was not found. The closest match is {nearest}.",
+        code=digits,
+        nearest=nearest,
+    )
     return _postcode_place(row, text, country, note)
 
 
@@ -369,12 +373,12 @@ def find_place(text: str, home: Point | None) -> Place:
         places = _find_postcode_anywhere(text)
         if len(places) > 1:
             raise AmbiguousPlaceError(
-                _("In which country is {code}?", code=text),
+                _("Which country is postcode {code} in?", code=text),
                 [
                     PlaceChoice(place, f"{text} {country_name(place.country)}", full_name(place))
                     for place in around.likeliest(places)[:PLACES_FOUND_MAX]
                 ],
-                _("Write the country or the town beside it, as in 10999 Berlin."),
+                _("Add the country or town, as in 10999 Berlin."),
             )
     if towns := _towns_of_region(text, places, around):
         raise AmbiguousPlaceError(
@@ -386,12 +390,12 @@ def find_place(text: str, home: Point | None) -> Place:
         )
     if not places:
         raise NoSuchPlaceError(
-            _("{name} is no place that passby knows.", name=repr(text)),
-            _("Write a larger town near it, a postcode, or degrees, as in 52.375,4.884."),
+            _("Could not find a place called {name}.", name=repr(text)),
+            _("Try a larger town nearby, a postcode, or coordinates such as 52.375,4.884."),
         )
     if (place := around.clear_choice(places)) is not None:
         return place
-    raise AmbiguousPlaceError(_("Which {name}?", name=text), _choices(places, around))
+    raise AmbiguousPlaceError(_("Which {name} do you mean?", name=text), _choices(places, around))
 
 
 def search_places(text: str, home: Point | None, most: int = PLACES_FOUND_MAX) -> list[Place]:
@@ -574,7 +578,7 @@ def _find_by_some_words(text: str, around: _Origin) -> list[Place]:
             rest = " ".join((*words[:start], *words[start + size :]))
             if country := country_called(rest):
                 return around.likeliest(_find_in_tables(name, [table(country)]))
-            note = _("{place} is taken; {rest} is not known.", place=name, rest=rest)
+            note = _("Using {place}. Could not understand “{rest}”.", place=name, rest=rest)
             towns = (
                 town for town in _find_by_name(name, around) if town.people >= _TOWN_POPULATION_MIN
             )

@@ -284,14 +284,14 @@ class LostDeviceApi(ApiComponent):
         try:
             presented = Certificate.parse(bytes.fromhex(certificate))
         except (ValueError, RemoteError):
-            raise UsageError("This is no certificate.") from None
+            raise UsageError("This is not a valid certificate.") from None
         own_certificate = Certificate.parse(node.identity.certificate)
         age_ms = abs(node.clock() - presented.at_ms)
         if (presented.root, presented.device) != (
             own_certificate.root,
             own_certificate.device,
         ) or age_ms > WORDS_FRESH_S * 1000:
-            raise UsageError("This is no new certificate of this device.")
+            raise UsageError("This certificate is too old or belongs to another device.")
         await self._reading_only.end()
         head = node.chains.heads[node.chains.author]
         return {
@@ -336,8 +336,8 @@ class LostDeviceApi(ApiComponent):
         node, key = self._node, self._other(device)
         if key not in node.chains.sealed:
             raise RefusedError(
-                "This device may still sell what it has on offer.",
-                _("If it is lost: `passby device take-over {key}`", key=key.hex()[:12]),
+                "That device hasn't been removed, so it could still sell its offers.",
+                _("If it is lost, run `passby device take-over {key}`", key=key.hex()[:12]),
             )
         trades, orphaned_lots = node.agreed_anew.unfinished_trades(key), self._left(key)
         reserved = node.agreed_anew.promised(trades, key)
@@ -399,16 +399,18 @@ class LostDeviceApi(ApiComponent):
         if len(matches) != 1:
             raise RefusedError(
                 _(
-                    "{number} other devices of yours begin with {text}.",
+                    "{number} other devices have an ID that starts with {text}.",
                     number=len(matches) or _("No"),
                     text=text[:12],
                 ),
-                "`passby device list` shows them.",
+                "Run `passby device list` to see your devices.",
             )
         return matches[0]
 
 
 def _not_renewable_reason(trade: Trade) -> str:
     if trade.state is TradeState.PROPOSED:
-        return _("It was not answered yet: they can ask again for the offer as it stands now.")
-    return _("It has several lots, or its lot is over.")
+        return _(
+            "The trade hadn't been accepted yet. The buyer can request the current offer again."
+        )
+    return _("The trade covers several listings, or its listing has ended.")

@@ -171,8 +171,8 @@ class Client:
         response = _decode_json(data)
         if response is None:
             raise BrokenOffError(
-                "The daemon's answer is no JSON.",
-                "The daemon and this command may be of different versions: restart the daemon.",
+                "The node's response is not valid JSON.",
+                "The node may be running a different version than this command. Restart the node.",
             )
         return response
 
@@ -209,9 +209,10 @@ class Client:
                 self._unanswered.forget(fingerprint)
                 return data
         raise BrokenOffError(
-            "The node stopped before it could answer.",
+            "The node stopped before it could respond.",
             _(
-                "It may have done this all the same. Start it, and look first: {start}",
+                "The command may still have succeeded. Start the node and check before you"
+                " retry: {start}",
                 start=self._how_to_start,
             ),
         )
@@ -284,16 +285,16 @@ class Client:
                 yield from _read_response(response)
             except TimeoutError:
                 raise NoAnswerError(
-                    _("The daemon did not answer within {within_s:.0f} s.", within_s=within_s),
+                    _("The node did not respond within {within_s:.0f} s.", within_s=within_s),
                     _(
-                        "See its log, {log_path}, or stop it and start it again.",
+                        "Check the log at {log_path}, or restart the node.",
                         log_path=self._home.log_path,
                     ),
                 ) from None
             except (EOFError, OSError, ValueError):
                 raise BrokenOffError(
-                    "The daemon's answer broke off in the middle.",
-                    _("Its log may say why: {log_path}", log_path=self._home.log_path),
+                    "The node's response was cut off.",
+                    _("Check the log for the cause: {log_path}", log_path=self._home.log_path),
                 ) from None
 
     def _connect(self, within_s: float | None) -> socket.socket:
@@ -305,19 +306,22 @@ class Client:
         except (FileNotFoundError, ConnectionRefusedError):
             sock.close()
             raise NotRunningError(
-                _("The node of {path} is not running.", path=self._home.path),
+                _("The node in {path} is not running.", path=self._home.path),
                 _("Start it: {how_to_start}", how_to_start=self._how_to_start),
             ) from None
         except PermissionError:
             sock.close()
             raise ConfigError(
-                _("You may not open {socket_path}.", socket_path=self._home.socket_path),
+                _(
+                    "You don't have permission to open {socket_path}.",
+                    socket_path=self._home.socket_path,
+                ),
                 "Run passby as the user who started the node.",
             ) from None
         except OSError as error:
             sock.close()
             raise LocalError(
-                _("The daemon cannot be reached: {why}.", why=error.strerror or error),
+                _("Could not connect to the node: {why}.", why=error.strerror or error),
                 "It may be overloaded; try again in a moment.",
             ) from None
         return sock
@@ -412,8 +416,11 @@ def refusal(status: int, answer: Any) -> LocalError:
             return LocalError(message, str(error.get("hint") or ""), exit_code)
         case _:
             return LocalError(
-                _("The daemon refused without a reason (HTTP {status}).", status=status),
-                "The daemon and this command may be of different versions: restart the daemon.",
+                _(
+                    "The node rejected the request without giving a reason (HTTP {status}).",
+                    status=status,
+                ),
+                "The node may be running a different version than this command. Restart the node.",
             )
 
 

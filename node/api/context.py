@@ -36,7 +36,7 @@ class RunningNode:
     home: Path
     """Path of the node's data directory."""
     radius_m: int
-    """Default search radius of `passby book`, in metres around the user's location."""
+    """Default search radius of `passby search`, in metres around the user's location."""
     stop: Callable[[], None]
     """Shuts down the daemon."""
     restart: Callable[[], None]

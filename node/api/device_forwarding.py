@@ -125,13 +125,14 @@ async def _have_done(
         about,
         path,
         msgspec.json.encode(body),
-        _("Please do this for me: {task}", task=path.rpartition("/")[2]),
+        _("Task forwarded from your other device: {task}", task=path.rpartition("/")[2]),
         OWN_DEVICE_ANSWERS_S if node.messenger.is_here(device) else OWN_DEVICE_CALLED_S,
     )
     if result is None:
         raise LocalError(
             _(
-                "Your other device, {name}, has to do this, and does it once it is awake.",
+                "This has to be done by your other device, {name}. It will happen once that"
+                " device is online.",
                 name=node.names.of(device) or device.hex()[:8],
             ),
             exit_code=Exit.DONE,

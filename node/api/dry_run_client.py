@@ -20,7 +20,7 @@ class PlannedRequestError(Exception):
 
 
 class DryRunClient(Client):
-    """A client for `passby read`, which reports what a command would send."""
+    """A client for `passby dev read`, which reports what a command would send."""
 
     def call(self, method: str, path: str, **arguments: Any) -> Any:
         """Send a query, or raise `PlannedRequestError` for any other request."""

@@ -327,7 +327,7 @@ def question(found: Sequence[Candidate], typed: str) -> str:
 def known(found: Sequence[Candidate]) -> str:
     """Return a sentence that lists the candidates, as a hint after a name matched nothing."""
     return _(
-        "There is {list}.",
+        "You can choose from {list}.",
         list=_join_phrases([_describe(candidate) for candidate in found], _("and")),
     )
 

@@ -120,7 +120,7 @@ class LocalApi:
         self, method: str, path: str, query: str, body: bytes, key: str = ""
     ) -> bytes:
         if not path.isascii():
-            raise LocalError(_("There is no such page here."), exit_code=Exit.USAGE)
+            raise LocalError(_("Page not found."), exit_code=Exit.USAGE)
         status, response = await answer_of(
             self._app, method, path, query, body, current_language(), key
         )

@@ -94,7 +94,7 @@ class LedgerApi(RunningApiComponent):
         try:
             parsed = parse_statement(bytes.fromhex(statement))
         except (ValueError, RemoteError) as error:
-            raise UsageError(_("This is no root statement: {error}.", error=error)) from None
+            raise UsageError(_("Invalid root statement: {error}.", error=error)) from None
         if isinstance(parsed, Revocation) and parsed.device == self._node.chains.author:
             await self._node.replication.heals.publish(parsed)
             return {"entry": None, "seq": None}
@@ -132,17 +132,18 @@ class LedgerApi(RunningApiComponent):
         record = find_entry(node.chains, id)
         body = record.entry.body
         if body.payload_hash is None:
-            raise RefusedError("This entry says nothing that could be erased.")
+            raise RefusedError("This entry has no content to erase.")
         if body.type == EntryType.GENESIS and body.author == node.chains.author:
             raise RefusedError(
-                "This is what shows whose this device is.",
-                "Without it you could never seal the device, should you lose it.",
+                "This entry can't be erased because it proves who owns this device.",
+                "You need it to remove the device if you ever lose it.",
             )
         trade = record.entry.id if body.type == EntryType.PROPOSE else next(iter(body.refs), None)
         if any(trade == open_trade.id for open_trade in node.desk.open_trades()):
             raise RefusedError(
-                "This belongs to a trade of yours that is not over.",
-                "Finish or cancel the trade first: its terms are what both sides agreed to.",
+                "This entry belongs to one of your open trades.",
+                "Finish or cancel the trade first. The entry records the terms that both"
+                " sides agreed to.",
             )
         payload = said_in(record)
         await node.chains.erase(record.entry.id)
@@ -200,8 +201,8 @@ def find_entry(chains: Chains, text: str) -> Record:
     record = chains.reader.find(text.strip().lower())
     if record is None:
         raise RefusedError(
-            _("No entry with the id {text} is known here.", text=text[:20]),
-            "`passby book` lists what is on offer, `passby trade list` your trades.",
+            _("No entry found with the ID {text}.", text=text[:20]),
+            "Run `passby search` to see offers, or `passby trade list` to see your trades.",
         )
     return record
 
@@ -225,7 +226,7 @@ class RecountApi(ApiComponent):
         node = self._node
         offer = find_lot(node, id).entry
         if offer.body.type != EntryType.OFFER:
-            raise UsageError(_("Only of an offer something can be left."))
+            raise UsageError(_("Only offers have stock that can be counted."))
         result = await self._recount(offer)
         stock = node.chains.reader.lot(offer.id)
         return {

@@ -198,7 +198,9 @@ class LotsApi(ApiComponent):
             is_dry: only validate the listings, without publishing them.
         """
         if len(lots) > API_LOTS_MAX:
-            raise UsageError(_("At most {api_lots_max} lots at once.", api_lots_max=API_LOTS_MAX))
+            raise UsageError(
+                _("At most {api_lots_max} listings are allowed at once.", api_lots_max=API_LOTS_MAX)
+            )
         self.check_count(len(lots))
         now_ms = self._node.clock()
         pending: list[tuple[Draft, PublishResult, ListingPrice | None]] = []
@@ -243,11 +245,11 @@ class LotsApi(ApiComponent):
         if limit and more > 0 and open_count + more > limit:
             raise RefusedError(
                 _(
-                    "You may have {most} things up at a time, and have {own}.",
+                    "You can have at most {most} active listings, and you already have {own}.",
                     most=limit,
                     own=open_count,
                 ),
-                _("First take down what nobody needs any more."),
+                _("Close some listings that you no longer need."),
             )
 
     def _draft(self, listing: Listing, now_ms: int) -> tuple[Draft, PublishResult]:
@@ -285,7 +287,7 @@ class LotsApi(ApiComponent):
         """
         resolution = _MAP_RESOLUTIONS[0] if res is None else res
         if resolution not in _MAP_RESOLUTIONS:
-            raise UsageError("A map has cells of resolution 8, 7 or 6.")
+            raise UsageError("The map resolution must be 6, 7 or 8.")
         sides = (
             tuple(Side) if side is None else (Side.REQUEST if side == "request" else Side.OFFER,)
         )
@@ -720,11 +722,12 @@ class PicturesApi(RunningApiComponent):
             size: `small` returns a thumbnail.
         """
         if not _PICTURE_ID.fullmatch(id):
-            raise UsageError("This names no photo.")
+            raise UsageError("Invalid photo ID.")
         picture_size = PictureSize.SMALL if size == "small" else PictureSize.LARGE
         data = await self._running.pictures.get(bytes.fromhex(id)[:HASH_BYTES], picture_size)
         if data is None:
             raise RefusedError(
-                "Nobody who can be reached now has this photo.", "It comes once its lister is here."
+                "This photo isn't available from any peer right now.",
+                "It will be available once the seller is online.",
             )
         return Response(data, media_type="image/jpeg")

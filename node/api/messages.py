@@ -113,14 +113,16 @@ class MessagesApi(ApiComponent):
         """
         cleaned = plain_text(text)
         if not cleaned:
-            raise UsageError("There is nothing to say.", 'passby say TRADE "I am at the gate"')
+            raise UsageError(
+                "The message is empty.", 'passby message send TRADE "I am at the gate"'
+            )
         node = self._node
         parties = parties_of(node.chains, trade_id)
         if not speaks_for(node.chains, node.chains.author, parties):
-            raise RefusedError("You are no party to this trade.")
+            raise RefusedError("You are not involved in this trade.")
         others = parties - node.circle.own or parties - {node.chains.author}
         if not others:
-            raise RefusedError("Nobody else takes part in this trade.")
+            raise RefusedError("Nobody else is involved in this trade.")
         recipients = {
             recipient for party in others for recipient in readers_for(node.chains, party)
         }
@@ -220,7 +222,7 @@ class MessagesApi(ApiComponent):
             ChangedError: the request or bid has changed since the user saw it.
         """
         if not 1 <= body.valid_within_s <= ANSWER_AWAITED_MAX_S:
-            raise UsageError("A price holds for 1 second to 30 days.")
+            raise UsageError("A quote must be valid for between 1 second and 30 days.")
         node = self._node
         about, lot = (find_lot(node, text) for text in (body.about, body.lot))
         amount, to = body.amount, None
@@ -228,7 +230,8 @@ class MessagesApi(ApiComponent):
             bids = [bid for bid in node.quotes.bids() if bid.about == lot.entry.id]
             if not bids:
                 raise RefusedError(
-                    "Nobody has offered another price for this.", "Name the request instead."
+                    "There are no bids on this offer.",
+                    "Specify the request that you want to reply to instead.",
                 )
             if body.to is not None:
                 bidder = node.names.find(body.to, [bid.author for bid in bids])
@@ -301,7 +304,9 @@ class MessagesApi(ApiComponent):
         node = self._node
         bid = next((bid for bid in node.quotes.bids() if bid.id.hex() == id), None)
         if bid is None:
-            raise RefusedError("Nobody has offered you this price.", "`passby quotes` lists them.")
+            raise RefusedError(
+                "That bid was not found.", "Run `passby trade quotes` to see your bids and quotes."
+            )
         body = MessageText(plain_text(text or "") or _("No, thank you."))
         sent = [
             node.messenger.send(recipient, MessageKind.SAY, bid.about, body)
@@ -429,7 +434,8 @@ class ThreadsApi(ApiComponent):
         node, entry = self._node, find_lot(self._node, lot).entry
         if entry.author in node.circle.own or entry.author == node.chains.author:
             raise RefusedError(
-                "This is your own.", "`passby messages` shows who has asked; answer them there."
+                "This is your own listing.",
+                "Run `passby message list` to see and reply to questions about it.",
             )
         return await self._send_text(entry.author, entry.id, text)
 
@@ -468,7 +474,7 @@ class ThreadsApi(ApiComponent):
     async def _send_text(self, other: bytes, about: bytes, text: str) -> ThreadJson:
         cleaned = plain_text(text)
         if not cleaned:
-            raise UsageError("There is nothing to say.", 'passby ask ladder "how wide is it?"')
+            raise UsageError("The message is empty.", 'passby message ask ladder "how wide is it?"')
         node = self._node
         for recipient in readers_for(node.chains, other):
             node.messenger.send(recipient, MessageKind.SAY, about, MessageText(cleaned))
@@ -486,8 +492,8 @@ class ThreadsApi(ApiComponent):
         ]
         if len(matches) != 1:
             raise RefusedError(
-                _("No single thread has an id that begins with {text}.", text=thread_id[:20]),
-                "`passby messages` lists them.",
+                _("The ID {text} does not match exactly one conversation.", text=thread_id[:20]),
+                "Run `passby message list` to see your conversations.",
             )
         return matches[0]
 

@@ -77,7 +77,7 @@ class NotificationsApi(RunningApiComponent):
     @route("POST /v1/notify/test")
     async def test(self) -> ChannelResults:
         """Send a test notification through every channel, and return any error per channel."""
-        text = _("This is how passby tells you what is new.")
+        text = _("This is a test notification from passby.")
         notice = Notice(notice_id("test"), "message", text, self._node.clock())
         outcome = await self._running.teller.tell([notice])
         return {"told": [{"way": channel, "fault": error} for channel, error in outcome.items()]}

@@ -13,7 +13,7 @@ from passby.protocol.i18n import gettext as _
 _LISTED_MAX: Final = 200
 """Maximum number of partial chains in one response. Strangers can create thousands."""
 _NOTES_MAX: Final = 3
-"""Maximum number of partial chains described in `passby status` and `passby peers`."""
+"""Maximum number of partial chains described in `passby status` and `passby neighbour list`."""
 _KEY_DIGITS: Final = 12
 """Hex digits of an author's key in a hint. A name could be ambiguous, or need quoting."""
 
@@ -77,10 +77,10 @@ def _state_text(chain: PartialChainJson) -> str:
 
 def _remedy_text(chain: PartialChainJson) -> str:
     if chain["remedy"] == "connect":
-        return _("The rest is fetched once a node that has it is connected.")
+        return _("The rest will be fetched when a node that has it connects.")
     return _(
-        "To fetch all: `passby follow {author}`. Or, to endorse them publicly as well:"
-        " `passby vouch {author}`",
+        "To fetch all: `passby neighbour follow {author}`. Or, to endorse them publicly as well:"
+        " `passby neighbour vouch {author}`",
         author=chain["author"][:_KEY_DIGITS],
     )
 

@@ -37,7 +37,7 @@ REACH_ALL_S: Final = 8
 
 
 _NAMES_SHOWN_MAX = 3
-"""Maximum number of unreachable people named in the summary. `passby peers` lists them all."""
+"""Maximum number of unreachable people named in the summary. `neighbour list` lists them all."""
 _AWAY_MS = 24 * 3600 * 1000
 """Time for which a person must be unreachable to be reported while other peers are connected.
 
@@ -79,8 +79,9 @@ def missed_words(node: Participant) -> str:
     if not people:
         return ""
     return _(
-        "Away: {people}. Perhaps their computers are off: your node goes on looking. Who has moved"
-        " comes back by a new invite, from either side: `passby invite`",
+        "Offline: {people}. Their computers may be off, and your node will keep trying. If"
+        " someone's address has changed, either of you can send a new invite: `passby"
+        " invite`",
         people=", ".join(people[:_NAMES_SHOWN_MAX]),
     )
 
@@ -167,12 +168,15 @@ class PeersApi(ApiComponent):
         ]
         if len(matches) > 1:
             raise RefusedError(
-                _("{number} banned peers have an id that begins so.", number=len(matches)),
-                "Give more of it.",
+                _("{number} banned peers match that ID prefix.", number=len(matches)),
+                "Enter more characters of the ID.",
             )
         target = matches[0] if matches else query
         if not gate.lift(target):
-            raise RefusedError("Nobody of that name is banned.", "`passby peers` shows who is.")
+            raise RefusedError(
+                "No banned peer or subnet matches that.",
+                "Run `passby neighbour list` to see who is banned.",
+            )
         return {"whom": target}
 
     async def reach(self) -> tuple[bool, str, str]:
@@ -184,7 +188,7 @@ class PeersApi(ApiComponent):
         with trio.move_on_after(REACH_ALL_S):
             await self._node.reachability.ask()
         result = self._node.reachability.found
-        ok, detail = True, _("nobody has looked yet")
+        ok, detail = True, _("not tested yet")
         if result is not None:
             ok, detail = _describe_reachability(
                 result,
@@ -200,7 +204,7 @@ class PeersApi(ApiComponent):
                 detail = f"{detail}; {router_text}"
             ok = ok and not keeps_out(ports)
         if not ok and relay_addresses:
-            ok, detail = True, _("{detail}; neighbours reach it through a relay", detail=detail)
+            ok, detail = True, _("{detail}; peers can reach it through a relay", detail=detail)
         return ok, detail, what_helps(self._node, result.port if result else 0)
 
     # --- blocking ----------------------------------------------------------------------
@@ -268,13 +272,13 @@ class PeersApi(ApiComponent):
             name = who.strip()[:20]
             raise RefusedError(
                 _(
-                    "{number} of those you have blocked are called “{who}”.",
+                    "You have blocked {number} people called “{who}”.",
                     number=len(matches),
                     who=name,
                 )
                 if matches
-                else _("You have blocked nobody called “{who}”.", who=name),
-                "`passby block --list` shows whom you have blocked.",
+                else _("You haven't blocked anyone called “{who}”.", who=name),
+                "Run `passby neighbour block --list` to see who you have blocked.",
             )
         self._node.network.gate.blocked.remove(matches[0])
         return _block_json(matches[0])
@@ -314,30 +318,35 @@ class PeersApi(ApiComponent):
                 _PREFIX_LEN_MIN_V4 if subnet.version == 4 else _PREFIX_LEN_MIN_V6
             ):
                 raise UsageError(
-                    _("{subnet} is far too many addresses.", subnet=subnet),
+                    _("The subnet {subnet} is too large to block.", subnet=subnet),
                     _(
-                        "Block a smaller one, as in: passby block {subnet_of}",
+                        "Block a smaller subnet, for example: passby neighbour block {subnet_of}",
                         subnet_of=subnet_of(subnet[0]),
                     ),
                 )
             return "subnet", str(subnet)
         if _PEER_ID.fullmatch(text):
             if text == node.network.peer_id:
-                raise UsageError("That is this node itself.")
+                raise UsageError("You can't block your own node.")
             return "peer", text
         if len(text) == 2 * KEY_BYTES and (root := _parse_hex(text)) is not None:
             if node.chains.reader.person_of(node.chains.author) == root:
-                raise UsageError("That is you.", "`passby device seal` ends a lost device.")
+                raise UsageError(
+                    "You can't block yourself.",
+                    "To remove a lost device, use `passby device remove`.",
+                )
             if node.chains.reader.devices(root):
                 return "person", text.lower()
         if _LOOKS_LIKE_AN_ADDRESS.fullmatch(text):
             raise UsageError(
-                _("{text!r} is no address and no subnet.", text=text),
-                "They look like 192.0.2.7 and 192.0.2.0/24.",
+                _("{text!r} is not a valid IP address or subnet.", text=text),
+                "Use an address such as 192.0.2.7 or a subnet such as 192.0.2.0/24.",
             )
         author = self._people.author(text)
         if author in node.circle.own:
-            raise UsageError("That is you.", "`passby device seal` ends a lost device.")
+            raise UsageError(
+                "You can't block yourself.", "To remove a lost device, use `passby device remove`."
+            )
         person = node.chains.reader.person_of(author)
         if device or person == author:
             return "author", author.hex()
@@ -351,17 +360,18 @@ def _describe_reachability(
     if not result.port and accepts_websocket:
         return True, _("this node accepts only WebSocket connections, which this check can't test")
     if not result.port:
-        return True, _("others cannot connect to this node: it is set to listen nowhere")
+        return True, _("others cannot connect to this node: it has no listen address configured")
     if result.reached:
         return True, _(
-            "strangers reach this node at {address}, port {port}",
+            "this node is reachable from the internet at {address}, port {port}",
             address=result.address,
             port=result.port,
         )
     if result.reached is False:
         return False, (
             _(
-                "strangers see this node at {address}, but cannot reach port {port} there",
+                "this node's public address is {address}, but port {port} is not reachable"
+                " from the internet",
                 address=result.address,
                 port=result.port,
             )
@@ -370,13 +380,13 @@ def _describe_reachability(
         return (
             True,
             _(
-                "unknown: all connected neighbours are in your own network; only one outside can"
-                " tell"
+                "unknown: all connected peers are on your local network, and the test needs"
+                " one outside it"
             ),
         )
     if is_connected:
-        return True, _("not known yet: your node goes on asking neighbours to try")
-    return True, _("unknown: no neighbour could try; connect to one outside your own network")
+        return True, _("not known yet: your node is still asking peers to test the connection")
+    return True, _("unknown: no peer could run the test; connect to one outside your local network")
 
 
 def _relay_of(address: str) -> str:

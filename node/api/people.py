@@ -39,10 +39,12 @@ from passby.protocol.trade_incidents import Mark, MarkKind
 
 _FULL_KEY = re.compile("[0-9a-f]{64}")
 _JOIN_NOTES: dict[InviteAnswer | None, str] = {
-    InviteAnswer.WELCOME: "You trust each other now, and all can read that you know each other.",
-    InviteAnswer.OVER: "The invite is too old: ask for a new one.",
-    InviteAnswer.SPENT: "Somebody else has used this invite: ask for one of your own.",
-    InviteAnswer.NOT_NOW: "The neighbour could not say now that they know you: join again later.",
+    InviteAnswer.WELCOME: "You now trust each other. Anyone can see that you know each other.",
+    InviteAnswer.OVER: "This invite has expired. Ask for a new one.",
+    InviteAnswer.SPENT: "Someone else has already used this invite. Ask for a new one.",
+    InviteAnswer.NOT_NOW: (
+        "Your neighbour's node couldn't vouch for you right now. Try joining again later."
+    ),
     None: "",
 }
 
@@ -54,7 +56,7 @@ def community_note(link: CommunityLink, home: int) -> str:
         " you."
     )
     if link.cell not in topics_around(home):
-        note += " " + _("Your home is outside this community's area, so you may see few listings.")
+        note += " " + _("You live outside this community's area, so you may not see many listings.")
     return note
 
 
@@ -157,7 +159,7 @@ class PeopleApi(ApiComponent):
         """
         key = self.author(author)
         if key == self._node.chains.author:
-            raise UsageError("Nobody says that of themselves.")
+            raise UsageError("You can't vouch for yourself.")
         await self._node.circle.vouch(key, stands=stands)
         return {**self._vouch_json(key), "stands": stands}
 
@@ -170,7 +172,10 @@ class PeopleApi(ApiComponent):
                 pass
             else:
                 if not is_point(key):
-                    raise UsageError("This is nobody's key.", "`passby id` shows one's own.")
+                    raise UsageError(
+                        "This is not a valid public key.",
+                        "The other person can look up their key with `passby node id`.",
+                    )
                 return key
         return self._node.names.find(text, (*known_authors, *self._node.circle.vouched_for()))
 
@@ -194,7 +199,7 @@ class PeopleApi(ApiComponent):
         """
         author = self._author_or_lister(text)
         if author == self._node.chains.author:
-            raise UsageError("Your own chain is always kept.")
+            raise UsageError("Your node always stores your own chain.")
         return self._report_follow_change(
             author, fresh=self._node.following.add(author, self._node.clock()), stands=True
         )
@@ -205,10 +210,10 @@ class PeopleApi(ApiComponent):
         if not self._node.following.remove(author):
             raise RefusedError(
                 _(
-                    "{name} is not followed.",
+                    "You aren't following {name}.",
                     name=self._node.names.of(author) or author.hex()[:12],
                 ),
-                "`passby follow --list` shows who is.",
+                "Run `passby neighbour follow --list` to see who you follow.",
             )
         return self._report_follow_change(author, fresh=True, stands=False)
 

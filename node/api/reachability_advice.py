@@ -27,7 +27,7 @@ def router_json(node: Participant) -> RouterStatus:
     mapped_addresses = {address for address, _port in ports.outside()}
     if result is not None and result.reached and result.address not in mapped_addresses:
         text = _(
-            "others reach your node at {address}, port {port}; nothing has to be opened",
+            "your node is reachable at {address}, port {port}; no port forwarding is needed",
             address=result.address,
             port=result.port,
         )
@@ -36,9 +36,9 @@ def router_json(node: Participant) -> RouterStatus:
     elif keeps_out(ports) and any(
         "/p2p-circuit/" in address for address in node.network.addresses()
     ):
-        text = _("{said}; others reach your node through a neighbour’s", said=text)
+        text = _("{said}; others reach your node through a neighbour's relay", said=text)
     elif keeps_out(ports):
-        text = _("{said}; `passby doctor` says what helps", said=text)
+        text = _("{said}; run `passby doctor` for advice", said=text)
     return {"state": ports.state.value, "open": outside, "text": text}
 
 
@@ -48,30 +48,36 @@ def router_words(ports: OpenedPorts) -> str:
     match ports.state:
         case PortState.OPEN if mapping is not None:
             return _(
-                "your router lets others in at {address}, port {port}: your node asked it by {way}",
+                "your router forwards {address}, port {port} to your node (set up via {way})",
                 address=mapping.outer,
                 port=mapping.outer_port,
                 way=mapping.way,
             )
         case PortState.BEHIND if mapping is not None:
             return _(
-                "your router would let others in, but is behind another one itself, at {address}",
+                "your router forwards the port, but its address {address} is behind a"
+                " second router (double NAT)",
                 address=mapping.outer,
             )
         case PortState.REFUSED:
-            text = _("your router was asked to let others in, and refuses")
+            text = _("your router refused the port forwarding request")
         case PortState.SILENT:
-            text = _("your router lets nobody in, and cannot be asked to")
+            text = _(
+                "your router blocks incoming connections and does not respond to port"
+                " forwarding requests"
+            )
         case PortState.LEFT:
-            text = _("your router is not asked to let others in: you have set it so")
+            text = _("automatic port forwarding is turned off in your settings")
         case PortState.ASKING:
-            return _("your router is being asked to let others in")
+            return _("requesting port forwarding from your router")
         case _:
             return ""
     mapping_v6 = ports.opened(6)
     if mapping_v6 is None:
         return text
-    return _("{said}; by IPv6 it lets them in at {address}", said=text, address=mapping_v6.outer)
+    return _(
+        "{said}; IPv6 connections are allowed at {address}", said=text, address=mapping_v6.outer
+    )
 
 
 def keeps_out(ports: OpenedPorts) -> bool:
@@ -83,8 +89,8 @@ def keeps_out(ports: OpenedPorts) -> bool:
 def what_helps(node: Participant, port: int) -> str:
     """Return advice on how the user can make this node reachable on TCP port `port`."""
     relay_advice = _(
-        "Or take an invite from a neighbour whom others can call: they then reach you through that"
-        " neighbour’s node."
+        "Alternatively, accept an invite from a neighbour whose node is reachable. It will"
+        " relay connections to you."
     )
     ports = node.router_ports
     direct = (text for text in node.network.addresses() if "/p2p-circuit/" not in text)
@@ -98,12 +104,15 @@ def what_helps(node: Participant, port: int) -> str:
         return f"{advice} {relay_advice}"
     if ports.state is PortState.LEFT:
         return (
-            _("Let your node ask the router: `passby config set ports ask`.") + " " + relay_advice
+            _("Turn on automatic port forwarding with `passby config set ports ask`.")
+            + " "
+            + relay_advice
         )
     if ports.state is PortState.BEHIND:
         advice = _(
-            "If the other router is yours, forward TCP port {port} there to this one. If it is the"
-            " provider's, ask the provider for an IPv4 address of your own, or for IPv6.",
+            "If the second router is yours, forward TCP port {port} from it to your first"
+            " router. If it belongs to your internet provider, ask them for a public IPv4"
+            " address or for IPv6.",
             port=port,
         )
         return f"{advice} {relay_advice}"
@@ -166,12 +175,13 @@ class ReachabilityAdvice:
         if is_reachable or (is_reachable is None and not keeps_out(self._node.router_ports)):
             return None
         warning = (
-            _("It may be that nobody outside your home can call your node.")
+            _("Your node may not be reachable from outside your local network.")
             if is_reachable is None
-            else _("Nobody outside your home can call your node yet.")
+            else _("Your node isn't reachable from outside your local network yet.")
         )
         advice = _(
-            "If your neighbour’s can be called, they get a link to send back to you. {helps}",
+            "If your neighbour's node is reachable, they will get a link to send back to"
+            " you. {helps}",
             helps=self._advice(),
         )
         return f"{warning} {advice}"
@@ -194,20 +204,20 @@ class ReachabilityAdvice:
             node = self._node
             return_invite = node.joining.invite(node.location_privacy.topic, node.identity.name)
             return LocalError(
-                _("{who} does not answer. Their computer may be off.", who=inviter),
+                _("{who} is not responding. Their computer may be off.", who=inviter),
                 _(
-                    "If it is on, send this to {who}, and {who} joins you: {link}",
+                    "If it is on, send {who} this link so that they can join you instead: {link}",
                     who=inviter,
                     link=return_invite.link(),
                 ),
             )
         if any("/p2p-circuit/" in address for address in invite.addresses):
             return LocalError(
-                _("{who} does not answer. Their computer may be off.", who=inviter),
-                "Try again when it is on. If it is, ask for a new invite.",
+                _("{who} is not responding. Their computer may be off.", who=inviter),
+                "Try again when their computer is on. If it already is, ask for a new invite.",
             )
         return LocalError(
-            _("{who} does not answer. Their computer may be off.", who=inviter),
+            _("{who} is not responding. Their computer may be off.", who=inviter),
             _(
                 "If their node is running, a router or firewall may be blocking the connection."
                 " They can join you instead once your node is reachable. {advice}",

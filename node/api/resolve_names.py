@@ -156,14 +156,14 @@ class ResolveApi(ApiComponent):
             RefusedError: nothing matches.
         """
         if for_ not in self._empty_errors:
-            raise UsageError(_("“{purpose}” is nothing that can be done.", purpose=for_[:20]))
+            raise UsageError(_("Unknown action “{purpose}”.", purpose=for_[:20]))
         if name_max is not None:
             typed = words.split()
             end = self._name_end(for_, typed[: min(name_max, WHICH_BEGUN_MAX)])
             response = await self.which(for_, " ".join(typed[:end]))
             return {**response, "rest": " ".join(typed[end:])}
         if len(words) > WHICH_WORDS_MAX:
-            raise UsageError("That is too long for a name.", "One or two words are enough.")
+            raise UsageError("That name is too long.", "One or two words are enough.")
         query_words = telling_words(words)
         first_tier, *later_tiers = self.places.get(for_) or self._trade_tiers(for_)
         actionable_tiers = 1 if for_ in self.places else _ACTIONABLE_TRADE_TIERS
@@ -193,9 +193,7 @@ class ResolveApi(ApiComponent):
             return _response_json(BestNamed(search_results, is_guess=True), words, now=True)
         if not query_words or not actionable:
             raise self._empty_errors[for_]()
-        raise RefusedError(
-            _("Nothing here is called “{text}”.", text=words[:40]), known(actionable)
-        )
+        raise RefusedError(_("Nothing matches “{text}”.", text=words[:40]), known(actionable))
 
     def names(self) -> tuple[list[str], list[str]]:
         """Return the names of known people and the names of the user's own listings."""
@@ -550,7 +548,7 @@ def _trade(trade: TradeJson) -> Candidate:
     name = other_name or (key or "")[:8]
     is_swap = any(any_leg["lister"] == trade["taker"] for any_leg in trade["legs"])
     lot_names = [named_leg["name"] or "?" for named_leg in (trade["legs"] if is_swap else [leg])]
-    proposed_text = _("asked {time}", time=moment(trade["at_ms"], local_zone()))
+    proposed_text = _("requested {time}", time=moment(trade["at_ms"], local_zone()))
     return Candidate(
         trade["id"],
         "trade",

@@ -110,7 +110,10 @@ class IdempotencyCache:
         """
         if len(key) > CALL_KEY_MAX:
             raise UsageError(
-                _("A key may have {call_key_max} characters.", call_key_max=CALL_KEY_MAX)
+                _(
+                    "An idempotency key can be at most {call_key_max} characters long.",
+                    call_key_max=CALL_KEY_MAX,
+                )
             )
         compared = "" if is_retry else fingerprint
         while (cached := self._responses.get(key)) is not None:
@@ -124,8 +127,9 @@ class IdempotencyCache:
             if compared and not self._has_called(call_id(key, compared)):
                 raise KeyReusedError
             raise LocalError(
-                "This was done already, and only the answer was lost.",
-                "Nothing was done twice. `passby status` and `passby book --own` show how it is.",
+                "This request was already carried out, but the response was lost.",
+                "Nothing was done twice. Check the result with `passby status` or `passby"
+                " listing list`.",
                 Exit.DONE,
             )
         cached = self._responses[key] = _CachedResponse(fingerprint)
@@ -198,8 +202,8 @@ async def whole_body(
             too_long()
             if too_long
             else UsageError(
-                _("A request may have {api_body_max} bytes.", api_body_max=most),
-                "Send fewer at a time.",
+                _("The request body can be at most {api_body_max} bytes.", api_body_max=most),
+                "Send less data per request.",
             )
         )
     return bytes(data)
@@ -216,7 +220,7 @@ def _decode_errors_as_usage() -> Iterator[None]:
     try:
         yield
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise UsageError(_("The request cannot be read: {error}.", error=error)) from None
+        raise UsageError(_("Could not parse the request: {error}.", error=error)) from None
 
 
 def _struct_parameter(fields: dict[str, Any]) -> str:
@@ -270,7 +274,11 @@ def _check_texts(fields: Mapping[str, Any]) -> None:
 def _parse_int(name: str, text: str) -> int:
     if not text.isascii() or not text.isdigit() or len(text) > QUERY_DIGITS_MAX:
         raise UsageError(
-            _("The {name} is a whole number, not “{text}”.", name=name, text=text[:20])
+            _(
+                "The parameter {name} must be a whole number, not “{text}”.",
+                name=name,
+                text=text[:20],
+            )
         )
     return int(text)
 

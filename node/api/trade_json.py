@@ -456,15 +456,15 @@ class _TradeJsonBuilder:
             return None
         why_not, offers = refusal.message, self._node.own_offers
         if any(offers.first(leg.lot) in offers.paused() for leg in self._trade.legs):
-            why_not = _("You have paused this. To say yes, offer it again first.")
+            why_not = _("This offer is paused. Resume it before you accept.")
         if acceptance.refusal(self._trade, if_freed=True) is None:
             # The stock is reserved for others, or the buyer has goods that are not collected yet.
             words, command = "to put it in line", f"passby accept {short_id} --queue"
         elif acceptance.refusal(self._trade, if_vouched=True) is None:
             words = "to say that you know them, or no"
-            command = f"passby vouch {self._trade.taker.hex()[:12]}"
+            command = f"passby neighbour vouch {self._trade.taker.hex()[:12]}"
         else:
-            words, command = "to say no", f"passby cancel {short_id}"
+            words, command = "to say no", f"passby trade cancel {short_id}"
         return {"words": words, "command": command, "why_not": why_not}
 
     def _custody_json(self, custody: Custody) -> CustodyJson:

@@ -83,8 +83,10 @@ def answer_to_less(node: Participant, trade: Trade, step: Step) -> tuple[str, st
         return None
     if _is_payment_outstanding(node, trade, step.number):
         # The receipt for the money also accepts the quantity, so no separate step is needed.
-        return _("to say how much money came for it"), _settle_command(node, trade, step.number)
-    words = _("to agree that it came" if leg.handover is None else "to agree that less came")
+        return _("to confirm the amount paid"), _settle_command(node, trade, step.number)
+    words = _(
+        "to confirm the delivery" if leg.handover is None else "to confirm the short delivery"
+    )
     return words, _settle_command(node, trade, step.number)
 
 
@@ -115,15 +117,18 @@ def _describe_mark(node: Participant, trade: Trade, mark: Mark) -> str:
             )
             if mark.back_ms is not None:
                 return _(
-                    "{who} brought {what} back {late} late", who=borrower, what=lot_name, late=delay
+                    "{who} returned {what} {late} late", who=borrower, what=lot_name, late=delay
                 )
             return _(
-                "{who} was to bring {what} back {late} ago", who=borrower, what=lot_name, late=delay
+                "{who} should have returned {what} {late} ago",
+                who=borrower,
+                what=lot_name,
+                late=delay,
             )
         case MarkKind.NOBODY_CAME:
             if mark.is_put_right:
-                return _("nobody came; the two have met since")
-            return _("nobody came, or only one did: nothing was handed over")
+                return _("the pickup was missed, but the two sides have met since")
+            return _("one or both sides missed the pickup, so nothing was handed over")
         case MarkKind.LESS_CAME:
             giver, receiver = map(node.names.shown, mark.parties)
             handed, received = (
@@ -132,7 +137,7 @@ def _describe_mark(node: Participant, trade: Trade, mark: Mark) -> str:
             )
             agreed = _("; {giver} agrees", giver=giver) if mark.is_put_right else ""
             return _(
-                "{giver} handed over {said}, and {receiver} got {came}{agreed}",
+                "{giver} handed over {said}, but {receiver} received {came}{agreed}",
                 giver=giver,
                 said=handed,
                 receiver=receiver,
@@ -160,9 +165,9 @@ def _mark_command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str
     short_id = trade.id.hex()[:_SHORT_ID_LENGTH]
     match mark.kind:
         case MarkKind.LATE if trade.legs[mark.number - 1].lister == me:
-            return f'passby say {short_id} "{_("Can you bring it back?")}"'
+            return f'passby message send {short_id} "{_("Can you bring it back?")}"'
         case MarkKind.LATE if me in mark.parties:
-            return f"passby return {short_id}"
+            return f"passby trade return {short_id}"
         case MarkKind.NOBODY_CAME if me in mark.parties:
             return _no_show_command(node, trade, me)
         case MarkKind.LESS_CAME if trade.legs[mark.number - 1].lister == me:
@@ -182,9 +187,9 @@ def _no_show_command(node: Participant, trade: Trade, me: bytes) -> str | None:
         has_ended = cell_until(record)[1] < now_ms
         short_id = node.own_offers.first(lot).hex()[:_SHORT_ID_LENGTH]
         if leg.lister == me and has_ended and stock.remaining:
-            return f'passby edit {short_id} --until "2 weeks"'
+            return f'passby listing edit {short_id} --until "2 weeks"'
         if trade.taker == me and not has_ended and stock.remaining:
-            return f"passby propose {short_id}"
+            return f"passby trade propose {short_id}"
     return None
 
 
@@ -209,7 +214,7 @@ def another_day_words(until_ms: int, zone: tzinfo, *, is_yes: bool, is_loan: boo
     if is_yes:
         return _("Yes, {day} suits me.", day=day)
     if is_loan:
-        return _("Can it come back by {day} instead?", day=day)
+        return _("Can we move the return date to {day}?", day=day)
     return _("Can we meet on {day} instead?", day=day)
 
 
@@ -222,22 +227,22 @@ class _StepWords(NamedTuple):
 
 _STEPS: Final = {
     EntryType.RESERVE: _StepWords("to accept", "accept {id}"),
-    EntryType.CONFIRM: _StepWords("to confirm, which their node does"),
-    EntryType.COMMIT: _StepWords("to promise it, which their node does"),
+    EntryType.CONFIRM: _StepWords("to confirm (their node does this automatically)"),
+    EntryType.COMMIT: _StepWords("to commit to the trade (their node does this automatically)"),
     EntryType.HANDOVER: _StepWords("to hand over", "handover {id} --code WORDS"),
-    EntryType.RECEIPT: _StepWords("to say that it arrived", "receive {id}"),
-    EntryType.CANCEL: _StepWords("to step back", "cancel {id}"),
-    EntryType.RELEASE: _StepWords("to free what was set aside", "cancel {id}"),
-    EntryType.ADJUST: _StepWords("to put what came back on offer again", "putback {id}"),
+    EntryType.RECEIPT: _StepWords("to confirm receipt", "receive {id}"),
+    EntryType.CANCEL: _StepWords("to cancel the trade", "trade cancel {id}"),
+    EntryType.RELEASE: _StepWords("to release the reservation", "trade cancel {id}"),
+    EntryType.ADJUST: _StepWords("to relist the returned goods", "trade relist {id}"),
 }
 _ENTRY_DESCRIPTIONS: Final[dict[int, str]] = {
-    EntryType.PROPOSE: "asks for it",
-    EntryType.RESERVE: "says yes and sets it aside",
-    EntryType.CONFIRM: "agrees",
-    EntryType.COMMIT: "promises it",
-    EntryType.HANDOVER: "hands over",
-    EntryType.RELEASE: "frees what was set aside",
-    EntryType.CANCEL: "takes it back",
+    EntryType.PROPOSE: "requested it",
+    EntryType.RESERVE: "accepted and reserved it",
+    EntryType.CONFIRM: "confirmed the trade",
+    EntryType.COMMIT: "committed to the trade",
+    EntryType.HANDOVER: "handed it over",
+    EntryType.RELEASE: "released the reservation",
+    EntryType.CANCEL: "withdrew the request",
 }
 
 
@@ -266,23 +271,23 @@ class TradeWords:
         leg = trade.legs[step.number - 1]
         giver, receiver = self._party_name(leg.number), self._party_name(leg.to)
         if step.back:
-            return _("to give it back to {giver}", giver=giver) + (
+            return _("to return it to {giver}", giver=giver) + (
                 _(", if nobody takes it") if step.by_ms is None else ""
             )
         if step.type == EntryType.HANDOVER:
             is_last = leg.to == TAKER or leg.lister == trade.taker
             return _("to hand over to {receiver}", receiver=receiver) + (
-                "" if is_last else _(", who carries it on")
+                "" if is_last else _(", who will transport it")
             )
         if step.party != leg.lister:
             givers = {other_leg.lister for other_leg in trade.legs if other_leg.to == leg.to}
-            return _("to say that it arrived") + (
+            return _("to confirm receipt") + (
                 _(" from {giver}", giver=giver) if len(givers) > 1 else ""
             )
         # The buyer pays every seller and carrier. Only the buyer's own goods in a swap are paid for
         # by their receiver.
         payer = receiver if leg.lister == trade.taker else self._party_name(TAKER)
-        return _("to say that {payer}'s money has come", payer=payer)
+        return _("to confirm the payment from {payer}", payer=payer)
 
     def command(self, step: Step, *, is_unclaimed: bool) -> str:
         """Return the `passby` command line that performs the trade action `step`.
@@ -292,7 +297,7 @@ class TradeWords:
             is_unclaimed: the action confirms receipt of goods that have no handover or receipt
                 entry yet.
         """
-        command = "return {id} --code WORDS" if step.back else _STEPS[step.type].command
+        command = "trade return {id} --code WORDS" if step.back else _STEPS[step.type].command
         if step.type == EntryType.RECEIPT:
             leg = self._trade.legs[step.number - 1]
             if leg.lister == step.party != self._trade.party(leg.to):
@@ -308,13 +313,13 @@ class TradeWords:
         """
         trade, leg = self._trade, self._trade.legs[custody.number - 1]
         if custody.holder == TAKER or (leg.lister == trade.taker and custody.holder == leg.to):
-            role = _("who takes it")
+            role = _("the recipient")
         else:
-            role = _("who gives it" if custody.holder == custody.number else "who carries it")
+            role = _("the seller" if custody.holder == custody.number else "in transit")
         back = _("back ") if custody.is_back else ""
         again = _(", on offer again") if is_on_offer else ""
         return _(
-            "{back}with {party}, {part}{again}",
+            "{back}with {party} ({part}){again}",
             back=back,
             party=self._party_name(custody.holder),
             part=role,
@@ -328,14 +333,14 @@ class TradeWords:
     def _describe_entry(self, entry: Entry) -> str:
         entry_type = entry.body.type
         if entry_type in (EntryType.CANCEL, EntryType.RELEASE) and says_call_off(entry):
-            return _("calls it off")
+            return _("called off the trade")
         if entry_type == EntryType.RECEIPT:
             return self._describe_receipt(entry)
         if entry_type == EntryType.HANDOVER and not entry.body.stock:
-            return _("gives the goods back")
+            return _("returned the goods")
         if entry_type == EntryType.CANCEL and entry.author != self._trade.taker:
-            return _("says no")
-        return _(_ENTRY_DESCRIPTIONS.get(entry_type) or "says something about this trade")
+            return _("declined the request")
+        return _(_ENTRY_DESCRIPTIONS.get(entry_type) or "added an entry to this trade")
 
     def _describe_receipt(self, receipt: Entry) -> str:
         """Describe a receipt, including the amount if it differs from the agreed amount."""
@@ -344,24 +349,28 @@ class TradeWords:
         leg = self._leg_of(receipt)
         lot_terms = priced_in(self._terms, leg) if leg else None
         if leg is None or lot_terms is None:
-            return _("has {what}", what=subject)
+            return _("received {what}", what=subject)
         received = amount_in(receipt) or 0
         goods, unit = self.goods(leg)
         agreed = goods if is_goods else lot_terms.total_minor
         if received == agreed:
-            return _("has {what}", what=subject) if received or is_goods else _("is owed nothing")
+            return (
+                _("received {what}", what=subject)
+                if received or is_goods
+                else _("confirmed that no payment is due")
+            )
         if not received:
-            return _("has got none of {what}", what=subject)
+            return _("did not receive {what}", what=subject)
         if not is_goods:
             return _(
-                "has {show_money} of {what}",
+                "received {show_money} of {what}",
                 show_money=show_money(received, lot_terms.currency),
                 what=subject,
             )
         if unit is None:
-            return _("has another amount of {what} than was agreed", what=subject)
+            return _("received {what}, but not the agreed amount", what=subject)
         return _(
-            "has {show_amount} of {what}",
+            "received {show_amount} of {what}",
             show_amount=show_amount(TypedAmount(received, unit)),
             what=subject,
         )
@@ -406,7 +415,7 @@ class TradeWords:
 
     def _party_name(self, number: int) -> str:
         key = self._trade.party(number)
-        return self._names.shown(key) if key else _("somebody whose offer is not here yet")
+        return self._names.shown(key) if key else _("someone whose offer hasn't synced yet")
 
 
 def amount_in(entry: Entry | None) -> int | None:

@@ -255,10 +255,10 @@ class TradesApi(ApiComponent):
         wanted = await self._resolve_lots(body)
         more, carriers, given = map(self._resolve_parts, (body.more, body.carriers, body.given))
         if body.handover_until_ms is not None and not 0 <= body.handover_until_ms <= AT_MS_MAX:
-            raise UsageError("That is no time at which a hand-over could end.")
+            raise UsageError("The handover deadline is not a valid time.")
         within_s = RESPOND_WITHIN_S if body.respond_within_s is None else body.respond_within_s
         if not 1 <= within_s <= ANSWER_AWAITED_MAX_S:
-            raise UsageError("An answer can be awaited for 1 second to 30 days.")
+            raise UsageError("The time allowed for a reply must be between 1 second and 30 days.")
         seen = body.seen
         if seen and body.quote is None and wanted.amount and seen[0].amount == body.amount:
             # The amount may have been fitted to the stock. The total is still compared.
@@ -326,7 +326,8 @@ class TradesApi(ApiComponent):
         request = self._find_lot_id(text)
         if self._node.fulfilled_requests.own(request) is None:
             raise RefusedError(
-                "This is no open request of yours.", "`passby book --own --wanted` lists them."
+                "This is not one of your open requests.",
+                "Run `passby listing list --wanted` to see your requests.",
             )
         return request
 
@@ -336,10 +337,13 @@ class TradesApi(ApiComponent):
         body = message.body
         if not isinstance(body, Quote):
             raise UsageError(
-                "This is no price that somebody offered you.", "`passby quotes` lists them."
+                "This is not a quote that you have received.",
+                "Run `passby trade quotes` to see your bids and quotes.",
             )
         if body.valid_until_ms < self._node.clock():
-            raise RefusedError("This price no longer holds.", "`passby bid` asks for another.")
+            raise RefusedError(
+                "This quote has expired.", "Ask for a new one with `passby trade bid`."
+            )
         # Do not trust the sender's `about`: it may name a request for different goods.
         matches_request = self._node.fulfilled_requests.is_asked_for(body.lot, message.about)
         request = message.about if matches_request else None
@@ -357,7 +361,8 @@ class TradesApi(ApiComponent):
         ]
         if not suggestions:
             raise RefusedError(
-                "Nothing is suggested for this request.", "`passby matches` lists what there is."
+                "There are no suggested offers for this request.",
+                "Run `passby listing matches` to see all matches.",
             )
         suggestions.sort(key=lambda pair: (-pair[1], pair[0]))
         (lot, amount), *more = suggestions[:LOTS_PER_PROPOSE_MAX]
@@ -367,7 +372,8 @@ class TradesApi(ApiComponent):
         match = self._node.fulfilled_requests.match(lot, request)
         if match is None:
             raise RefusedError(
-                "This offer does not fit that request.", "`passby matches` lists what does."
+                "This offer doesn't match that request.",
+                "Run `passby listing matches` to see the offers that match.",
             )
         return match.amount
 
@@ -384,13 +390,16 @@ class TradesApi(ApiComponent):
         lister = record.entry.author
         if self._node.blocking.has(lister):
             raise RefusedError(
-                "You have blocked whoever offers this: their answer would not reach you.",
-                _("`passby unblock {lister}` lets them in again.", lister=lister.hex()[:12]),
+                "You have blocked this seller, so their reply wouldn't reach you.",
+                _(
+                    "To unblock them, run `passby neighbour unblock {lister}`.",
+                    lister=lister.hex()[:12],
+                ),
             )
         if lister in self._node.circle.own - {self._node.chains.author}:
             raise RefusedError(
                 _(
-                    "This is your own: {device} offers it.",
+                    "This is your own offer, listed on {device}.",
                     device=self._node.names.of(lister) or _("another device"),
                 )
             )
@@ -401,7 +410,7 @@ class TradesApi(ApiComponent):
         if offer_unit is not unit and (offer_unit, unit) != (Unit.SEAT, Unit.PIECE):
             raise UsageError(
                 _(
-                    "This is counted in {unit}, not in {typed}.",
+                    "This offer is measured in {unit}, not in {typed}.",
                     unit=SYMBOL[offer_unit],
                     typed=SYMBOL[unit],
                 ),
@@ -469,7 +478,8 @@ class TradesApi(ApiComponent):
             return self.trade(id)
         step_names = ", ".join((*self._steps, *self._side_steps))
         raise UsageError(
-            _("“{step}” is no step of a trade.", step=step), _("Steps: {known}.", known=step_names)
+            _("“{step}” is not a valid trade step.", step=step),
+            _("Valid steps: {known}.", known=step_names),
         )
 
     def _terms_check(self, step: str, body: StepBody) -> TradeCheck:
@@ -499,7 +509,7 @@ class TradesApi(ApiComponent):
         if date_request and date_request[0] != node.desk.me and node.desk.is_agreed(trade):
             # Accepting again must not agree to the new date. That requires the `later` step.
             day = named_day(date_request[1], local_zone())
-            raise RefusedError(_("Another day is asked for now: {day}.", day=day))
+            raise RefusedError(_("A new date has been proposed: {day}.", day=day))
         try:
             return await node.desk.accept(trade_id, check, acknowledged)
         except LoweredPriceError:
@@ -515,9 +525,10 @@ class TradesApi(ApiComponent):
             if all(node.own_offers.newest(lot) == lot for lot in own_lots):
                 raise
             raise RefusedError(
-                "You have changed this offer since it was asked for.",
+                "You have changed this offer since the buyer requested it.",
                 _(
-                    "Say no, and they can ask for it anew: `passby cancel {trade_id}`",
+                    "Decline the request so that they can send a new one: `passby trade cancel"
+                    " {trade_id}`",
                     trade_id=trade_id.hex()[:8],
                 ),
             ) from error
@@ -542,8 +553,8 @@ class TradesApi(ApiComponent):
             return replacement
         raise LocalError(
             _(
-                "You have said yes. You have made it cheaper since, and {who} pays the price of now"
-                " as soon as their node is on.",
+                "Accepted. You lowered the price after the request was sent, so {who} will"
+                " get the new price once their node is online.",
                 who=node.names.shown(proposal.taker),
             ),
             exit_code=Exit.DONE,
@@ -580,8 +591,8 @@ class TradesApi(ApiComponent):
         )
         if until_ms is None:
             raise UsageError(
-                "Nobody has asked for another day.",
-                _("Say which you want: `passby later {id} WHEN`", id=trade.id.hex()[:8]),
+                "Nobody has proposed a new date.",
+                _("To propose one, run `passby trade reschedule {id} WHEN`", id=trade.id.hex()[:8]),
             )
         text = another_day_words(
             until_ms,
@@ -601,7 +612,7 @@ class TradesApi(ApiComponent):
         debts = own_debts(node, node.desk.trade(trade_id))
         owed = [debt for debt in debts if debt.debtor in node.circle.own and not debt.is_refund]
         if not owed:
-            raise RefusedError(_("Nothing is left to pay here."))
+            raise RefusedError(_("There is nothing left to pay."))
         sums = _(" and ").join(show_money(debt.minor, debt.currency) for debt in owed)
         text = body.text or _("I have paid {money}.", money=sums)
         minor = min(sum(debt.minor for debt in owed), AMOUNT_MAX)

@@ -126,8 +126,9 @@ class WitnessesApi(ApiComponent):
         node = self._node
         if node.quorum.policy.quorum == NONE:
             raise RefusedError(
-                "This node has no policy, so it does not know whom to ask.",
-                "Name witnesses that you trust in policy.txt; `passby policy show` tells where.",
+                "This node has no witness policy, so it doesn't know which witnesses to ask.",
+                "List the witnesses you trust in policy.txt. Run `passby ledger policy show` to"
+                " see its location.",
             )
         since_s = node.clock() // 1000 - FRESH_WITHIN_S
         coverage = await node.quorum.renew(node.desk.trade(trade_id), since_s)
@@ -135,10 +136,10 @@ class WitnessesApi(ApiComponent):
         if trade.state is not TradeState.CONFIRMED:
             raise RefusedError(
                 _(
-                    "This trade is {state}: nothing is to be paid in advance.",
+                    "This trade is {state}, so no advance payment is due.",
                     state=trade.state.value,
                 ),
-                "`passby trade show` says what comes next.",
+                "Run `passby trade show` to see the next step.",
             )
         if coverage is not None and not coverage.reached:
             raise NoQuorumError(coverage)

@@ -57,13 +57,22 @@ if TYPE_CHECKING:
     'passby buy brake fluid --amount "half a quart" --yes',
 )
 @click.argument("words", nargs=-1)
-@click.option("--amount", metavar="AMOUNT", help="How much; without it, all.")
-@click.option("--yes", is_flag=True, help="Ask for it at once, if only one thing is called so.")
-@click.option("--every", metavar="DAYS", help='Buy it regularly: 7, "2 weeks", month.')
+@click.option("--amount", metavar="AMOUNT", help="The amount to buy. Default: all of it.")
 @click.option(
-    "--most", "--price", metavar="PRICE", help="Your limit. Below the asking price, it is a bid."
+    "--yes", is_flag=True, help="Send the request without a prompt if exactly one offer matches."
 )
-@click.option("--lent", is_flag=True, hidden=True, help="Only what comes back to its owner.")
+@click.option(
+    "--every", metavar="DAYS", help='Buy it at this interval, such as 7, "2 weeks" or month.'
+)
+@click.option(
+    "--most",
+    "--price",
+    metavar="PRICE",
+    help="Your maximum price. If it is below the asking price, it is sent as a bid.",
+)
+@click.option(
+    "--lent", is_flag=True, hidden=True, help="Consider only items that are offered on loan."
+)
 @anyway_option
 @text_option
 @measure_option
@@ -80,11 +89,12 @@ def buy_command(
     every: str | None = None,
     most: str | None = None,
 ) -> None:
-    """Find something, and ask for it once you have seen the price.
+    """Find an offer, check its price and ask to buy it.
 
-    If you name less money than is asked, it asks whether they would take that. The other side still
-    has to say yes. Until then you can take it back: passby cancel
-    Without words, you take the price that somebody has answered you with.
+    If you name less than the asking price, it is sent as a bid. The seller still has to accept.
+    Until then, you can withdraw with `passby trade cancel`.
+
+    Without arguments, this accepts a quote that you have received.
     """
     if every is not None or (not lent and has_interval(words) and not _is_title(session, words)):
         if text or lent:
@@ -149,7 +159,7 @@ def _buy_once(
     if quote is not None:
         body = {"quote": quote["id"]}
         price = formatting.money(quote["total_minor"], quote["currency"])
-        line = _("{who} lets you have it for {price}.", who=listed_by(lot), price=price)
+        line = _("{who} has quoted you {price}.", who=listed_by(lot), price=price)
     if text:
         body["text"] = text
     if deposit := deposit_of(lot):
@@ -157,7 +167,7 @@ def _buy_once(
     if not yes:
         if not session.can_ask:
             propose_line = _asking(session, lot, quantity, quote, text) + " --anyway" * anyway
-            raise UsageError(line, _("To ask for it: {asking}", asking=propose_line))
+            raise UsageError(line, _("To request it: {asking}", asking=propose_line))
         seen = _confirm_terms(lot, quantity, quote, line, text, dates)
         if quote is None:  # a quote's terms cannot change
             body["seen"] = seen
@@ -257,7 +267,10 @@ def _check_loan_period(session: Session, lot: LotJson, text: str | None) -> bool
     placeholders = {"loan": loan(lot), "words": text}
     if until_ms < due_ms:
         session.note(
-            _("It is {loan}, so “{words}” fits: you may bring it back early.", **placeholders)
+            _(
+                "This item is available {loan}, so “{words}” is fine. You can return it early.",
+                **placeholders,
+            )
         )
     else:
         end = (
@@ -266,8 +279,8 @@ def _check_loan_period(session: Session, lot: LotJson, text: str | None) -> bool
         later_line = f"later {shell_text(lot['name'] or '')} {shlex.quote(end)}"
         session.note(
             _(
-                "It is {loan}, and “{words}” is longer: its owner can agree to that only after "
-                "the hand-over. Then ask: {command}",
+                "This item is available {loan}, but “{words}” is longer. The owner can"
+                " extend the loan only after the handover. To ask then: {command}",
                 **placeholders,
                 command=session.line(later_line),
             )
@@ -284,7 +297,11 @@ def _check_loan_period(session: Session, lot: LotJson, text: str | None) -> bool
         )
         placeholders = {"command": session.line(bid_line)}
         session.note(
-            _("A loan has one price. To offer one for your days: {command}", **placeholders)
+            _(
+                "A loan has one price for the whole period. To suggest a price for the days"
+                " you need: {command}",
+                **placeholders,
+            )
         )
     return until_ms > due_ms
 
@@ -300,7 +317,7 @@ def _request_on_the_way(
     """Request an item for the time of passing. Return False if it is not matched along a route."""
     if not (yes or session.can_ask):
         command = session.line(shlex.join(["route", "request", *words]))
-        session.note(_("To request it for the time when you pass: {command}", command=command))
+        session.note(_("To request it for when you pass by: {command}", command=command))
         return False
     try:
         run_instead(session, ["route", "request"], listing=words, yes=yes, anyway=anyway)
@@ -321,12 +338,12 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
         quotes = api.list_quotes(session)["quotes"]
     if not quotes:
         raise UsageError(
-            "Something is missing behind the command.",
-            _("Like this: {examples}", examples="passby buy ladder"),
+            "This command needs an argument.",
+            _("Example: {examples}", examples="passby buy ladder"),
         )
     if quotes[1:]:
         raise UsageError(
-            _("Which price do you take?"),
+            _("Which quote do you want to accept?"),
             "\n".join(
                 f"{command_to_take(session, quote)}  # {price_line(quote)}" for quote in quotes
             ),
@@ -373,8 +390,8 @@ def _lot(session: Session, words: tuple[str, ...], *, is_sure: bool, is_lent: bo
         if not offers:
             ask_line = f"ask {formatting.short(for_sale['id'])} {shell_text(_('can I borrow it?'))}"
             raise RefusedError(
-                _("That is for sale, and not lent: {what}.", what=_line(for_sale)),
-                _("To ask its owner: {command}", command=session.line(ask_line)),
+                _("This item is for sale, not for loan: {what}.", what=_line(for_sale)),
+                _("To ask the owner: {command}", command=session.line(ask_line)),
             )
         if is_sure and offers[1:]:
             offers = []
@@ -394,7 +411,7 @@ def _lot(session: Session, words: tuple[str, ...], *, is_sure: bool, is_lent: bo
         find_line = session.line(f"find {shell_text(words)}")
         session.note(
             _(
-                "{count} found, the best is below. See all: {more}",
+                "Found {count}. The best match is below. To see all: {more}",
                 count=formatting.count(len(offers), "offer"),
                 more=find_line,
             )
@@ -412,7 +429,7 @@ def _capped_amount(session: Session, lot: LotJson, quantity: int | None) -> int 
         return quantity
     session.note(
         _(
-            "One person gets at most {amount} of this, so that is what you ask for.",
+            "This offer is limited to {amount} per person, so your request is for that amount.",
             amount=formatting.amount(limit, lot["unit"]),
         )
     )
@@ -456,9 +473,9 @@ def _answered(session: Session, lot: LotJson, quantity: int | None) -> MessageJs
             return quote
     if lot["price"]["minor"] == 0 and lot.get("swap"):
         raise RefusedError(
-            _("“{name}” is no gift: its owner wants something for it.", name=lot["name"]),
+            _("“{name}” isn't free. The owner wants something in exchange.", name=lot["name"]),
             session.line(
-                f"swap YOURS for {shell_text(lot['name'] or formatting.short(lot['id']))}"
+                f"trade swap YOURS for {shell_text(lot['name'] or formatting.short(lot['id']))}"
             ),
         )
     return None
@@ -471,7 +488,7 @@ def _asking(
     quote: MessageJson | None,
     text: str | None,
 ) -> str:
-    """Return the `passby propose` command for this purchase, with `text` as its message."""
+    """Return the `passby trade propose` command for this purchase, with `text` as its message."""
     text_argument = f" --text {shlex.quote(text)}" if text else ""
     if quote is not None:
         line = f"propose {formatting.short(lot['id'])} --quote {formatting.short(quote['id'])}"
@@ -502,11 +519,13 @@ _SWAP_SEPARATORS: Final = frozenset(
 """Words that separate the user's item from the other person's in "swap X for Y"."""
 
 
-@command("swap", "passby swap my lamps for his plum jam", "passby swap my plant for yours")
+@command(
+    "swap", "passby trade swap my lamps for his plum jam", "passby trade swap my plant for yours"
+)
 @click.argument("words", nargs=-1, required=True, metavar="MINE for THEIRS")
-@click.option("--for", "wanted", metavar="ITEM", help="What you want for it.")
-@click.option("--amount", metavar="AMOUNT", help="How much you give.")
-@click.option("--for-amount", metavar="AMOUNT", help="How much you want.")
+@click.option("--for", "wanted", metavar="ITEM", help="The offer that you want in exchange.")
+@click.option("--amount", metavar="AMOUNT", help="The amount that you give.")
+@click.option("--for-amount", metavar="AMOUNT", help="The amount that you want.")
 @anyway_option
 @text_option
 def swap_command(
@@ -519,7 +538,7 @@ def swap_command(
     amount: str | None = None,
     for_amount: str | None = None,
 ) -> None:
-    """Ask for something, and give something of yours for it. Nobody owes money then."""
+    """Propose a swap for one of your offers, with no money involved."""
     from passby.node.api.fuzzy_name_matching import telling_words
 
     own_words, other_words = (words, tuple(wanted.split())) if wanted else _swap_sides(words)
@@ -556,7 +575,9 @@ def _swap_sides(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...
     """Split "my lamps for his jam" into the words for the user's item and for the other one."""
     index = next((at for at, word in enumerate(words) if word.casefold() in _SWAP_SEPARATORS), 0)
     if not index or index == len(words) - 1:
-        raise UsageError(_("What do you want for it?"), "passby swap my lamps for his plum jam")
+        raise UsageError(
+            _("What do you want in exchange?"), "passby trade swap my lamps for his plum jam"
+        )
     return words[:index], words[index + 1 :]
 
 

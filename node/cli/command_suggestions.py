@@ -43,7 +43,7 @@ TOLD_MIN: Final = 2
 def deed_instead(command: str | None, words: Sequence[str]) -> list[str] | None:
     """Guess the intended command line from a typed sentence's keywords, or return None.
 
-    Guessing applies only if the sentence has no command, is a search of listings (`passby book`),
+    Guessing applies only if the sentence has no command, is a search of listings (`passby search`),
     or begins with a command in `WORDLESS`.
 
     Args:
@@ -183,7 +183,7 @@ class CommandSuggestionError(UsageError):
         lines = "\n".join(f"passby {documented(shlex.join(one))}" for one in (line, other) if one)
         message = _("Which of these did you mean?") if other else _("Did you mean this?")
         super().__init__(
-            question or message, _("Say it like 7:30 or 19:30.") if question else lines
+            question or message, _("Enter a time such as 7:30 or 19:30.") if question else lines
         )
         self.other = other
         self.line = line
@@ -244,7 +244,7 @@ def no_command(word: str) -> LocalError:
         if suggestions
         else "See all commands: passby --help"
     )
-    return LocalError(_("There is no command {word!r}.", word=word), hint, Exit.USAGE)
+    return LocalError(_("Unknown command {word!r}.", word=word), hint, Exit.USAGE)
 
 
 def meant_by(word: str, commands: Collection[str]) -> list[str]:

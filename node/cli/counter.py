@@ -36,9 +36,9 @@ _FILLER_WORDS: Final = frozenset({"offer", "bid", "with", "at", "for", "on", "to
 
 @command(
     "counter",
-    "passby counter 52",
-    "passby counter bo 52 euro",
-    'passby counter 77aa01bc --price 52EUR --text "It has a new needle"',
+    "passby trade counter 52",
+    "passby trade counter bo 52 euro",
+    'passby trade counter 77aa01bc --price 52EUR --text "It has a new needle"',
 )
 @click.argument("words", nargs=-1, metavar="[PERSON|LISTING|ID] [PRICE]")
 @click.option("--price", metavar="PRICE", help="Your price for the whole amount.")
@@ -73,7 +73,7 @@ def counter_command(
     if typed.currency != theirs["currency"]:
         raise UsageError(
             _(
-                "The trade is in {currency}, not in {typed}.",
+                "This trade is in {currency}, not {typed}.",
                 currency=theirs["currency"],
                 typed=typed.currency,
             )
@@ -135,7 +135,7 @@ def _message_to_answer(session: Session, words: Sequence[str]) -> MessageJson:
     if not messages:
         raise RefusedError(
             _("Nobody has sent you a price to counter."),
-            _("To suggest a price for an offer: `passby bid sofa 30 euro`"),
+            _("To suggest a price for an offer: `passby trade bid sofa 30 euro`"),
         )
     candidates = [
         Candidate(
@@ -160,7 +160,7 @@ def _message_to_answer(session: Session, words: Sequence[str]) -> MessageJson:
         messages = [price for price in messages if price["id"] in ids]
     if not messages:
         raise RefusedError(
-            _("Nothing here is called “{text}”.", text=clean(" ".join(words))), known(candidates)
+            _("Nothing matches “{text}”.", text=clean(" ".join(words))), known(candidates)
         )
     unanswered: dict[str, MessageJson] = {
         price["id"]: price for price in messages if not price.get("answered")

@@ -52,18 +52,21 @@ _UNANSWERED_SHOWN_MAX: Final = 3
     "passby up --join passby://join/gqJ0b...",
 )
 @click.option(
-    "--join", multiple=True, metavar="ADDRESS", help="Call this neighbour: a link or an address."
+    "--join",
+    multiple=True,
+    metavar="ADDRESS",
+    help="Connect to this peer, given as an invite link or an address.",
 )
 @click.option(
     "--listen",
     multiple=True,
     metavar="MULTIADDR",
-    help="Listen here, not at the address in config.toml.",
+    help="Listen on this address instead of the one in config.toml.",
 )
 @click.option(
     "--detach",
     is_flag=True,
-    help="Run in the background, and write to the file `log` in your home.",
+    help="Run in the background and log to the file `log` in the data directory.",
 )
 def up_command(
     session: Session, *, join: tuple[str, ...], listen: tuple[str, ...], detach: bool
@@ -77,10 +80,10 @@ def up_command(
         return
     if pid is not None:
         raise LocalError(
-            _("A node already runs on {path}", path=home.path)
+            _("A node is already running in {path}", path=home.path)
             + (_(", process {pid}.", pid=pid) if pid else "."),
             _(
-                "See how it is: {look}; stop it: {stop}",
+                "To check its status: {look}; to stop it: {stop}",
                 look=session.line("status"),
                 stop=session.line("down"),
             ),
@@ -132,11 +135,16 @@ def renew_if_due(session: Session) -> None:
 
     if any(bindings(home, formatting.now_ms())):
         session.note(
-            _("  Trades or offers are open, so this device keeps its keys until they are finished.")
+            _("  This device keeps its current keys until its open trades and offers are finished.")
         )
         return
     old_directory = renew(home, formatting.now_ms())
-    session.note(_("  New keys for a new day. Your old home is {former}.", former=old_directory))
+    session.note(
+        _(
+            "  Created new keys for today. Your previous data directory is now {former}.",
+            former=old_directory,
+        )
+    )
 
 
 def _check_address(address: str) -> None:
@@ -150,8 +158,8 @@ def _check_address(address: str) -> None:
         Invite.parse(address)
     elif not (address.startswith("/") and "/p2p/" in address):
         raise UsageError(
-            _("{address!r} is not an address of a neighbour.", address=address),
-            "It looks like /ip4/192.0.2.7/tcp/4411/p2p/12D3Koo..., or passby://join/...",
+            _("{address!r} is not a valid peer address.", address=address),
+            "Use an address such as /ip4/192.0.2.7/tcp/4411/p2p/12D3Koo... or passby://join/...",
         )
 
 
@@ -224,19 +232,19 @@ def _warn_if_links_cannot_be_saved(session: Session, join: tuple[str, ...]) -> N
     links = {address for address in join if address.startswith("passby://join/c-")}
     if len({*saved, *links}) > BOOTSTRAP_MAX:
         session.note(
-            _("  Not called at the next start: config.toml has too many addresses already.")
+            _("  Not saved for the next start: config.toml already has too many addresses.")
         )
 
 
 def _up_lines(session: Session, result: dict[str, Any]) -> list[str]:
     name = session.home.config().name
     lines = [
-        _("{name} is up, process {pid}.", name=clean(name), pid=result["pid"]),
+        _("{name} is running (process {pid}).", name=clean(name), pid=result["pid"]),
         *formatting.facts(
             [
                 *(("address", clean(address)) for address in result["addresses"]),
                 ("log", result["log"]),
-                ("stop it", session.line("down")),
+                ("to stop", session.line("down")),
             ]
         ),
     ]
@@ -247,7 +255,7 @@ def _up_lines(session: Session, result: dict[str, Any]) -> list[str]:
 
 def _read_only_line(session: Session) -> str:
     return _(
-        "Nothing can be published for now. For details, run: {command}",
+        "Publishing is not possible right now. For details, run: {command}",
         command=session.line("status"),
     )
 
@@ -262,9 +270,9 @@ def _wait_until_ready(session: Session, daemon: subprocess.Popen[bytes], log_sta
                 raise _error_in_log(session, log_start, daemon.returncode) from None
             if time.monotonic() > deadline:
                 raise LocalError(
-                    _("The node (process {pid}) does not answer yet.", pid=daemon.pid),
+                    _("The node (process {pid}) is not responding yet.", pid=daemon.pid),
                     _(
-                        "Wait a little, then: {command}. Its log is {log_path}",
+                        "Wait a moment, then run: {command}. The log is at {log_path}",
                         command=session.line("status"),
                         log_path=session.home.log_path,
                     ),
@@ -299,14 +307,21 @@ def _error_in_log(session: Session, log_start: int, code: int) -> LocalError:
                 continue
     last_line = f": {lines[-1].strip()}" if lines else "."
     return LocalError(
-        _("The node stopped at once (exit code {code}){last}", code=code, last=last_line),
-        _("Its log may say more: {log_path}", log_path=session.home.log_path),
+        _(
+            "The node exited right after starting (exit code {code}){last}",
+            code=code,
+            last=last_line,
+        ),
+        _("Check the log for details: {log_path}", log_path=session.home.log_path),
     )
 
 
 @command("down", "passby down")
 def down_command(session: Session) -> None:
-    """Stop your node. It first finishes what it writes, and tells its neighbours."""
+    """Stop your node.
+
+    It finishes any pending writes and notifies its peers first.
+    """
     home = session.home
     pid = home.daemon_pid()
     try:
@@ -317,28 +332,28 @@ def down_command(session: Session) -> None:
         if pid is None:
             raise
         raise LocalError(
-            _("The node of {path} runs, but does not answer.", path=home.path),
-            _("Wait a minute.")
-            + (_(" If it still does not answer, end it: kill {pid}", pid=pid) if pid else ""),
+            _("The node in {path} is running but not responding.", path=home.path),
+            _("Try again in a minute.")
+            + (_(" If it still doesn't respond, stop it with: kill {pid}", pid=pid) if pid else ""),
         ) from None
     deadline = time.monotonic() + DOWN_WITHIN_S
     while home.daemon_pid() is not None:
         if time.monotonic() > deadline:
             raise LocalError(
                 _(
-                    "The node (process {pid}) still runs after {down_within_s:.0f} s.",
+                    "The node (process {pid}) is still running after {down_within_s:.0f} s.",
                     pid=pid,
                     down_within_s=DOWN_WITHIN_S,
                 ),
-                _("Wait, or end it: kill {pid}. Nothing that it has confirmed gets lost.", pid=pid),
+                _("Wait, or stop it with `kill {pid}`. No confirmed data will be lost.", pid=pid),
             )
         time.sleep(LOOK_EVERY_S)
-    session.out({"stopped": True, "pid": pid}, lambda: [_("Your node is stopped.")])
+    session.out({"stopped": True, "pid": pid}, lambda: [_("Your node has stopped.")])
 
 
 @command("status", "passby status")
 def status_command(session: Session) -> None:
-    """Show how your node is doing, and what waits for you."""
+    """Show your node's status and what needs your attention."""
     status = admin_endpoints.get_status(session)
     session.out(status, lambda: _status_lines(session, status))
 
@@ -360,9 +375,9 @@ def _status_lines(session: Session, status: StatusJson) -> list[str]:
     if matched_count := status.get("wishes_met"):
         wishes += click.style(
             _(
-                ", {met} on offer now: {command}",
+                ", {met} with matching offers: {command}",
                 met=matched_count,
-                command=session.line("wish list"),
+                command=session.line("alert list"),
             ),
             fg="yellow",
         )
@@ -371,29 +386,31 @@ def _status_lines(session: Session, status: StatusJson) -> list[str]:
         for number, label in (
             (
                 status["bids"],
-                formatting.count(status["bids"], "price to answer", "prices to answer"),
+                formatting.count(status["bids"], "bid to answer", "bids to answer"),
             ),
             (
                 status["quotes"],
-                formatting.count(status["quotes"], "price to take", "prices to take"),
+                formatting.count(status["quotes"], "quote to review", "quotes to review"),
             ),
         )
         if number
     )
     if prices:
-        prices = click.style(f"{prices}: {session.line('quotes')}", fg="yellow")
+        prices = click.style(f"{prices}: {session.line('trade quotes')}", fg="yellow")
     messages = ""
     if unanswered := status["unanswered"]:
         show_commands = ", ".join(
             session.line(f"trade show {formatting.short(trade)}")
             for trade in unanswered[:_UNANSWERED_SHOWN_MAX]
         )
-        messages = click.style(_("to answer: {where}", where=show_commands), fg="yellow")
+        messages = click.style(
+            _("waiting for your reply: {where}", where=show_commands), fg="yellow"
+        )
     head = status.get("head")
     lines = [
         click.style(clean(status["name"]), bold=True)
         + _(
-            " is up for {span} (passby {version})",
+            " has been running for {span} (passby {version})",
             span=formatting.span(status["uptime_s"]),
             version=clean(status["version"]),
         ),
@@ -436,7 +453,7 @@ def _status_lines(session: Session, status: StatusJson) -> list[str]:
         lines.append(
             click.style(
                 _(
-                    "  Your node cannot write now: {read_only}",
+                    "  Your node is currently read-only: {read_only}",
                     read_only=clean(read_only),
                 ),
                 fg="red",
@@ -452,8 +469,8 @@ def _status_lines(session: Session, status: StatusJson) -> list[str]:
         # If the node was killed, the time shown is that of the next start, when this was detected.
         lines.append(
             _(
-                "  It stopped by itself {count} in the last "
-                "24 hours, last noticed at {moment}: {why}",
+                "  The node stopped unexpectedly {count} in the last 24 hours, most"
+                " recently detected at {moment}: {why}",
                 count=formatting.count(len(failed_runs), "time"),
                 moment=formatting.moment(failed_runs[-1]["ended_ms"]),
                 why=clean(failed_runs[-1]["why"]),
@@ -470,12 +487,12 @@ def _neighbours_fact(session: Session, status: StatusJson) -> str:
     connected = _("{peers:,} connected", peers=status["peers"])
     if status["peers"] or "neighbour_search" in status:
         return connected
-    return connected + _("; bring one in: {command}", command=session.line("invite"))
+    return connected + _("; invite someone: {command}", command=session.line("invite"))
 
 
-@command("id", "passby id", "passby id --json")
+@command("id", "passby node id", "passby node id --json")
 def id_command(session: Session) -> None:
-    """Show who your node is: its keys, its name and its addresses."""
+    """Show your node's name, keys and addresses."""
     identity = admin_endpoints.get_identity(session)
     session.out(
         identity,
@@ -492,9 +509,9 @@ def id_command(session: Session) -> None:
     )
 
 
-@command("version", "passby version --json")
+@command("version", "passby node version --json")
 def version_command(session: Session) -> None:
-    """Show the versions of passby and of what it runs on."""
+    """Show the versions of passby and its dependencies."""
     import platform
     from importlib import metadata
 
@@ -512,12 +529,13 @@ def version_command(session: Session) -> None:
 # `health`: a health check whose exit code tells a supervisor whether to restart the node.
 
 
-@command("health", "passby health", "passby health --ready")
-@click.option("--ready", is_flag=True, help="Fail also if no neighbour has been seen yet.")
+@command("health", "passby node health", "passby node health --ready")
+@click.option("--ready", is_flag=True, help="Also fail if no peer has connected yet.")
 def health_command(session: Session, *, ready: bool) -> int:
-    """Say whether your node works: exit code 0, or 1 if it should be started again.
+    """Check whether your node is healthy.
 
-    For containers and scripts. `passby doctor` tells people more.
+    The exit code is 0 if it is, or 1 if it should be restarted. This is meant for containers
+    and scripts. Use `passby doctor` for a detailed diagnosis.
     """
     checks = admin_endpoints.get_readiness(session)
     ok = checks["ok"] if ready else checks["store"] and checks["clock"]
@@ -535,19 +553,21 @@ def _lines(session: Session, checks: ReadinessJson) -> list[str]:
     problems = [
         text
         for is_ok, text in (
-            (checks["store"], _("Nothing can be written: look at the disk.")),
+            (checks["store"], _("Your node can't write any data. Check the disk.")),
             (checks["clock"], clock_problem),
-            (checks["neighbour"], _("No neighbour has been seen yet.")),
+            (checks["neighbour"], _("No peer has connected yet.")),
         )
         if not is_ok
     ]
     if checks.get("ledger") == "damaged":
         problems.append(_("The ledger is damaged. Repair it with `passby doctor --repair`."))
     elif checks.get("ledger") == "incomplete":
-        problems.append(_("Some ledger entries were lost. Your node asks its neighbours for them."))
+        problems.append(
+            _("Some ledger entries were lost. Your node is requesting them from its peers.")
+        )
     if checks.get("read_only"):
         problems.append(_read_only_line(session))
-    return [*(problems or [_("Your node works.")]), *_scan_lines(checks)]
+    return [*(problems or [_("Your node is healthy.")]), *_scan_lines(checks)]
 
 
 def _scan_lines(checks: ReadinessJson) -> list[str]:
@@ -556,5 +576,5 @@ def _scan_lines(checks: ReadinessJson) -> list[str]:
         age = formatting.span(max(formatting.now_ms() - scanned_ms, 0) / 1000)
         lines.append(_("The ledger was last checked {age} ago.", age=age))
     if checks.get("scanning"):
-        lines.append(_("A check of the ledger is under way."))
+        lines.append(_("A ledger check is in progress."))
     return lines

@@ -31,7 +31,10 @@ def disclosure() -> list[str]:
     """Return the lines that accompany every offer to turn on public discovery."""
     return [
         _("Anyone can then learn your IP address and your area to about 250 km²."),
-        _("They can also see your name and your listings, which show more closely where you live."),
+        _(
+            "They can also see your name and your listings, which reveal your location more"
+            " precisely."
+        ),
     ]
 
 
@@ -49,7 +52,10 @@ def ask_public_discovery(
         click.echo(_("passby can find your neighbours through the public IPFS network."))
         click.echo("\n".join(disclosure()))
         click.echo(
-            _("Without this, you connect by invite or community link. You can change it later.")
+            _(
+                "If you say no, you can still connect through an invite or a community"
+                " link. You can change this later."
+            )
         )
         flag = click.confirm(_("Let neighbours find you?"), default=False)
     return replace(config, public_discovery=bool(flag))
@@ -60,9 +66,9 @@ def setting_notes(session: Session, key: str, config: Config) -> list[str]:
     turn_on = session.line("config set public_discovery true")
     if key == "public_discovery" and config.public_discovery:
         return [
-            _("Neighbours can find you while your node runs."),
+            _("Neighbours can find you while your node is running."),
             *disclosure(),
-            _("See the progress: {command}", command=session.line("status")),
+            _("To check progress: {command}", command=session.line("status")),
         ]
     if key == "public_discovery":
         return [

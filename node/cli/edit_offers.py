@@ -64,35 +64,50 @@ if TYPE_CHECKING:
 
 @command(
     "edit",
-    "passby edit ladder to 3 euro",
-    "passby edit jam only 4 jars left, and one week longer",
-    "passby edit ab12cd34 --price 3EUR",
-    "passby edit --all --percent 10",
-    'passby edit ab12cd34 --name "Plum jam" --amount "4 pieces" --until "2 weeks"',
+    "passby listing edit ladder to 3 euro",
+    "passby listing edit jam only 4 jars left, and one week longer",
+    "passby listing edit ab12cd34 --price 3EUR",
+    "passby listing edit --all --percent 10",
+    'passby listing edit ab12cd34 --name "Plum jam" --amount "4 pieces" --until "2 weeks"',
 )
 @click.argument("lot", nargs=-1, metavar="[LOT] [WHAT IS NEW]")
-@click.option("--name", metavar="NAME", help="What it is called.")
-@click.option("--price", metavar="PRICE", help='Like "4EUR", "4EUR per l" or "free".')
+@click.option("--name", metavar="NAME", help="New title for the listing.")
+@click.option("--price", metavar="PRICE", help='New price, such as "4EUR", "4EUR per l" or "free".')
 @click.option("--percent", metavar="N", help="Raise the price by N percent, or lower it with -N.")
-@click.option("--all", "every", is_flag=True, help="With --percent: all of your offers.")
+@click.option("--all", "every", is_flag=True, help="With --percent: apply to all your offers.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@click.option("--amount", metavar="AMOUNT", help="How much others can still have.")
-@click.option("--category", metavar="PATH", help="Like fluids/brake-fluid.")
-@click.option("--text", metavar="TEXT", help="Anything else a neighbour should know.")
-@click.option("--until", metavar="TIME", help='When it ends: "4 weeks", 2026-12-24.')
-@click.option("--best-before", metavar="TIME", help='Like "5 weeks" or 2026-12-24.')
-@click.option("--window", metavar="SPAN", help="When to meet: 18:00-20:00.")
-@click.option("--fits", multiple=True, metavar="THING", help='What it fits: "VW Golf 2003-2009".')
-@click.option("--at", "place", metavar="PLACE", help="A town, postcode, place of yours or degrees.")
-@click.option("--per-person", metavar="AMOUNT", help="The most that one person can have.")
+@click.option("--amount", metavar="AMOUNT", help="Amount still available.")
+@click.option("--category", metavar="PATH", help="Category, such as fluids/brake-fluid.")
+@click.option("--text", metavar="TEXT", help="A description with any further details.")
 @click.option(
-    "--trusted-until", metavar="TIME", help="Until then only people you trust can have it."
+    "--until", metavar="TIME", help='When the listing ends, such as "4 weeks" or 2026-12-24.'
 )
-@click.option("--lend", metavar="TIME", help='You lend it, and want it back after "1 day".')
+@click.option(
+    "--best-before", metavar="TIME", help='The best-before date, such as "5 weeks" or 2026-12-24.'
+)
+@click.option("--window", metavar="SPAN", help="Pickup window, such as 18:00-20:00.")
+@click.option(
+    "--fits",
+    multiple=True,
+    metavar="THING",
+    help='What it is compatible with, such as "VW Golf 2003-2009".',
+)
+@click.option(
+    "--at", "place", metavar="PLACE", help="A town, postcode, saved place or coordinates."
+)
+@click.option("--per-person", metavar="AMOUNT", help="The maximum amount per person.")
+@click.option(
+    "--trusted-until", metavar="TIME", help="Offer it only to people you trust until this time."
+)
+@click.option("--lend", metavar="TIME", help='Lend it for this long, such as "1 day".')
 @relative_options
 @photo_option
-@click.option("--said", is_flag=True, hidden=True, help="The line begins with no command.")
-@click.option("--moved", is_flag=True, hidden=True, help="It may be another day that is meant.")
+@click.option(
+    "--said", is_flag=True, hidden=True, help="The input was a sentence without a command."
+)
+@click.option(
+    "--moved", is_flag=True, hidden=True, help="The input may be a request to reschedule a pickup."
+)
 def edit_command(
     session: Session,
     *,
@@ -105,10 +120,10 @@ def edit_command(
     yes: bool = False,
     **given: Any,
 ) -> None:
-    """Change an offer or a request of yours. What is agreed already stays as it was agreed.
+    """Edit one of your listings. Agreed trades are not affected.
 
-    Say behind its name what is new, or with options. It gets another name only if you say so:
-    passby edit jam call it plum jam
+    Describe the change after the listing's name, or use the options. The listing is renamed
+    only if you ask for that explicitly: passby listing edit jam call it plum jam
     """
     if every or names_all(lot):
         if photo or any(given.values()):
@@ -142,7 +157,8 @@ def edit_command(
         changes["pictures"] = taken_photos(session, photo)
     if not changes and not update.every_s:
         raise UsageError(
-            "Nothing is changed.", "Say what is new, like `passby edit ladder to 3 euro`"
+            "No changes were specified.",
+            "Describe the change, for example: `passby listing edit ladder to 3 euro`",
         )
     response: OwnLotStatus | None = None
     if changes:
@@ -173,19 +189,21 @@ def _ends_with_time(words: tuple[str, ...]) -> bool:
     return False
 
 
-_ALL_OPTION = click.option("--all", "every", is_flag=True, help="All that you offer.")
+_ALL_OPTION = click.option("--all", "every", is_flag=True, help="Apply to all your offers.")
 
 
 @command(
     "pause",
-    "passby pause ladder for 3 days",
-    "passby pause until january 6",
-    'passby pause --all --until "2 weeks"',
+    "passby listing pause ladder for 3 days",
+    "passby listing pause until january 6",
+    'passby listing pause --all --until "2 weeks"',
 )
 @click.argument("lot", nargs=-1, metavar="[LOT] [WHEN]")
 @_ALL_OPTION
-@click.option("--from", "start", metavar="TIME", help="Start the pause then, instead of now.")
-@click.option("--until", metavar="TIME", help="Offer it again then by itself.")
+@click.option(
+    "--from", "start", metavar="TIME", help="Start the pause at this time instead of now."
+)
+@click.option("--until", metavar="TIME", help="Resume automatically at this time.")
 def pause_command(
     session: Session,
     *,
@@ -194,9 +212,9 @@ def pause_command(
     until: str | None,
     start: str | None = None,
 ) -> None:
-    """Take an offer of yours off the market for a while. What is agreed stays agreed.
+    """Pause one of your offers. Agreed trades are not affected.
 
-    With a time and no LOT it is all that you offer, for a holiday.
+    Give a time but no LOT to pause all your offers, for example while you're on holiday.
     """
     words, body = _split_pause_times(_OPEN_END.sub("", " ".join(lot)).split())
     if start:
@@ -247,11 +265,11 @@ def _split_pause_times(words: list[str]) -> tuple[list[str], dict[str, Any]]:
     return words, {}
 
 
-@command("resume", "passby resume ab12cd34", "passby resume --all")
+@command("resume", "passby listing resume ab12cd34", "passby listing resume --all")
 @click.argument("lot", nargs=-1)
 @_ALL_OPTION
 def resume_command(session: Session, *, lot: tuple[str, ...], every: bool) -> None:
-    """Offer again what you have paused, or what has come back or is over."""
+    """Resume a paused offer, or relist a returned or expired one."""
     is_all = " ".join(lot).casefold() in _EVERYTHING
     has_target = every or is_all or not lot or is_id(lot[0]) or can_be_done(session, "resume", lot)
     if not has_target and offer_again(session, lot):
@@ -275,7 +293,8 @@ def _pause_or_resume(
         every, lot = True, ()
     if every and lot:
         raise UsageError(
-            _("Say which offer, or {step} --all.", step=step), "`passby book --own` lists them."
+            _("Name an offer, or use {step} --all.", step=step),
+            "Run `passby listing list` to see your listings.",
         )
     if step == "resume" and not lot and not every:
         paused = api.search(session, own=True, limit=1000)["paused"]
@@ -315,24 +334,29 @@ def _pause_or_resume(
     )
 
 
-@command("repeat", 'passby repeat ab12cd34 --every "1 week"', "passby repeat ab12cd34 --stop")
+@command(
+    "repeat",
+    'passby listing repeat ab12cd34 --every "1 week"',
+    "passby listing repeat ab12cd34 --stop",
+)
 @click.argument("lot", nargs=-1)
-@click.option("--every", metavar="SPAN", help='How long after the last time: "1 week".')
-@click.option("--stop", is_flag=True, help="Let this time be the last.")
+@click.option("--every", metavar="SPAN", help='Interval between repeats, such as "1 week".')
+@click.option("--stop", is_flag=True, help="Stop repeating the offer.")
 def repeat_command(
     session: Session, *, lot: tuple[str, ...], every: str | None, stop: bool
 ) -> None:
-    """Have an offer of yours come again by itself once it is over, like eggs every Saturday."""
+    """Relist an offer automatically, such as eggs every Saturday."""
     if stop == bool(every):
         raise UsageError(
-            "Say how often it comes again.", 'For instance --every "1 week"; or --stop'
+            "Specify how often the offer should repeat.",
+            'For example, use --every "1 week", or --stop to stop repeating.',
         )
     every_s = None if every is None else interval_option(every)
     response = api.repeat_lot(session, which(session, "offer", lot), every_s=every_s)
     schedule = (
-        _("Comes again by itself every {span}", span=formatting.every(every_s))
+        _("Repeats automatically every {span}", span=formatting.every(every_s))
         if every_s
-        else _("Does not come again")
+        else _("No longer repeats")
     )
     session.out(response, lambda: [f"{schedule}. {_shown(session, response)}"])
 
@@ -349,7 +373,9 @@ def _shown(session: Session, response: OwnLotStatus) -> str:
     summary = f"{state}: {description}. ({formatting.short(response['id'])})"
     comes_back = response["repeats_every_s"] or response.get("comes_back")
     if until_ms and until_ms >= (lot["until_ms"] or math.inf) and not comes_back:
-        return _("{shown} It ends before that, and does not come back.", shown=summary)
+        return _(
+            "{shown} The offer expires before the pause ends, so it won't resume.", shown=summary
+        )
     return summary
 
 
@@ -359,12 +385,12 @@ def _pause_label(from_ms: int | None, until_ms: int | None) -> str:
         start, end = formatting.hour(from_ms), formatting.hour(until_ms)
         return _("Paused from {start} until {end}", start=start, end=end)
     if from_ms:
-        return _("Paused from {start} on", start=formatting.hour(from_ms))
+        return _("Paused from {start}", start=formatting.hour(from_ms))
     return _("Paused until {end}", end=formatting.hour(until_ms)) if until_ms else _("Paused")
 
 
 def _changes(session: Session, lot: LotJson, options: dict[str, Any]) -> dict[str, Any]:
-    """Convert the options of `passby edit` into the `changes` object of the API's edit request."""
+    """Convert the options of `listing edit` into the `changes` object of the API's edit request."""
     remaining = TypedAmount(lot["remaining"] or 1, Unit(lot["unit"]))
     changes = typed_fields(session, options, remaining)
     # An empty string is sent too, because it clears the field.
@@ -419,12 +445,15 @@ def offer_again(session: Session, words: tuple[str, ...]) -> bool:
     if can_be_done(session, "handover", words):
         trade = which(session, "handover", words)
         raise RefusedError(
-            _("That is still promised to somebody."),
-            _("To free it first: {line}", line=session.line(f"cancel {formatting.short(trade)}")),
+            _("This item is still reserved for someone."),
+            _(
+                "To cancel that trade first: {line}",
+                line=session.line(f"trade cancel {formatting.short(trade)}"),
+            ),
         )
     if can_be_done(session, "offer", words):
         lot = api.get_lot(session, which(session, "offer", words))
-        session.out(lot, lambda: [_("That is on offer already: {what}.", what=_told(lot))])
+        session.out(lot, lambda: [_("Already listed: {what}.", what=_told(lot))])
         return True
     previous_offer = _before(session, " ".join(words))
     if previous_offer is None:
@@ -432,12 +461,12 @@ def offer_again(session: Session, words: tuple[str, ...]) -> bool:
     (result,) = api.publish(session, {"lots": [previous_offer]})["results"]
     lot = api.get_lot(session, result["id"])
     example_change = _("10% cheaper") if lot["total_minor"] else _("one week longer")
-    line = session.line(f"edit {formatting.short(lot['id'])} {example_change}")
+    line = session.line(f"listing edit {formatting.short(lot['id'])} {example_change}")
     session.out(
         lot,
         lambda: [
-            _("On offer again, as before: {what}.", what=_told(lot)),
-            _("To change it: {line}", line=line),
+            _("Relisted with the same details: {what}.", what=_told(lot)),
+            _("To edit it: {line}", line=line),
         ],
     )
     return True
@@ -484,19 +513,27 @@ def _told(lot: LotJson) -> str:
 # `share`: a public web page for one of the user's offers, to post in a neighbourhood chat.
 
 
-@command("share", "passby share ladder", "passby share ladder --off", "passby share")
+@command(
+    "share",
+    "passby listing share ladder",
+    "passby listing share ladder --off",
+    "passby listing share",
+)
 @click.argument("lot", nargs=-1)
-@click.option("--off", is_flag=True, help="Its link leads nowhere from now on.")
+@click.option("--off", is_flag=True, help="Disable the link.")
 def share_command(session: Session, *, lot: tuple[str, ...], off: bool) -> None:
-    """Get a link to an offer of yours for the chat group of your street.
+    """Create a link to one of your offers, to share in a group chat.
 
-    Whoever has the link sees its picture and price, and how to ask you. Without LOT, list what you
-    have shared.
+    Anyone with the link can see the photo, the price and how to contact you. Without LOT, list
+    the offers you have shared.
     """
     if not lot and not off:
         shared = session.get("/v1/shared")["offers"]
         empty_message = [
-            _("You have shared nothing: {command}", command=session.line("share ladder"))
+            _(
+                "You haven't shared any offers. To share one: {command}",
+                command=session.line("listing share ladder"),
+            )
         ]
         rows = [
             [formatting.short(offer["id"]), clean(offer["name"] or "?"), offer["link"] or ""]
@@ -509,11 +546,16 @@ def share_command(session: Session, *, lot: tuple[str, ...], off: bool) -> None:
         return
     response = session.post(f"/v1/lots/{which(session, 'own', lot)}/share", {"on": not off})
     if off:
-        session.out(response, lambda: [_("Its link leads nowhere now.")])
+        session.out(response, lambda: [_("The link has been disabled.")])
         return
     session.out(response, lambda: [clean(response["link"])])
     if not response["from_afar"]:
-        session.note(_("  It opens in your home network only. A certificate changes that."))
+        session.note(
+            _(
+                "  The link works only on your local network. Set up a certificate to make"
+                " it work from anywhere."
+            )
+        )
 
 
 # Input without a verb, like a classified ad: "guitar lessons, 30 euro an hour".
@@ -541,19 +583,25 @@ def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
         run_line(session, ["offer", *words])
         return
     labels = {
-        "find": _("look for it"),
-        "request": _("ask all neighbours for it"),
+        "find": _("search for it"),
+        "request": _("post a request to all neighbours"),
         "offer": _("offer it to all neighbours"),
         "buy": _("ask for it"),
     }
     verbs: Sequence[str]
     if lot is None or "price" not in lot:
-        question, verbs = _("What about “{thing}”?", thing=text), ("find", "request", "offer")
+        question, verbs = (
+            _("What do you want to do with “{thing}”?", thing=text),
+            ("find", "request", "offer"),
+        )
     elif lot["price"]["minor"] and "more" not in parsed and is_named(session, "take", words):
-        question = _("Do you sell “{thing}”, or would you buy one?", thing=lot["name"])
+        question = _("Do you want to sell or buy “{thing}”?", thing=lot["name"])
         verbs = ("offer", "buy")
     elif not (is_ad(session, lot["name"].split()) or money_in(text)):
-        question, verbs = _("What about “{thing}”?", thing=text), ("offer", "find", "request")
+        question, verbs = (
+            _("What do you want to do with “{thing}”?", thing=text),
+            ("offer", "find", "request"),
+        )
     else:
         from passby.node.cli.lots import offer_command
 

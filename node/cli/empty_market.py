@@ -62,8 +62,10 @@ def next_steps(
         steps += [f"  {line}" for line in disclosure()]
     steps += [
         _("Invite someone you know: {command}", command=session.line("invite")),
-        _("Join by an invite or community link: {command}", command=session.line("join LINK")),
+        _("Join with an invite or a community link: {command}", command=session.line("join LINK")),
     ]
     if suggests_listing and not search["has_own_listings"]:
-        steps.append(_("List something meanwhile: {command}", command=session.line('offer "..."')))
+        steps.append(
+            _("List something in the meantime: {command}", command=session.line('offer "..."'))
+        )
     return [f"  {step}" for step in steps]

@@ -42,8 +42,8 @@ def writing(path: Path, exit_code: Exit = Exit.IO) -> Iterator[None]:
         yield
     except OSError as error:
         raise LocalError(
-            _("{path} cannot be written: {why}.", path=path, why=error.strerror),
-            "Choose another place.",
+            _("Could not write {path}: {why}.", path=path, why=error.strerror),
+            "Choose a different path.",
             exit_code,
         ) from error
 
@@ -52,8 +52,8 @@ def unreadable(path: Path, error: OSError | UnicodeDecodeError) -> LocalError:
     """Return the user-facing `LocalError` for a file that could not be read or decoded."""
     reason = error.strerror if isinstance(error, OSError) else _("it is not a text file")
     return LocalError(
-        _("{path} cannot be read: {reason}.", path=path, reason=reason),
-        "Check the name of the file.",
+        _("Could not read {path}: {reason}.", path=path, reason=reason),
+        "Check the file name.",
         Exit.IO,
     )
 
@@ -66,7 +66,7 @@ photo_option: Final = click.option(
     multiple=True,
     type=EXISTING_FILE,
     metavar="FILE",
-    help="A photo, up to four times. Others do not see where, when or with what it was taken.",
+    help="Add a photo (up to four). Location, time and camera details are removed.",
 )
 
 

@@ -137,7 +137,7 @@ def category(path: str | None) -> str:
     from passby.geo.lexicon.classify import called
 
     if path == "other":
-        return _("other things")
+        return _("other items")
     lexicon_path = path if "/" in path else f"{path}/"
     return clean(called(lexicon_path, current_language().partition("-")[0]) or path)
 

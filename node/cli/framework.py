@@ -141,7 +141,7 @@ home_option = click.option(
     "home_path",
     type=click.Path(path_type=Path, file_okay=False),
     metavar="DIR",
-    help="Your passby folder, if not $PASSBY_HOME or the usual one.",
+    help="The data directory. Default: $PASSBY_HOME or the standard location.",
 )
 
 
@@ -287,7 +287,7 @@ class CommandGroup(LocalisedCommand, click.Group):
         _write_examples(self.examples, formatter)
         formatter.write(
             _(
-                "\nOptions of a subcommand: {command_path} COMMAND --help\n",
+                "\nFor a subcommand's options, run: {command_path} COMMAND --help\n",
                 command_path=ctx.command_path,
             )
         )
@@ -339,7 +339,7 @@ class Session:
         raise LocalError(
             _("There is no ledger in {path} yet.", path=self.path),
             _(
-                "The node makes it when it runs for the first time: {command}",
+                "The node creates it on its first start: {command}",
                 command=self.line("up"),
             ),
             exit_code,
@@ -425,9 +425,9 @@ class Session:
         normalised = text.strip().lower().rstrip("…")
         if not re.fullmatch(r"[0-9a-f]{6,64}", normalised):
             raise UsageError(
-                _("{text!r} is not an id.", text=text),
-                "An id has digits and the letters a to f. Its first six characters are enough."
-                " `passby book` and `passby trade list` show them.",
+                _("{text!r} is not a valid id.", text=text),
+                "An id consists of digits and the letters a to f. The first six characters"
+                " are enough. To see ids, run `passby search` or `passby trade list`.",
             )
         return normalised
 
@@ -502,8 +502,8 @@ class Session:
         """
         if not self.can_ask:
             raise UsageError(
-                _("{question} is missing.", question=_(question)),
-                _("Add it: {otherwise}", otherwise=otherwise),
+                _("Missing value: {question}.", question=_(question)),
+                _("Add it to the command: {otherwise}", otherwise=otherwise),
             )
         answer: str = click.prompt(_(question))
         return answer.strip()
@@ -521,7 +521,7 @@ def command(name: str, *examples: str) -> Callable[[F], Command]:
             "--json",
             "as_json",
             is_flag=True,
-            help="Print JSON, for programs. Errors too, on stderr.",
+            help="Print output as JSON. Errors are printed as JSON on stderr.",
         )
         @home_option
         @click.pass_context
@@ -667,8 +667,8 @@ def run_line(session: Session, line: list[str]) -> None:
 def used_alone(option: str, example: str) -> UsageError:
     """Return the usage error for an option that cannot be combined with any other input."""
     return UsageError(
-        _("Use {option} without anything else.", option=option),
-        _("Like this: {example}", example=example),
+        _("{option} can't be combined with other arguments.", option=option),
+        _("Example: {example}", example=example),
     )
 
 
@@ -681,8 +681,8 @@ def own_id(text: str, list_command: str) -> str:
     normalised = text.strip().lower()
     if not normalised.isalnum():
         raise UsageError(
-            _("{text!r} is not an id.", text=text),
-            _("The ids are in this list: {list_command}", list_command=list_command),
+            _("{text!r} is not a valid id.", text=text),
+            _("To list the ids, run: {list_command}", list_command=list_command),
         )
     return normalised
 

@@ -52,8 +52,9 @@ def _is_person(session: Session, words: Sequence[str], step: str) -> bool:
     person, offer = (_found(session, purpose, words) for purpose in ("person", step))
     if not person and not offer:
         raise RefusedError(
-            _("Neither a person nor an offer of yours is called “{name}”.", name=" ".join(words)),
-            "`passby peers` lists neighbours, and `passby book --own` what you offer.",
+            _("“{name}” doesn't match a person or any of your offers.", name=" ".join(words)),
+            "Run `passby neighbour list` to list neighbours, or `passby listing list` to"
+            " list your offers.",
         )
     if not person or not offer:
         return bool(person)
@@ -62,7 +63,7 @@ def _is_person(session: Session, words: Sequence[str], step: str) -> bool:
     )
     if is_person != is_offer:
         return is_person
-    question = _("Is {name} the person whom you mean, and not your offer?", name=person["name"])
+    question = _("Do you mean the person {name}, rather than your offer?", name=person["name"])
     if session.can_ask:
         return click.confirm(question)
     raise UsageError(

@@ -44,20 +44,23 @@ TRIP_LISTEN: Final = "/ip4/0.0.0.0/tcp/0"
     "--at",
     "place",
     metavar="PLACE",
-    help="Where you live: a town, a quarter, a postcode or latitude,longitude. passby keeps and"
-    " shows only an area of 0.7 km².",
+    help="Where you live: a town, a district, a postcode or latitude,longitude. passby stores"
+    " and shows only an area of 0.7 km².",
 )
 @click.option("--name", metavar="NAME", help="The name that your neighbours see.")
 @click.option(
-    "--listen", multiple=True, metavar="MULTIADDR", help="At which address your node listens."
+    "--listen",
+    multiple=True,
+    metavar="MULTIADDR",
+    help="The address on which your node listens for peers.",
 )
 @click.option(
-    "--bootstrap", multiple=True, metavar="MULTIADDR", help="A neighbour to call at every start."
+    "--bootstrap", multiple=True, metavar="MULTIADDR", help="A peer to connect to at every startup."
 )
 @click.option(
     "--mdns/--no-mdns",
     default=None,
-    help="Find neighbours on your home network, as usual but for a --trip.",
+    help="Find peers on your local network. Default: on, except with --trip.",
 )
 @public_discovery_option
 @discovery_server_option
@@ -69,19 +72,22 @@ TRIP_LISTEN: Final = "/ip4/0.0.0.0/tcp/0"
 @click.option(
     "--currency",
     metavar="ISO4217",
-    help="The currency of prices that you type without one. Default: your country's.",
+    help="The currency for prices entered without one. Default: your country's currency.",
 )
 @measure_option
 @click.option(
     "--for",
     "person",
     metavar="ROOT",
-    help="Make one more device of yours: `passby id` on your other device shows ROOT.",
+    help="Set this up as an additional device. Run `passby node id` on your other device to see"
+    " ROOT.",
 )
-@click.option("--trip", is_flag=True, help="For the road: nobody can see whose device it is.")
-@click.option("--yes", is_flag=True, help="Ask nothing.")
+@click.option("--trip", is_flag=True, help="Set up a travel device that others can't link to you.")
+@click.option("--yes", is_flag=True, help="Run without prompts.")
 @click.option(
-    "--later", is_flag=True, help="Keep the 24 words in the home until you write them down."
+    "--later",
+    is_flag=True,
+    help="Keep the recovery phrase in the data directory until you write it down.",
 )
 def init_command(
     session: Session,
@@ -101,9 +107,9 @@ def init_command(
     yes: bool,
     later: bool,
 ) -> None:
-    """Make your home: a folder with your keys and settings.
+    """Create a data directory with your keys and settings.
 
-    You get 24 words. Write them down: with them you can go on if this device is lost.
+    You get a 24-word recovery phrase. Write it down: you will need it if you lose this device.
     """
     from passby.node.home.config import first_config
     from passby.node.home.country_defaults import with_country_defaults
@@ -117,10 +123,10 @@ def init_command(
     if name is None and trip:
         name = TRIP_NAME
     if name is None:
-        name = session.ask("The name that your neighbours see", "--name NAME")
+        name = session.ask("Your name, as shown to neighbours", "--name NAME")
     if place is None:
         place = session.ask(
-            "Where you live (town, quarter or postcode)",
+            "Your location (town, district or postcode)",
             "--at Haarlem, or whatever your town is called",
         )
     cell = home_cell_at(session, place)
@@ -150,7 +156,10 @@ def init_command(
         config = ask_public_discovery(session, config, flag=public_discovery, yes=yes)
     if any(address.startswith("passby://join/c-") for address in bootstrap):
         session.note(
-            _("Your node joins this community when it starts. A community link creates no vouch.")
+            _(
+                "Your node will join this community when it starts. Joining by a community"
+                " link doesn't make you vouch for anyone."
+            )
         )
     if root is not None:
         home = create_home_for(session.path, config, root, now_ms=formatting.now_ms(), trip=trip)
@@ -177,7 +186,7 @@ def show_words(session: Session, home: Home, words: str, then: str, *, yes: bool
         lambda: [*_welcome_lines(session, home), "", *_recovery_phrase_lines(words), "", then],
     )
     if session.can_ask and not yes:
-        click.pause(_("Press any key when you have written the words on paper ..."))
+        click.pause(_("Press any key once you have written down the recovery phrase ..."))
         click.clear()
         # Clearing the screen also removed the next-step hint.
         click.echo(then)
@@ -190,8 +199,9 @@ def _report_stored_phrase(session: Session, home: Home, next_step: str) -> None:
         lambda: [
             *_welcome_lines(session, home),
             _(
-                "Your 24 words wait in it. Write them down soon: {command}",
-                command=session.line("device words"),
+                "Your recovery phrase is stored in the data directory for now. Write it"
+                " down soon: {command}",
+                command=session.line("device phrase"),
             ),
             next_step,
         ],
@@ -221,8 +231,8 @@ def _parse_root_key(text: str) -> bytes:
         root = b""
     if not is_point(root):
         raise UsageError(
-            _("{text!r} is no root.", text=text),
-            "Copy all 64 characters that `passby id` shows as root.",
+            _("{text!r} is not a valid root key.", text=text),
+            "Copy all 64 characters of the root key shown by `passby node id`.",
         )
     return root
 
@@ -234,11 +244,12 @@ def _report_certificate_needed(session: Session, home: Home) -> None:
         result,
         lambda: [
             _(
-                "Your home is {path}. It still needs a certificate from your other device.",
+                "Your data directory is {path}. This device still needs a certificate from"
+                " your other device.",
                 path=session.path,
             ),
-            _("Type there: passby device add {device}", device=device),
-            _("Then here: {command}", command=session.line("device accept CERTIFICATE")),
+            _("On the other device, run: passby device add {device}", device=device),
+            _("Then run this here: {command}", command=session.line("device accept CERTIFICATE")),
         ],
     )
 
@@ -290,14 +301,18 @@ def _welcome_lines(session: Session, home: Home) -> list[str]:
     cell = config.cell
     if config.public_discovery:
         disclosed = _(
-            "Public discovery is on: anyone can learn your IP address, and from your listings your"
-            " cell, {cell}: an area of 0.7 km².",
+            "Public discovery is on. Anyone can see your IP address, and your listings"
+            " reveal your map cell ({cell}), an area of 0.7 km².",
             cell=cell,
         )
     else:
-        disclosed = _("Neighbours learn only its cell, {cell}: an area of 0.7 km².", cell=cell)
+        disclosed = _("Neighbours see only your map cell ({cell}), an area of 0.7 km².", cell=cell)
     return [
-        _("Your home is {folder}, {where}.", folder=session.path, where=_describe_location(cell)),
+        _(
+            "Your data directory is {folder}. You are located {where}.",
+            folder=session.path,
+            where=_describe_location(cell),
+        ),
         disclosed,
         *_region_lines(session, config),
     ]
@@ -316,7 +331,7 @@ def _region_lines(session: Session, config: Config) -> list[str]:
             example=example,
         ),
         _(
-            "To change that, set currency, measure or country: {command}",
+            "To change this, use the currency, measure or country setting: {command}",
             command=session.line(f"config set currency {config.currency}"),
         ),
     ]
@@ -333,8 +348,14 @@ def word_rows(words: Sequence[str]) -> list[str]:
 
 def _recovery_phrase_lines(phrase: str) -> list[str]:
     return [
-        _("These 24 words are your key. You see them only now, and they are saved nowhere:"),
-        _("write them down and keep the paper. With them you can go on if this device is lost."),
+        _(
+            "These 24 words are your recovery phrase. They are shown only once and are not"
+            " saved anywhere:"
+        ),
+        _(
+            "write them down and keep them safe. You need them to recover your identity if"
+            " you lose this device."
+        ),
         "",
         *word_rows(phrase.split()),
     ]

@@ -57,11 +57,11 @@ def listing_fields(lot: Json, every_s: int | None = None) -> list[tuple[str, str
         (_("best before"), time("best_before_ms")),
         (_("needed until"), time("needed_until_ms")),
         (_("ends"), time("until_ms")),
-        (_("trusted only until"), time("trusted_until_ms")),
+        (_("only for people you trust until"), time("trusted_until_ms")),
         (_("place"), formatting.place(lot["cell"]) if lot.get("cell") else ""),
         (_("destination"), formatting.place(lot["carry_to"]) if lot.get("carry_to") else ""),
         (_("radius"), formatting.distance(lot["radius_m"]) if lot.get("radius_m") else ""),
-        (_("paid by"), text("pay")),
+        (_("payment methods"), text("pay")),
         (_("fits"), text("fits")),
         (_("brand"), text("brand")),
         (_("condition"), text("condition")),
@@ -83,7 +83,7 @@ def _price(lot: Json) -> str:
         return shown
     terms = price_from(price)
     total = formatting.money(terms.total_minor(lot["amount"], 0), price["currency"])
-    return _("{price}, {total} for all", price=shown, total=total)
+    return _("{price}, {total} in total", price=shown, total=total)
 
 
 def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None:

@@ -31,9 +31,9 @@ _Record: TypeAlias = dict[str, Any]
 
 @command(
     "logs",
-    "passby logs",
-    "passby logs --follow --level warning",
-    "passby logs --peer 12D3KooWCq9D --lines 0 --json",
+    "passby node logs",
+    "passby node logs --follow --level warning",
+    "passby node logs --peer 12D3KooWCq9D --lines 0 --json",
 )
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new records until Ctrl-C.")
 @click.option(
@@ -86,7 +86,10 @@ def _resolve_peer(session: Session, text: str) -> list[str]:
             return peer_ids
     raise UsageError(
         _("{text!r} is not a peer ID or the name of a current peer.", text=text),
-        _("Peer IDs start with 12D3KooW. To see them: {command}", command=session.line("logs")),
+        _(
+            "Peer IDs start with 12D3KooW. To see them: {command}",
+            command=session.line("node logs"),
+        ),
     )
 
 

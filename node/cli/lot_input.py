@@ -435,7 +435,7 @@ def _has_conditions(sentence: Sentence) -> bool:
 def _check_can_ask_price(session: Session, words: Sequence[str]) -> None:
     if session.can_ask:
         return
-    question = _("What does it cost?")
+    question = _("What is the price?")
     currency = session.home.config().currency
     if isinstance(words, str):
         raise UsageError(question, _("Add --price."))
@@ -473,8 +473,8 @@ def _swapped(session: Session, text: str, measure: str | None) -> dict[str, Any]
     amount_text, separator, category = text.partition(" of ")
     if not separator:
         raise UsageError(
-            _("{text!r} does not say how much of what.", text=text),
-            'Write it like this: --swap "6 pieces of food/eggs"',
+            _("{text!r} must include both an amount and a category.", text=text),
+            'Example: --swap "6 pieces of food/eggs"',
         )
     amount = amount_option(session, amount_text, measure)
     return {
@@ -523,8 +523,8 @@ def _parse_portion(
     if value > amount.value:
         total = formatting.amount(amount.value, amount.unit.value)
         raise UsageError(
-            _("The {what} is more than there is.", what=option.replace("_", " ")),
-            _("Give a --{option} of at most {most}.", option=option.replace("_", "-"), most=total),
+            _("The {what} amount is more than the total amount.", what=option.replace("_", " ")),
+            _("Set --{option} to at most {most}.", option=option.replace("_", "-"), most=total),
         )
     return value
 
@@ -578,10 +578,10 @@ def check_no_door_words(session: Session, words: Sequence[str]) -> None:
     if step is None:
         return
     raise UsageError(
-        _("These may be the four words of the door, so nothing is published."),
+        _("This looks like a pickup code, so nothing was published."),
         session.line(f"{step} {' '.join(code)}")
         + "\n"
-        + _("If they are goods, say “free” or a price behind them."),
+        + _("If you meant to list an item, add “free” or a price at the end."),
     )
 
 
@@ -645,7 +645,7 @@ def changed_line(before: LotJson, now: LotJson) -> str:
         if old != new
     ]
     summary = ", ".join([name, *changed])
-    return _("Now: {what}. ({id})", what=summary, id=formatting.short(now["id"]))
+    return _("Updated: {what}. ({id})", what=summary, id=formatting.short(now["id"]))
 
 
 def _told(lot: LotJson, quantity: int) -> list[str]:

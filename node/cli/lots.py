@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from passby.node.api.trade_types import LegJson
 
 SHOWN_AT_ONCE = 3
-"""Maximum number of matches shown after publishing a request. `passby matches` shows more."""
+"""Maximum number of matches shown after publishing a request. `listing matches` shows more."""
 LOOKED_AT = 20
 """Maximum number of matches fetched for a new request, before filtering them for loans."""
 CONDITIONS = ("new", "used", "refurbished", "damaged")
@@ -58,30 +58,41 @@ def lot_options(function: F) -> F:
         click.option(
             "--category",
             metavar="PATH",
-            help="Like fluids/brake-fluid; without it, the name says it.",
+            help="The category, such as fluids/brake-fluid. Default: inferred from the title.",
         ),
-        click.option("--minimum", metavar="AMOUNT", help="The least that is worth the way."),
-        click.option("--gtin", metavar="DIGITS", help="The number under the bar code."),
-        click.option("--brand", metavar="BRAND", help="Who made it."),
-        click.option("--condition", type=click.Choice(CONDITIONS), help="How good it still is."),
-        click.option("--until", metavar="TIME", help='When it ends: "4 weeks", 2026-12-24.'),
+        click.option("--minimum", metavar="AMOUNT", help="The minimum amount per trade."),
+        click.option("--gtin", metavar="DIGITS", help="The barcode number (GTIN)."),
+        click.option("--brand", metavar="BRAND", help="The brand or manufacturer."),
+        click.option("--condition", type=click.Choice(CONDITIONS), help="The item's condition."),
         click.option(
-            "--window", metavar="SPAN", help='When to meet: 18:00-20:00, "friday 9:00-12:00".'
+            "--until",
+            metavar="TIME",
+            help='When the listing ends, such as "4 weeks" or 2026-12-24.',
+        ),
+        click.option(
+            "--window",
+            metavar="SPAN",
+            help='The pickup times, such as 18:00-20:00 or "friday 9:00-12:00".',
         ),
         click.option(
             "--at",
             "place",
             metavar="PLACE",
-            help="A town, a postcode, a place of yours or degrees; without it, your home.",
+            help="A town, a postcode, a saved place or coordinates. Default: your home.",
         ),
         click.option(
             "--cell-res",
             type=click.IntRange(5, 8),
             metavar="5..8",
-            help="How exactly others see the place: 8 within 0.7 km², 7 in 5, 6 in 36, 5 in 250.",
+            help="How precisely others see the location: 8 (0.7 km²), 7 (5 km²), 6 (36 km²) or 5"
+            " (250 km²).",
         ),
-        click.option("--radius", metavar="DISTANCE", help='How far away the other may be: "2km".'),
-        click.option("--text", metavar="TEXT", help="Anything else a neighbour should know."),
+        click.option(
+            "--radius",
+            metavar="DISTANCE",
+            help='The maximum distance to the other person, such as "2km".',
+        ),
+        click.option("--text", metavar="TEXT", help="A description with any further details."),
         measure_option,
     ]
     for option in reversed(options):
@@ -95,37 +106,49 @@ def offer_options(function: F) -> F:
         click.option(
             "--amount",
             metavar="AMOUNT",
-            help='How much: "473 ml", "3 pieces".',
+            help='The quantity, such as "473 ml" or "3 pieces".',
         ),
-        click.option(
-            "--step", metavar="AMOUNT", help="People can take it only in multiples of this."
-        ),
+        click.option("--step", metavar="AMOUNT", help="Sell only in multiples of this amount."),
         click.option(
             "--carry",
             metavar="PLACE",
-            help="Not goods but room on your way to PLACE, from --at or from home.",
-        ),
-        click.option("--best-before", metavar="TIME", help='Like "5 weeks" or 2026-12-24.'),
-        click.option("--per-person", metavar="AMOUNT", help="The most that one person can have."),
-        click.option(
-            "--trusted-until", metavar="TIME", help="Until then only people you trust can have it."
+            help="Offer transport to PLACE instead of goods, starting from --at or your home.",
         ),
         click.option(
-            "--per-day", metavar="AMOUNT", help="The most that one person can have in a day."
+            "--best-before",
+            metavar="TIME",
+            help='The best-before date, such as "5 weeks" or 2026-12-24.',
         ),
+        click.option("--per-person", metavar="AMOUNT", help="The maximum amount per person."),
+        click.option(
+            "--trusted-until",
+            metavar="TIME",
+            help="Offer it only to people you trust until this time.",
+        ),
+        click.option("--per-day", metavar="AMOUNT", help="The maximum amount per person per day."),
         click.option(
             "--swap",
             multiple=True,
             metavar="WANTED",
-            help='What you take for it: "6 pieces of food/eggs".',
+            help='What you would accept in exchange, such as "6 pieces of food/eggs".',
         ),
-        click.option("--lend", metavar="TIME", help='You lend it, and want it back after "1 day".'),
+        click.option("--lend", metavar="TIME", help='Lend it for this long, such as "1 day".'),
         click.option(
-            "--fits", multiple=True, metavar="THING", help='What it fits: "VW Golf 2003-2009".'
+            "--fits",
+            multiple=True,
+            metavar="THING",
+            help='What it is compatible with, such as "VW Golf 2003-2009".',
         ),
-        click.option("--mine", is_flag=True, hidden=True, help="It is not the one on loan."),
         click.option(
-            "--not-recalled", is_flag=True, help="It is not the recalled item of the same name."
+            "--mine",
+            is_flag=True,
+            hidden=True,
+            help="Confirm that this is your own item, not the one you borrowed.",
+        ),
+        click.option(
+            "--not-recalled",
+            is_flag=True,
+            help="Confirm that this is not the recalled item of the same name.",
         ),
         photo_option,
     ]
@@ -152,7 +175,7 @@ def _with_title(options: dict[str, Any]) -> dict[str, Any]:
 
 
 _repeat_option = click.option(
-    "--every", metavar="SPAN", help='Offer it again at this interval: "1 week".'
+    "--every", metavar="SPAN", help='Relist it at this interval, such as "1 week".'
 )
 
 
@@ -164,27 +187,34 @@ def wanted_options(function: F) -> F:
 
 def _request_options(function: F) -> F:
     options: list[Callable[[F], F]] = [
-        click.option("--amount", metavar="AMOUNT", help="The most you want."),
+        click.option("--amount", metavar="AMOUNT", help="The maximum amount you want."),
         click.option(
             "--price",
             metavar="PRICE",
-            help="The most you pay: for each piece or seat, else for all. Without it, any price.",
+            help="Your maximum price per piece or seat, or the total for other units. Default:"
+            " no limit.",
         ),
         click.option(
             "--to",
             "carry",
             metavar="PLACE",
-            help="You want a ride, or something brought, to PLACE, from --at or from home.",
+            help="Request a ride or a delivery to PLACE, starting from --at or your home.",
         ),
-        click.option("--per", metavar="AMOUNT", help="What the price is for: l, 100ml, piece."),
         click.option(
-            "--needed-by", metavar="TIME", help="Until when you use it; it must stay good as long."
+            "--per",
+            metavar="AMOUNT",
+            help="The unit that the price applies to, such as l, 100ml or piece.",
+        ),
+        click.option(
+            "--needed-by",
+            metavar="TIME",
+            help="When you need it. Offers with an earlier best-before date are excluded.",
         ),
         click.option(
             "--margin",
             metavar="DAYS",
             type=click.IntRange(0, 10_000),
-            help="It must stay good so many days longer than that.",
+            help="Extra days of shelf life required after --needed-by.",
         ),
         lot_options,
     ]
@@ -208,18 +238,28 @@ def _request_options(function: F) -> F:
 @click.option(
     "--price",
     metavar="PRICE",
-    help='"4EUR" is for each piece or seat, else for all of it. Also "4EUR per l", '
-    '"4EUR in all", "4EUR falling to 0 by friday".',
+    help='The price. "4EUR" is per piece or seat, or the total for other units. You can also'
+    ' write "4EUR per l", "4EUR in all" or "4EUR falling to 0 by friday".',
 )
-@click.option("--per", metavar="AMOUNT", help="What the price is for: l, 100ml, piece.")
+@click.option(
+    "--per", metavar="AMOUNT", help="The unit that the price applies to, such as l, 100ml or piece."
+)
 @suggestion_options
-@click.option("--lowest", metavar="PRICE", help="The lowest price you take. Nobody sees it.")
-@click.option("--pay", multiple=True, metavar="WAY", help="How people can pay you: cash, sepa.")
+@click.option(
+    "--lowest", metavar="PRICE", help="The lowest price you would accept. It stays private."
+)
+@click.option(
+    "--pay",
+    multiple=True,
+    metavar="WAY",
+    help="The payment methods you accept, such as cash or sepa.",
+)
 @lot_options
 def offer_command(session: Session, *, price: str | None, **given: Any) -> None:
-    """Sell something. People can take a part of it; the rest stays on offer.
+    """Sell something.
 
-    Say it as you say it to a neighbour: what, how much, for how much, and until when.
+    Describe it in your own words: the item, the quantity, the price and how long it is
+    available. Buyers can take part of the quantity, and the rest stays on offer.
     """
     given = _with_title(given)
     if price is None and len(sentences := _split_priced_items(given)) > 1:
@@ -250,11 +290,11 @@ def give_command(session: Session, **given: Any) -> None:
 @_title_arguments
 @offer_options
 @_repeat_option
-@click.option("--price", metavar="PRICE", help="For the whole loan; without it, it is free.")
+@click.option("--price", metavar="PRICE", help="The price for the whole loan. Default: free.")
 @click.option("--deposit", metavar="PRICE", help="A deposit, which is shown in the description.")
 @lot_options
 def lend_command(session: Session, *, price: str | None, **given: Any) -> None:
-    """Lend something. You get it back when the time is over."""
+    """Lend something. It is due back at the end of the loan period."""
     post_lot(session, "offer", price, _with_title(given), otherwise="free", lend=True)
 
 
@@ -265,14 +305,26 @@ def lend_command(session: Session, *, price: str | None, **given: Any) -> None:
     "    --price 3EUR --needed-by friday",
 )
 @_title_arguments
-@click.option("--if-none", is_flag=True, help="Ask only if nobody offers it; else see who does.")
-@click.option("--ask", is_flag=True, hidden=True, help="Only search, unless confirmed.")
-@click.option("--borrow", is_flag=True, help="You want to borrow it, not to buy it.")
+@click.option(
+    "--if-none",
+    is_flag=True,
+    help="Post the request only if there are no matching offers. Otherwise, show them.",
+)
+@click.option(
+    "--ask",
+    is_flag=True,
+    hidden=True,
+    help="Search first, and post the request only after confirmation.",
+)
+@click.option("--borrow", is_flag=True, help="Ask to borrow the item instead of buying it.")
 @_request_options
 def request_command(
     session: Session, *, price: str | None, if_none: bool, ask: bool = False, **given: Any
 ) -> None:
-    """Ask your neighbours for something you need. Those who have it see that it fits."""
+    """Ask your neighbours for something you need.
+
+    This publishes a request. Neighbours who have a matching item will see it.
+    """
     given = _with_title(given)
     if if_none:
         from passby.node.cli.search_listings import book_command, is_offered
@@ -294,20 +346,22 @@ def _search_words(options: dict[str, Any]) -> tuple[str, ...]:
     return tuple(parsed[0]["lot"]["name"].split()) if parsed else name
 
 
-@command("close", "passby close ab12cd34", "passby close ab12cd34 5ad24d7d")
+@command("close", "passby listing remove ab12cd34", "passby listing remove ab12cd34 5ad24d7d")
 @click.argument("lot", nargs=-1)
-@click.option("--ask", is_flag=True, hidden=True, help="Ask first, since it is for good.")
+@click.option(
+    "--ask", is_flag=True, hidden=True, help="Ask for confirmation before closing the listing."
+)
 def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
-    """Take back an offer or a request of yours, for good.
+    """Close one of your offers or requests permanently.
 
-    LOT is the name of one listing, or one or more ids. Several listings are closed in order, up to
-    the first that fails.
+    LOT is the name of one listing, or one or more ids. Several listings are closed in order,
+    stopping at the first failure.
     """
     if ask and not is_named(session, "own", lot) and is_named(session, "owned", lot):
         # An inventory item that was never listed, as in "I sold my bike for 40 euro".
         raise RefusedError(
-            _("That is not on offer. If it is gone, note it:"),
-            session.line(f"thing sold {shell_text(lot)}"),
+            _("This item isn't listed. If you no longer have it, record that with:"),
+            session.line(f"item sold {shell_text(lot)}"),
         )
     if are_several_ids(lot):
         lot_ids = list(dict.fromkeys(map(session.identity, lot)))
@@ -328,10 +382,10 @@ def close_if_sure(session: Session, lot: str) -> None:
         Abort: the user declines.
     """
     name = clean(api.get_lot(session, lot)["name"] or "?")
-    question = _("Take “{name}” off the market for good?", name=name)
+    question = _("Close the listing “{name}” permanently?", name=name)
     if not has_yes():
         if not session.can_ask:
-            raise UsageError(question, session.line(f"close {formatting.short(lot)}"))
+            raise UsageError(question, session.line(f"listing remove {formatting.short(lot)}"))
         agree(question)
     _close(session, lot)
 
@@ -344,8 +398,8 @@ def _close(session: Session, lot: str) -> None:
 def _closed_message(response: ClosedLot) -> str:
     name = clean(response.get("name") or formatting.short(response["id"]))
     if response.get("side") == "request":
-        return _("You no longer ask for “{name}”.", name=name)
-    return _("“{name}” is no longer on offer.", name=name)
+        return _("Closed your request for “{name}”.", name=name)
+    return _("“{name}” is no longer listed.", name=name)
 
 
 def _split_priced_items(options: dict[str, Any]) -> list[str]:
@@ -523,11 +577,11 @@ def _for_sale_hint(session: Session, matches: list[MatchJson]) -> str:
     """Return a hint to ask the seller for a loan, when all matching offers are for sale."""
     offer = matches[0]["offer"]
     return _(
-        "{who} sells one for {price}. To ask whether it can be borrowed: {command}",
+        "{who} is selling one for {price}. To ask whether you can borrow it: {command}",
         who=formatting.who(offer.get("author_name"), offer["author"]),
         price=price_of(offer),
         command=session.line(
-            f"ask {formatting.short(offer['id'])} {shell_text(_('can I borrow it?'))}"
+            f"message ask {formatting.short(offer['id'])} {shell_text(_('can I borrow it?'))}"
         ),
     )
 
@@ -544,9 +598,9 @@ def _published_lines(session: Session, published: _Published) -> list[str]:
     short_id, unit = formatting.short(result["id"]), lot["unit"]
     summary = said_of(lot, status["repeats_every_s"] if status else None)
     summary = summary.removesuffix(".")  # the description may end in a full stop
-    line = _("On offer: {what}.", what=summary)
+    line = _("Listed: {what}.", what=summary)
     if lot["side"] == "request":
-        line = _("You ask for: {what}.", what=summary)
+        line = _("Request posted: {what}.", what=summary)
     matches = matches or []
     return [
         line,
@@ -557,7 +611,7 @@ def _published_lines(session: Session, published: _Published) -> list[str]:
                 ("at least", formatting.amount(lot["minimum"], unit) if "minimum" in lot else ""),
                 ("in steps of", formatting.amount(lot["step"], unit) if "step" in lot else ""),
                 (
-                    "trusted only",
+                    "only for people you trust",
                     _("until {day}", day=day(lot["trusted_until_ms"]))
                     if "trusted_until_ms" in lot
                     else "",
@@ -568,8 +622,8 @@ def _published_lines(session: Session, published: _Published) -> list[str]:
                     if "radius_m" in lot
                     else "",
                 ),
-                ("others see", clean(result["place"]) if "place" in result else ""),
-                ("to change it", session.line(f"edit {short_id} {_example_edit(lot)}")),
+                ("public location", clean(result["place"]) if "place" in result else ""),
+                ("to edit", session.line(f"listing edit {short_id} {_example_edit(lot)}")),
             ]
         ),
         *(match_line for match in matches for match_line in match_lines(session, match)),
@@ -597,7 +651,7 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
             continue
         owner = formatting.who(leg["lister_name"], leg["lister"])
         question = _(
-            "You have borrowed “{thing}” from {owner}. Do you offer one of your own?",
+            "You borrowed “{thing}” from {owner}. Are you offering a different one that you own?",
             thing=clean(leg["name"] or "?"),
             owner=owner,
         )

@@ -31,9 +31,9 @@ if TYPE_CHECKING:
     from passby.node.api.trade_types import PaymentDetails
 
 _DELIVERY_LABELS: Final = {
-    "waiting": " (on its way)",
-    "held": " (in the other's mailbox)",
-    "unsaid": " (being taken back)",
+    "waiting": " (sending)",
+    "held": " (in the recipient's mailbox)",
+    "unsaid": " (being withdrawn)",
     "refused": " (not delivered)",
 }
 
@@ -43,26 +43,27 @@ about_option = click.option(
 )
 
 
-@command("ask", "passby ask ladder is it still there, how wide is it?")
+@command("ask", "passby message ask ladder is it still there, how wide is it?")
 @click.argument("words", nargs=-1, required=True, metavar="THING TEXT")
 def ask_command(session: Session, *, words: tuple[str, ...]) -> None:
-    """Ask whoever offers something, or wants it, a question.
+    """Send a question to the author of an offer or request.
 
-    Nothing is agreed by that, and only they can read it. If their node is off, it waits.
+    A question commits you to nothing, and only the recipient can read it. If their node is
+    offline, the question is delivered later.
     """
     lot, text = spoken_of(session, "ask", words)
     if not text:
-        raise UsageError(_("What do you want to know?"), "passby ask ladder how wide is it?")
+        raise UsageError(_("What do you want to ask?"), "passby message ask ladder how wide is it?")
     thread = api.ask_question(session, lot=lot, text=text)
     session.out(thread, lambda: _thread_lines(thread))
 
 
-@command("messages", "passby messages", "passby messages bo", "passby messages ladder")
+@command("messages", "passby message list", "passby message list bo", "passby message list ladder")
 @click.argument("about", nargs=-1)
 def messages_command(session: Session, *, about: tuple[str, ...]) -> None:
-    """Show your messages, the unread ones first.
+    """Show your messages, unread first.
 
-    ABOUT is a person or a thing: then all that was said there is shown, and counts as read.
+    Pass a person or an item as ABOUT to show the whole conversation and mark it as read.
     """
     if not about:
         response = api.list_threads(session)
@@ -75,15 +76,19 @@ def messages_command(session: Session, *, about: tuple[str, ...]) -> None:
 
 
 @command(
-    "say", 'passby say bo "thanks"', "passby say I am at the gate", 'passby say 5c77aa01 "At six"'
+    "say",
+    'passby message send bo "thanks"',
+    "passby message send I am at the gate",
+    'passby message send 5c77aa01 "At six"',
 )
 @click.argument("words", nargs=-1, required=True, metavar="[TO] TEXT")
 @about_option
 def say_command(session: Session, *, words: tuple[str, ...], about: str | None = None) -> None:
-    """Write to somebody with whom you speak or trade. Only they can read it.
+    """Send a private message in an existing conversation or trade.
 
-    TO is their name, the thing, or the id of a trade. If their node is off, the message waits until
-    it is back. `passby ask` begins about something new.
+    TO is the person's name, the item or a trade id. Only the recipient can read the message. If
+    their node is offline, it is delivered later. Use `passby message ask` to start a new
+    conversation.
     """
     if (about is None and _try_send_as_bid(session, words)) or say_about_listing(
         session, words, about
@@ -230,13 +235,14 @@ def thread_named(session: Session, words: tuple[str, ...], said: str = "") -> st
     if not threads:
         raise UsageError(
             (
-                _("There is no message from or about “{text}”.", text=text)
+                _("No messages from or about “{text}”.", text=text)
                 if text
-                else "Nobody has written yet."
+                else "You have no messages yet."
             ),
-            "`passby messages` lists them; `passby ask THING TEXT` begins.",
+            "Run `passby message list` to list conversations, or"
+            " `passby message ask THING TEXT` to start one.",
         )
-    return chosen_thread(session, _("Whom do you mean?"), threads, words, said)
+    return chosen_thread(session, _("Who do you mean?"), threads, words, said)
 
 
 def chosen_thread(
@@ -290,8 +296,8 @@ def _list_lines(session: Session, threads: list[ThreadJson]) -> list[str]:
     if not threads:
         return [
             _(
-                "No messages yet. Ask about something: {command}",
-                command=session.line("ask THING TEXT"),
+                "No messages yet. To ask about a listing: {command}",
+                command=session.line("message ask THING TEXT"),
             )
         ]
     rows = [
@@ -306,7 +312,7 @@ def _list_lines(session: Session, threads: list[ThreadJson]) -> list[str]:
     ]
     return [
         *formatting.table(("", "who", "about", "when", "last"), rows, squeeze=4),
-        _("Read: {command}", command=session.line("messages WHO")),
+        _("To read a conversation: {command}", command=session.line("message list WHO")),
     ]
 
 
@@ -324,8 +330,9 @@ def _thread_lines(thread: ThreadJson) -> list[str]:
     if thread["last"] and thread["last"]["state"] == "refused" and not thread["trade"]:
         lines.append(
             _(
-                "  Their node takes no questions; it may be of an earlier version. A "
-                "request may say it, too: passby propose {lot} --text TEXT",
+                "  Their node doesn't accept questions and may be running an older version."
+                " You can attach your message to a request instead: passby trade propose {lot}"
+                " --text TEXT",
                 lot=formatting.short(thread["lot"]),
             )
         )
@@ -383,7 +390,7 @@ def _qr_code(text: str) -> list[str]:
 def _text(message: MessageJson) -> str:
     match message["kind"]:
         case "place":
-            return _("come to {text}", text=message["text"])
+            return _("pickup at {text}", text=message["text"])
         case "payment":
             return _(
                 "pay to {name} {account}",

@@ -15,16 +15,21 @@ if TYPE_CHECKING:
 
 
 place_command = CommandGroup(
-    "place", help="Name the places of your days. You can then type them wherever a place is asked."
+    "place", help="Save named places, to use wherever a command needs a place."
 )
-place_command.examples = ("passby place add school 52.37,4.88",)
+place_command.examples = ("passby config place add school 52.37,4.88",)
 
 
-@place_command.add("add", "passby place add school 52.37,4.88", 'passby place add mum "1012 AB"')
+@place_command.add(
+    "add", "passby config place add school 52.37,4.88", 'passby config place add mum "1012 AB"'
+)
 @click.argument("name")
 @click.argument("place")
 def place_add(session: Session, *, name: str, place: str) -> None:
-    """Give a place a name. Only you see it: it stays in your home folder and in your backups."""
+    """Save a place under a name.
+
+    Saved places are private. They are stored only in your data directory and your backups.
+    """
     from passby.geo.places.geocode import AmbiguousPlaceError
     from passby.node.cli.place_prompt import ask_for_place
 
@@ -39,7 +44,7 @@ def place_add(session: Session, *, name: str, place: str) -> None:
         _record(landmark),
         lambda: [
             _(
-                "{name} is in or near {town}. Nobody else learns this name.",
+                "Saved {name}, in or near {town}. Only you can see this name.",
                 name=clean(landmark.name),
                 town=_town(landmark),
             )
@@ -47,9 +52,9 @@ def place_add(session: Session, *, name: str, place: str) -> None:
     )
 
 
-@place_command.add("list", "passby place list")
+@place_command.add("list", "passby config place list")
 def place_list(session: Session) -> None:
-    """Show the places that you have named."""
+    """List your saved places."""
     landmarks = _places(session).landmarks()
     session.out(
         {"places": [_record(landmark) for landmark in landmarks]},
@@ -63,12 +68,12 @@ def place_list(session: Session) -> None:
     )
 
 
-@place_command.add("remove", "passby place remove school")
+@place_command.add("remove", "passby config place remove school")
 @click.argument("name")
 def place_remove(session: Session, *, name: str) -> None:
-    """Forget a name."""
+    """Remove a saved place."""
     removed = _places(session).remove(name)
-    session.out(_record(removed), lambda: [_("{name} is removed.", name=clean(removed.name))])
+    session.out(_record(removed), lambda: [_("Removed {name}.", name=clean(removed.name))])
 
 
 def _places(session: Session) -> OwnPlaces:

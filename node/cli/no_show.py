@@ -58,13 +58,13 @@ def tell_nobody_came(
         return
     if not trade["can_ask_later"] or trade["state"] in {"PROPOSED", "RESERVED"}:
         raise RefusedError(
-            _("Nobody is to come for “{thing}”.", thing=name),
+            _("No pickup is pending for “{thing}”.", thing=name),
             session.line(f"trade show {formatting.short(trade_id)}"),
         )
     if relist:
         _cancel_now(session, trade, yes=yes)
         return
-    text = _("Nobody came for “{thing}”. Shall we find another day?", thing=name)
+    text = _("The pickup of “{thing}” didn't happen. Shall we arrange another day?", thing=name)
     updated = api.trade_step(session, trade_id, "say", {"text": text})
     until = formatting.hour(trade["put_off_until_ms"] or leg["handover_until_ms"])
     short_id = formatting.short(trade_id)
@@ -73,7 +73,8 @@ def tell_nobody_came(
         lambda: [
             _("Sent to {name}: {text}", name=formatting.who(*other), text=text),
             _(
-                "If you do not meet by {until}, nobody is blamed, and “{thing}” is free again.",
+                "If you don't meet by {until}, “{thing}” becomes available again and"
+                " neither side is blamed.",
                 until=until,
                 thing=name,
             ),
@@ -81,7 +82,7 @@ def tell_nobody_came(
                 "To relist it now (this shows as your cancellation): {command}"
                 if leg["own"]
                 else "To cancel now (this shows as your cancellation): {command}",
-                command=session.line(f"cancel {short_id} --no-show --relist"),
+                command=session.line(f"trade cancel {short_id} --no-show --relist"),
             ),
         ],
     )
@@ -99,14 +100,20 @@ def _cancel_now(session: Session, trade: TradeJson, *, yes: bool) -> None:
     updated = api.trade_step(session, trade["id"], "cancel", {"reason": reason})
     if leg["own"]:
         _relist_if_expired(session, leg["lot"])
-    result = _("Cancelled. “{thing}” is on offer again.", thing=name)
+    result = _("Cancelled. “{thing}” is listed again.", thing=name)
     session.out(updated, lambda: [result, warning])
 
 
 def _told(leg: LegJson, name: str) -> str:
     if leg["own"]:
-        return _("Nobody came, and nobody is blamed. “{thing}” is on offer again.", thing=name)
-    return _("Nobody came, and nobody is blamed. You can ask for “{thing}” again.", thing=name)
+        return _(
+            "The pickup was missed, and neither side is blamed. “{thing}” is listed again.",
+            thing=name,
+        )
+    return _(
+        "The pickup was missed, and neither side is blamed. You can request “{thing}” again.",
+        thing=name,
+    )
 
 
 def _relist_if_expired(session: Session, lot_id: str) -> None:

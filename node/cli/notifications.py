@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     from passby.node.api.trade_types import LegJson, PartyJson, TradeJson
 
 
-@command("news", "passby news")
+@command("news", "passby notifications")
 def news_command(session: Session) -> None:
-    """Show what is new since you last looked, your turn first."""
+    """Show new notifications, starting with those that need your action."""
     news = admin_endpoints.list_notifications(session)
     session.out(news, lambda: [*_lines(session, news), *_offer_lines(session, news["seen_ms"])])
     admin_endpoints.mark_seen(session, shown=[notice["id"] for notice in news["notices"]])
@@ -58,8 +58,10 @@ def _lines(session: Session, news: NotificationList) -> list[str]:
         elif command := notice.get("command"):
             lines.append(f"    {session.line(command.removeprefix('passby '))}")
     if any(notice["kind"] == "fits" for notice in unseen):
-        command = session.line("garage alerts off")
-        lines.append(_("To turn off alerts about offers that fit: {command}", command=command))
+        command = session.line("item garage alerts off")
+        lines.append(
+            _("To turn off notifications about matching offers: {command}", command=command)
+        )
     return lines
 
 
@@ -100,57 +102,57 @@ def _offer_lines(session: Session, seen_ms: int | None) -> list[str]:
     if not recent:
         return []
     lines = [f"  {named(lot)}, {price_of(lot)}, {listed_by(lot)}" for lot in recent[:_OFFERS_SHOWN]]
-    hint = _("See everything: {command}", command=session.line("book"))
+    hint = _("See everything: {command}", command=session.line("search"))
     return [click.style(_("New offers:"), bold=True), *lines, hint]
 
 
 @click.group("notify", cls=CommandGroup)
 def notify_command() -> None:
-    """Choose how you are told what is new."""
+    """Manage your notifications."""
 
 
-notify_command.examples = ("passby notify on", "passby notify test")
+notify_command.examples = ("passby config notify on", "passby config notify test")
 
 
-@notify_command.add("on", "passby notify on")
+@notify_command.add("on", "passby config notify on")
 def notify_on(session: Session) -> None:
-    """Be told on the desktop, and by your `notify_command`."""
+    """Turn on desktop notifications and your `notify_command`."""
     change(session, "notify", "on")
-    session.out({"notify": "on"}, lambda: [_("You are told on the desktop what is new.")])
+    session.out({"notify": "on"}, lambda: [_("Desktop notifications are on.")])
 
 
-@notify_command.add("off", "passby notify off")
+@notify_command.add("off", "passby config notify off")
 def notify_off(session: Session) -> None:
-    """Be told nothing on this machine; phones still are."""
+    """Turn off notifications on this computer. Phones still get them."""
     change(session, "notify", "off")
     session.out(
         {"notify": "off"},
-        lambda: [_("You are told nothing here. `passby news` has what is new.")],
+        lambda: [_("Desktop notifications are off. Run `passby notifications` to see what's new.")],
     )
 
 
-@notify_command.add("status", "passby notify status")
+@notify_command.add("status", "passby config notify status")
 def notify_status(session: Session) -> None:
-    """Show how you are told, and whether that works."""
+    """Show how notifications are delivered and whether they work."""
     status = admin_endpoints.get_channels(session)
     session.out(
         status,
         lambda: [
-            _("You are told {detail}.", detail=clean(status["detail"]))
+            _("You get notifications {detail}.", detail=clean(status["detail"]))
             if status["ok"]
             else clean(status["detail"])
         ],
     )
 
 
-@notify_command.add("test", "passby notify test")
+@notify_command.add("test", "passby config notify test")
 def notify_test(session: Session) -> int:
-    """Be told something now, to see that it works. The exit code is 1 if it does not."""
+    """Send a test notification. The exit code is 1 if it fails."""
     results = admin_endpoints.send_test_notification(session)["told"]
     lines = [
         f"{result['way']}: {clean(result['fault']) if result['fault'] else _('told')}"
         for result in results
-    ] or [_("You are told nowhere: `passby notify on` changes that.")]
+    ] or [_("Notifications are off. Turn them on with `passby config notify on`.")]
     session.out({"told": results}, lambda: lines)
     return Exit.DONE if results and not any(result["fault"] for result in results) else Exit.FAILED
 
@@ -162,10 +164,10 @@ _REMINDER_INTERVAL_MS: Final = 86_400_000
 """Minimum number of milliseconds before the same reminder can be sent again: one day."""
 
 
-@command("remind", "passby remind bo", "passby remind sledge")
+@command("remind", "passby trade remind bo", "passby trade remind sledge")
 @click.argument("words", nargs=-1, metavar="[NAME|THING]")
 def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
-    """Remind somebody, in friendly words, of what you wait for from them."""
+    """Send the other party a friendly reminder that it's their turn."""
     trade = api.get_trade(session, which(session, "remind", words))
     recipient, text = reminder_for(trade)
     if (
@@ -173,15 +175,18 @@ def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
     ) and formatting.now_ms() - last_ms < _REMINDER_INTERVAL_MS:
         raise RefusedError(
             _(
-                "You have reminded {name} already, at {moment}.",
+                "You already sent {name} a reminder at {moment}.",
                 name=recipient,
                 moment=formatting.moment(last_ms),
             ),
-            _("`passby say {id} TEXT` sends words of yours.", id=formatting.short(trade["id"])),
+            _(
+                "To send your own message, run `passby message send {id} TEXT`.",
+                id=formatting.short(trade["id"]),
+            ),
         )
     if session.can_ask:
         click.echo(_("To {name}: {text}", name=recipient, text=text))
-        agree(_("Send it?"), default=True)
+        agree(_("Send this reminder?"), default=True)
     response = api.trade_step(session, trade["id"], "say", {"text": text})
     session.out(response, lambda: [_("Sent to {name}: {text}", name=recipient, text=text)])
 
@@ -207,7 +212,7 @@ def reminder_for(trade: TradeJson) -> tuple[str, str]:
     if step == "return" and leg["back_by_ms"]:
         recipient, day = _name(awaited[step]), formatting.hour(leg["back_by_ms"])
         text = _(
-            "Hello {name}, do you think of “{thing}”? We agreed that it comes back by {day}.",
+            "Hi {name}, just a reminder about “{thing}”. We agreed that you'd return it by {day}.",
             name=recipient,
             thing=item_name,
             day=day,
@@ -216,33 +221,38 @@ def reminder_for(trade: TradeJson) -> tuple[str, str]:
         recipient = formatting.who(trade["taker_name"], trade["taker"])
         money = formatting.money(unpaid_leg["total_minor"] or 0, unpaid_leg["currency"] or "")
         text = _(
-            "Hello {name}, do you think of the {money} for “{thing}”?",
+            "Hi {name}, just a reminder about the {money} for “{thing}”.",
             name=recipient,
             money=money,
             thing=clean(unpaid_leg["name"] or "?"),
         )
     elif step == "handover":
         recipient = _name(awaited[step])
-        text = _("Hello {name}, when can I come for “{thing}”?", name=recipient, thing=item_name)
+        text = _("Hi {name}, when can I pick up “{thing}”?", name=recipient, thing=item_name)
     elif step == "reserve":
         recipient = _name(awaited[step])
         text = _(
-            "Hello {name}, I have asked for “{thing}”. Can I have it?",
+            "Hi {name}, I sent you a request for “{thing}”. Is it still available?",
             name=recipient,
             thing=item_name,
         )
     elif trade["state"] == "CONFIRMED" and leg["own"]:
         recipient = formatting.who(trade["taker_name"], trade["taker"])
-        text = _("Hello {name}, when do you come for “{thing}”?", name=recipient, thing=item_name)
+        text = _(
+            "Hi {name}, when are you coming to pick up “{thing}”?", name=recipient, thing=item_name
+        )
     elif not awaited:
         raise RefusedError(
-            _("You wait for nothing about “{thing}”.", thing=item_name),
-            _("`passby say {id} TEXT` sends words of yours.", id=formatting.short(trade["id"])),
+            _("There's nothing to send a reminder about for “{thing}”.", thing=item_name),
+            _(
+                "To send your own message, run `passby message send {id} TEXT`.",
+                id=formatting.short(trade["id"]),
+            ),
         )
     else:
         recipient = _name(next(iter(awaited.values())))
         text = _(
-            "Hello {name}, did “{thing}” arrive well? Then please confirm it.",
+            "Hi {name}, did you receive “{thing}”? If so, please confirm it.",
             name=recipient,
             thing=item_name,
         )

@@ -99,8 +99,8 @@ def _tell(path: Path, parsed: dict[str, Any], result: dict[str, Any], *, is_told
     summary = (*parsed["understood"], parsed["lot"].get("text", "").removesuffix("."))
     with use_catalogue(catalogue(language_match[1] if language_match else system_language())):
         lines = [
-            _("On offer: {what}.", what=", ".join(filter(None, summary))),
+            _("Listed: {what}.", what=", ".join(filter(None, summary))),
             *parsed["notes"],
-            f"  {_('to change it')}  {program()} edit {result['id'][:8]} {_('10% cheaper')}{home}",
+            f"  {_('to edit')}  {program()} edit {result['id'][:8]} {_('10% cheaper')}{home}",
         ]
     sys.stdout.write("".join(f"{line}\n" for line in lines))

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 measure_option = click.option(
     "--measure",
     type=click.Choice(["us", "imperial"]),
-    help="Which quarts, pints and gallons you mean.",
+    help="Whether quarts, pints and gallons are US or imperial.",
 )
 
 
@@ -43,12 +43,12 @@ def limit_option(default: int, most: int = 1000) -> Callable[[F], F]:
         default=default,
         show_default=True,
         metavar="N",
-        help="How many to show at most.",
+        help="The maximum number of results to show.",
     )
 
 
 text_option = click.option(
-    "--text", metavar="TEXT", help="A message to go with it. Only the other side reads it."
+    "--text", metavar="TEXT", help="Include a private message to the other person."
 )
 
 
@@ -71,8 +71,12 @@ def typed_gtin(text: str) -> str:
     gtin = product_gtin(text)
     if gtin is None:
         raise UsageError(
-            _("{text} is a shop's own number: elsewhere it is another product.", text=text),
-            "Leave it out, or give the number that the maker has printed.",
+            _(
+                "{text} is a shop's internal barcode and may identify a different product"
+                " elsewhere.",
+                text=text,
+            ),
+            "Omit it, or use the barcode number printed by the manufacturer.",
         )
     return gtin
 
@@ -108,7 +112,9 @@ def ask_measure(session: Session, error: AmbiguousMeasure) -> str:
 def known_unit(unit: str | None) -> str:
     """Return the unit of a bid, quote or trade, or raise `RefusedError` if the node lacks it."""
     if unit is None:
-        raise RefusedError("What this offer says is not held here (erased, or not arrived).")
+        raise RefusedError(
+            "This offer's details are unavailable. They were erased or haven't arrived yet."
+        )
     return unit
 
 
@@ -216,7 +222,7 @@ def published_place(session: Session, text: str) -> str:
     """Resolve a typed place to its H3 cell, and note that others see only an approximate area."""
     place = place_option(session, text)
     session.note(
-        _("Place: {place}. Others see only an area of 0.7 km² around it.", place=place.name)
+        _("Location: {place}. Others see only the surrounding area of 0.7 km².", place=place.name)
     )
     return place.cell
 

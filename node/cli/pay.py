@@ -29,9 +29,11 @@ if TYPE_CHECKING:
     from passby.node.parsing.prices import TypedPrice
 
 
-@command("pay", "passby pay bike", "passby pay anna 40 euro", "passby pay anna --all")
+@command(
+    "pay", "passby trade pay bike", "passby trade pay anna 40 euro", "passby trade pay anna --all"
+)
 @click.argument("words", nargs=-1, metavar="[WHOM OR WHAT]")
-@click.option("--amount", metavar="PRICE", help="The sum, if it covers several trades.")
+@click.option("--amount", metavar="PRICE", help="The amount, if it covers several trades.")
 @click.option("--all", "every", is_flag=True, help="Everything that you owe one person.")
 @click.option("--yes", is_flag=True, help="With --all: tell them that you have paid.")
 def pay_command(
@@ -42,9 +44,9 @@ def pay_command(
     yes: bool = False,
     amount: str | None = None,
 ) -> None:
-    """Show how to pay for what you got.
+    """Show how to pay for a trade.
 
-    passby moves no money. Whoever gets it says that it has come.
+    passby does not transfer money. The seller confirms that the payment has arrived.
     """
     name_words, price, __ = price_in(session, words, bare=amount is None)
     price = price if amount is None else price_option(session, amount)
@@ -54,7 +56,7 @@ def pay_command(
         pay_all(session, person, yes=yes)
         return
     if every:
-        raise UsageError(_("Give either a sum or --all."))
+        raise UsageError(_("Give either an amount or --all."))
     trade = api.get_trade(session, which(session, "pay", name_words))
     session.out(trade, lambda: how_to_pay(session, trade))
 
@@ -74,14 +76,18 @@ def how_to_pay(session: Session, trade: TradeJson) -> list[str]:
         )
         lines.append(_("You owe {who} {price} for {thing}.", who=seller, price=price, thing=name))
         if not instructions:
-            ask_line = session.line(f"say {formatting.short(trade['id'])} 'how shall I pay?'")
-            lines.append(_("Pay in cash when you meet, or ask: {line}", line=ask_line))
+            ask_line = session.line(
+                f"message send {formatting.short(trade['id'])} 'how shall I pay?'"
+            )
+            lines.append(_("Pay in cash at pickup, or ask how to pay: {line}", line=ask_line))
     lines += instructions
     for seller in dict.fromkeys(
         formatting.who(leg["lister_name"], leg["lister"]) for leg in unpaid_legs
     ):
-        lines.append(_("Once it has come, {who} confirms it: passby paid", who=seller))
-    return lines or [_("Nothing is left to pay here.")]
+        lines.append(
+            _("Once your payment arrives, {who} confirms it with: passby paid", who=seller)
+        )
+    return lines or [_("There is nothing left to pay.")]
 
 
 def tell_paid(session: Session, trade_id: str, text: str) -> None:
@@ -95,7 +101,7 @@ def tell_paid(session: Session, trade_id: str, text: str) -> None:
     seller = formatting.who(*seen(trade)[1])
     lines = [
         _("Sent to {name}: {text}", name=seller, text=text),
-        _("Once the money has come, {who} confirms it: passby paid", who=seller),
+        _("Once the money arrives, {who} confirms it with: passby paid", who=seller),
     ]
     session.out(trade, lambda: lines)
 
@@ -137,10 +143,10 @@ def _trade_with_price(session: Session, words: Sequence[str], price: TypedPrice)
 # `refund`: a seller records how much of a payment they have given back.
 
 
-@command("refund", "passby refund ida 10 euro", "passby refund sledge 5 euro")
+@command("refund", "passby trade refund ida 10 euro", "passby trade refund sledge 5 euro")
 @click.argument("words", nargs=-1, metavar="[WHOM OR WHAT] PRICE")
-@click.option("--amount", metavar="PRICE", help="The sum that you gave back.")
-@click.option("--reason", metavar="TEXT", help="What it is for.")
+@click.option("--amount", metavar="PRICE", help="The amount that you refunded.")
+@click.option("--reason", metavar="TEXT", help="The reason for the refund.")
 def refund_command(
     session: Session,
     *,
@@ -148,9 +154,10 @@ def refund_command(
     reason: str | None = None,
     amount: str | None = None,
 ) -> None:
-    """Say how much money you have given back.
+    """Record a refund that you have paid.
 
-    passby moves no money. Both of you find it among the messages of the trade, and in your totals.
+    passby does not transfer money. The refund appears in the trade's messages and in the totals of
+    both parties.
     """
     parsed = price_in(session, words, bare=amount is None)
     trade_id, typed_reason = _resolve_refund(session, parsed.rest)
@@ -158,30 +165,34 @@ def refund_command(
     trade = api.get_trade(session, trade_id)
     paid_legs = [leg for leg in trade["legs"] if leg["own"] and leg["paid_minor"]]
     if not paid_legs:
-        raise UsageError(_("Nobody has paid you anything here."))
+        raise UsageError(_("You haven't received a payment that you could refund."))
     refundable_minor = sum((leg["paid_minor"] or 0) - leg["refunded_minor"] for leg in paid_legs)
     currency = paid_legs[0]["currency"] or ""
     if not refundable_minor:
-        raise RefusedError(_("You have given all of it back."))
+        raise RefusedError(_("You have already refunded the full amount."))
     price = parsed.price if amount is None else price_option(session, amount)
     if price is None or price.minor > refundable_minor or price.currency != currency:
         # A recorded refund cannot be retracted, so never guess the sum.
         whole_sum = formatting.typed_money(refundable_minor, currency)
-        line = session.line(f"refund {formatting.short(trade['id'])} {whole_sum}")
+        line = session.line(f"trade refund {formatting.short(trade['id'])} {whole_sum}")
         raise UsageError(
-            _("You got {money} for it.", money=formatting.money(refundable_minor, currency)), line
+            _(
+                "You can refund at most {money}.",
+                money=formatting.money(refundable_minor, currency),
+            ),
+            line,
         )
     buyer, name = (
         formatting.who(trade["taker_name"], trade["taker"]),
         clean(paid_legs[0]["name"] or "?"),
     )
     money = formatting.money(price.minor, currency)
-    text = _("I have given you {money} back for “{thing}”.", money=money, thing=name)
+    text = _("I've refunded you {money} for “{thing}”.", money=money, thing=name)
     if reason:
         text = f"{text} ({reason})"
     body: StepFields = {"text": text, "amount_minor": price.minor}
     updated = api.trade_step(session, trade["id"], "refund", body)
-    session.out(updated, lambda: [_("You told {who}: {text}", who=buyer, text=text)])
+    session.out(updated, lambda: [_("Sent to {who}: {text}", who=buyer, text=text)])
 
 
 def _resolve_refund(session: Session, words: Sequence[str]) -> tuple[str, str]:

@@ -24,11 +24,12 @@ if TYPE_CHECKING:
     from passby.node.api.people_types import FollowedList, JoinResult, WebOfTrustJson
 
 
-@command("peers", "passby peers")
+@command("peers", "passby neighbour list")
 def peers_command(session: Session) -> None:
-    """List the neighbours to whom your node is connected.
+    """List the peers that your node is connected to.
 
-    It always keeps those marked "kept", and calls them first when it starts.
+    Your node stays connected to those marked "anchor peer", and connects to them first at
+    startup.
     """
     response = admin_endpoints.list_peers(session)
 
@@ -38,7 +39,7 @@ def peers_command(session: Session) -> None:
                 clean(peer.get("name") or "-"),
                 clean(peer["peer_id"]),
                 _("you" if peer["direction"] == "out" else "them")
-                + (_(", kept") if peer["anchor"] else ""),
+                + (_(", anchor peer") if peer["anchor"] else ""),
                 formatting.span((formatting.now_ms() - peer["since_ms"]) / 1000),
                 "-" if peer["rtt_ms"] is None else _("{rtt_ms:.0f} ms", rtt_ms=peer["rtt_ms"]),
                 _ledger_state(peer),
@@ -47,9 +48,9 @@ def peers_command(session: Session) -> None:
             ]
             for peer in response["peers"]
         ]
-        headers = ["name", "peer", "called by", ">for", ">answers in", "ledger", ">lag", ">score"]
+        headers = ["name", "peer", "initiated by", ">for", ">latency", "ledger", ">lag", ">score"]
         empty_message = _(
-            "No neighbour is connected now. To bring one in: {command}",
+            "No peers are connected. To invite a neighbour: {command}",
             command=session.line("invite"),
         )
         header, *table_rows = formatting.table(headers, rows, squeeze=0)
@@ -87,7 +88,7 @@ def _missed_lines(session: Session, response: PeerList) -> list[str]:
     """Return lines listing the contacts that the node cannot reconnect to, followed by advice."""
     lines = [
         _(
-            "Missed for {span}: {name}",
+            "Unreachable for {span}: {name}",
             span=formatting.span((formatting.now_ms() - contact["since_ms"]) / 1000),
             name=clean(contact["name"]),
         )
@@ -123,7 +124,7 @@ def _ledger_state(peer: PeerJson) -> str:
     behind = peer.get("chains_behind") or 0
     if behind:
         return _("{count} behind", count=formatting.count(behind, "chain"))
-    return _("in step") if peer.get("synced") else _("starting")
+    return _("in sync") if peer.get("synced") else _("starting")
 
 
 @command(
@@ -133,10 +134,11 @@ def _ledger_state(peer: PeerJson) -> str:
 )
 @click.argument("words", nargs=-1, required=True, metavar="ADDRESS")
 def join_command(session: Session, *, words: tuple[str, ...]) -> None:
-    """Connect to a neighbour, now and at every start.
+    """Connect to a neighbour, now and at every startup.
 
-    ADDRESS is the link that your neighbour got from `passby invite`, also with the message around
-    it, or an address. It can also be a community link from a poster, which creates no vouch.
+    ADDRESS is a network address or the link that your neighbour got from `passby invite`. You
+    can paste the whole message that contains the link. A community link, such as one from a
+    poster, also works but creates no vouch.
     """
     from passby.node.trust.invite_link import Invite
 
@@ -180,7 +182,7 @@ def _add_to_bootstrap(session: Session, address: str) -> None:
     merged = list(dict.fromkeys((*existing, *joined)))
     if len(merged) > BOOTSTRAP_MAX:
         session.note(
-            _("  Not called at the next start: config.toml has too many addresses already.")
+            _("  Not saved for the next start: config.toml already has too many addresses.")
         )
     elif len(merged) > len(existing):
         change(session, "bootstrap", ",".join(merged))
@@ -188,7 +190,7 @@ def _add_to_bootstrap(session: Session, address: str) -> None:
 
 @command("invite", "passby invite", "passby invite --qr", "passby invite --save invite.svg")
 @click.option(
-    "--qr", "drawn", is_flag=True, help="Draw the QR code also where the output is no terminal."
+    "--qr", "drawn", is_flag=True, help="Show the QR code even if the output is not a terminal."
 )
 @click.option("--no-qr", "plain", is_flag=True, help="Show only the link.")
 @click.option(
@@ -196,12 +198,14 @@ def _add_to_bootstrap(session: Session, address: str) -> None:
     "picture",
     type=FILE,
     metavar="FILE",
-    help="Write the QR code as a picture: FILE ends in .svg or .png.",
+    help="Save the QR code as an image. FILE must end in .svg or .png.",
 )
 def invite_command(session: Session, *, drawn: bool, plain: bool, picture: Path | None) -> None:
-    """Show the link with which a neighbour joins you. On a terminal, also as a QR code."""
+    """Show an invite link for a neighbour, with a QR code on a terminal."""
     if drawn and (plain or session.as_json):
-        raise UsageError("--qr does not go with --no-qr or --json.", "Leave one of them out.")
+        raise UsageError(
+            "--qr does not go with --no-qr or --json.", "Use only one of these options."
+        )
     check_picture(picture, session.line("invite --save invite.svg"))
     response = admin_endpoints.create_invite(session)
     link = clean(response["link"])
@@ -213,36 +217,45 @@ def invite_command(session: Session, *, drawn: bool, plain: bool, picture: Path 
     for hook in () if session.as_json else command_hooks("invite"):
         hook(session)
     if picture is not None:
-        session.note(_("  The QR code is in {picture}.", picture=picture))
+        session.note(_("  Saved the QR code to {picture}.", picture=picture))
     if drawn or (sys.stdout.isatty() and not session.as_json and not plain):
         import segno
 
         segno.make(link, error="l").terminal(compact=True)
-        click.echo(_("Your neighbour types: passby join {link}", link=shell_word(link)), err=True)
+        click.echo(
+            _("Ask your neighbour to run: passby join {link}", link=shell_word(link)), err=True
+        )
 
 
-@command("vouch", "passby vouch Ben", "passby vouch 4be1f0a2 --off", "passby vouch --list")
+@command(
+    "vouch",
+    "passby neighbour vouch Ben",
+    "passby neighbour vouch 4be1f0a2 --off",
+    "passby neighbour vouch --list",
+)
 @click.argument("author", nargs=-1, metavar="NAME")
-@click.option("--off", is_flag=True, help="Trust them no longer.")
-@click.option("--list", "listed", is_flag=True, help="Show whom you trust, and who else does.")
+@click.option("--off", is_flag=True, help="Stop trusting this person.")
+@click.option(
+    "--list", "listed", is_flag=True, help="List the people you trust, directly or through others."
+)
 def vouch_command(session: Session, *, author: tuple[str, ...], off: bool, listed: bool) -> None:
-    """Trust somebody: say that you know them.
+    """Vouch for someone you know, to add them to the people you trust.
 
-    Your node then keeps more of what they write, and so do the nodes of people who trust you. Of
-    strangers a node keeps little, since anybody can make up any number of them. Everybody can read
-    whom you trust, and who trusts you trusts them a little too. When somebody joins with your
-    invite, you trust each other at once.
+    Your node then stores more of their entries, and so do the nodes of people who trust you.
+    Nodes store little from strangers, because anyone can create any number of identities.
+    Vouches are public, and people who trust you extend some of that trust to the people you
+    vouch for. When someone joins with your invite, you vouch for each other automatically.
     """
     if listed or not author:
         if author or off:
-            raise used_alone("--list", session.line("vouch --list"))
+            raise used_alone("--list", session.line("neighbour vouch --list"))
         vouches = admin_endpoints.list_vouches(session)
         session.out(vouches, lambda: _vouch_lines(session, vouches))
         return
     response = admin_endpoints.vouch(session, author=which_person(session, author), stands=not off)
     name = formatting.who(response["name"], response["author"])
     message = (
-        _("You trust {who}.", who=name)
+        _("You now trust {who}.", who=name)
         if response["stands"]
         else _("You no longer trust {who}.", who=name)
     )
@@ -267,13 +280,16 @@ def _vouch_lines(session: Session, response: WebOfTrustJson) -> list[str]:
     size = _("{bytes:.1f} MiB", bytes=strangers["bytes"] / 2**20)
     count = formatting.count(strangers["authors"], "stranger")
     stranger_lines = (
-        [_("Your node also keeps {size} of {count}.", size=size, count=count)]
+        [_("Your node also stores {size} from {count}.", size=size, count=count)]
         if strangers["authors"]
         else []
     )
     if not rows:
         return [
-            _("You trust nobody yet. To do so: {command}", command=session.line("vouch NAME")),
+            _(
+                "You don't trust anyone yet. To add someone: {command}",
+                command=session.line("neighbour vouch NAME"),
+            ),
             *stranger_lines,
         ]
     table = formatting.table(
@@ -285,34 +301,41 @@ def _vouch_lines(session: Session, response: WebOfTrustJson) -> list[str]:
 # `follow`, `unfollow`: replicate a person's chain regardless of where they live.
 
 
-@command("follow", "passby follow Ben", "passby follow 7f0c2a91", "passby follow --list")
+@command(
+    "follow",
+    "passby neighbour follow Ben",
+    "passby neighbour follow 7f0c2a91",
+    "passby neighbour follow --list",
+)
 @click.argument("author", nargs=-1, metavar="NAME|LOT")
-@click.option("--list", "listed", is_flag=True, help="Show whom you follow.")
+@click.option("--list", "listed", is_flag=True, help="List the people you follow.")
 def follow_command(session: Session, *, author: tuple[str, ...], listed: bool) -> None:
-    """Follow somebody, also if they live far away.
+    """Follow someone to see their offers, wherever they live.
 
-    You see what people around your home offer, and people you trade with. Follow anybody else to
-    see their offers too. You may name an offer of theirs instead. Only your neighbours can see
-    whom you follow.
+    By default, you see offers from people near you and people you trade with. To follow anyone
+    else, give their name or one of their offers. Only your peers can see who you follow.
     """
     if listed or not author:
         if author:
-            raise used_alone("--list", session.line("follow --list"))
+            raise used_alone("--list", session.line("neighbour follow --list"))
         followed = admin_endpoints.list_followed(session)
         session.out(followed, lambda: _followed_lines(session, followed))
         return
     response = admin_endpoints.set_followed(session, author=which_person(session, author))
     name = formatting.who(response["name"], response["author"])
     message = _(
-        "You follow {who}." if response["changed"] else "You follow {who} already.", who=name
+        "You are now following {who}."
+        if response["changed"]
+        else "You are already following {who}.",
+        who=name,
     )
     session.out(response, lambda: [message])
 
 
-@command("unfollow", "passby unfollow Ben")
+@command("unfollow", "passby neighbour unfollow Ben")
 @click.argument("author", nargs=-1, required=True, metavar="NAME|LOT")
 def unfollow_command(session: Session, *, author: tuple[str, ...]) -> None:
-    """Follow somebody no longer. What your node holds of them stays."""
+    """Stop following someone. Entries already downloaded are kept."""
     response = admin_endpoints.set_followed(
         session, author=which_person(session, author), follows=False
     )
@@ -326,13 +349,18 @@ def _followed_lines(session: Session, response: FollowedList) -> list[str]:
             clean(person["name"] or "-"),
             formatting.short(person["author"]),
             integer(person["entries"]),
-            _("behind" if person["behind"] else "in step" if person["entries"] else "awaited"),
+            _("behind" if person["behind"] else "in sync" if person["entries"] else "awaited"),
             formatting.span((formatting.now_ms() - person["since_ms"]) / 1000),
         ]
         for person in response["followed"]
     ]
     if not rows:
-        return [_("You follow nobody yet: {command}", command=session.line("follow NAME"))]
+        return [
+            _(
+                "You aren't following anyone yet. To follow someone: {command}",
+                command=session.line("neighbour follow NAME"),
+            )
+        ]
     return formatting.table(["name", "author", ">entries", "chain", ">for"], rows, squeeze=0)
 
 
@@ -341,23 +369,26 @@ def _followed_lines(session: Session, response: FollowedList) -> list[str]:
 
 @command(
     "block",
-    "passby block Ben",
-    "passby block 7f0c2a91 --device",
-    "passby block 192.0.2.0/24",
-    "passby block --list",
+    "passby neighbour block Ben",
+    "passby neighbour block 7f0c2a91 --device",
+    "passby neighbour block 192.0.2.0/24",
+    "passby neighbour block --list",
 )
 @click.argument("who", nargs=-1, metavar="NAME|PEER|SUBNET")
-@click.option("--device", is_flag=True, help="Only this device, not all devices of the person.")
-@click.option("--list", "listed", is_flag=True, help="Show whom you have blocked.")
+@click.option(
+    "--device", is_flag=True, help="Block only this device, not all of the person's devices."
+)
+@click.option("--list", "listed", is_flag=True, help="List everyone you have blocked.")
 def block_command(session: Session, *, who: tuple[str, ...], device: bool, listed: bool) -> None:
-    """Block somebody: you no longer see them, and they cannot write to you.
+    """Block someone, hiding their listings and messages.
 
-    Their offers and requests disappear from your book, and their nodes cannot connect to yours,
-    until you unblock them. Nobody is told. You still have to finish a trade that is agreed.
+    Until you unblock them, you won't see their offers or requests, they can't message you, and
+    their nodes can't connect to yours. Nobody is notified. You still have to complete any trade
+    that you have agreed to.
     """
     if listed or not who:
         if who or device:
-            raise used_alone("--list", session.line("block --list"))
+            raise used_alone("--list", session.line("neighbour block --list"))
         blocks = admin_endpoints.list_blocks(session)
         session.out(blocks, lambda: _blocked_lines(session, blocks))
         return
@@ -372,16 +403,17 @@ def block_command(session: Session, *, who: tuple[str, ...], device: bool, liste
         ]
         output += [
             _(
-                "You still say that you know them: {command}",
-                command=session.line(f"vouch {formatting.short(author)} --off"),
+                "You still vouch for this person. To withdraw that: {command}",
+                command=session.line(f"neighbour vouch {formatting.short(author)} --off"),
             )
             for author in response["vouched"]
         ]
         if response["holds_mail"]:
-            mailbox_line = session.line("mailbox use PEER")
+            mailbox_line = session.line("community mailbox use PEER")
             output.append(
                 _(
-                    "They hold your mail, and you cannot get it now. Choose another: {other}",
+                    "Their node is your mailbox, so you can no longer fetch messages from"
+                    " it. Choose another mailbox: {other}",
                     other=mailbox_line,
                 )
             )
@@ -390,10 +422,10 @@ def block_command(session: Session, *, who: tuple[str, ...], device: bool, liste
     session.out(response, lines)
 
 
-@command("unblock", "passby unblock Ben", "passby unblock 192.0.2.0/24")
+@command("unblock", "passby neighbour unblock Ben", "passby neighbour unblock 192.0.2.0/24")
 @click.argument("who", nargs=-1, required=True, metavar="NAME|PEER|SUBNET")
 def unblock_command(session: Session, *, who: tuple[str, ...]) -> None:
-    """Unblock somebody: you see them again."""
+    """Unblock someone."""
     text = " ".join(who)
     blocked_names = [
         folded(str(block["name"])) for block in admin_endpoints.list_blocks(session)["blocked"]
@@ -403,19 +435,19 @@ def unblock_command(session: Session, *, who: tuple[str, ...]) -> None:
     response = admin_endpoints.set_blocked(session, who=target, blocks=False)
     session.out(
         response,
-        lambda: [_("You no longer block {name}.", name=_blocked_name(response))],
+        lambda: [_("You have unblocked {name}.", name=_blocked_name(response))],
     )
 
 
-@command("unban", "passby unban 12D3KooWCq9D", "passby unban 192.0.2.0/24")
+@command("unban", "passby neighbour unban 12D3KooWCq9D", "passby neighbour unban 192.0.2.0/24")
 @click.argument("whom", metavar="PEER|SUBNET")
 def unban_command(session: Session, *, whom: str) -> None:
-    """Let a peer or subnet in again that was banned because it broke the rules.
+    """Lift the ban on a peer or subnet that broke the protocol rules.
 
-    `passby peers` shows who is banned.
+    `passby neighbour list` shows who is banned.
     """
     response = admin_endpoints.lift_ban(session, whom=whom)
-    session.out(response, lambda: [_("{whom} may connect again.", whom=clean(response["whom"]))])
+    session.out(response, lambda: [_("{whom} is no longer banned.", whom=clean(response["whom"]))])
 
 
 def _blocked_name(block: BlockJson) -> str:
@@ -436,7 +468,12 @@ def _blocked_lines(session: Session, response: BlockListJson) -> list[str]:
         for block in response["blocked"]
     ]
     if not rows:
-        return [_("You have blocked nobody: {command}", command=session.line("block NAME"))]
+        return [
+            _(
+                "You haven't blocked anyone. To block someone: {command}",
+                command=session.line("neighbour block NAME"),
+            )
+        ]
     return formatting.table(["name", "kind", "blocked", ">for"], rows, squeeze=0)
 
 
@@ -450,8 +487,8 @@ def check_picture(picture: Path | None, example: str) -> None:
     """
     if picture is not None and picture.suffix.lower() not in {".svg", ".png"}:
         raise UsageError(
-            _("{picture} does not end in .svg or .png.", picture=picture),
-            _("Like this: {command}", command=example),
+            _("The file name {picture} must end in .svg or .png.", picture=picture),
+            _("Example: {command}", command=example),
         )
 
 

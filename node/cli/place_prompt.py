@@ -20,7 +20,7 @@ def ask_for_place(session: Session, error: UsageError) -> str:
         raise error
     if not isinstance(error, AmbiguousPlaceError):
         click.echo(f"{error.message} {session.addressed(error.hint)}")
-        return str(click.prompt(_("Town, postcode or degrees")))
+        return str(click.prompt(_("Town, postcode or coordinates")))
     click.echo(error.message)
     places = {}
     for number, choice in enumerate(error.choices, 1):

@@ -30,7 +30,7 @@ _NO: Final = frozenset({"n", "no", "nein"})
 accept_price_option = click.option(
     "--accept-price",
     metavar="LABEL",
-    help="Publish at the suggested price without asking, if it still is the one shown as LABEL.",
+    help="Publish at the suggested price without a prompt, if it still matches LABEL.",
 )
 
 
@@ -104,7 +104,7 @@ def typed_price(parse: Callable[[str], dict[str, Any]], reply: str = "") -> dict
     """Parse `reply` as a price, and prompt for one for as long as it is empty or invalid."""
     while True:
         try:
-            return parse(reply or click.prompt(_("What does it cost?")).strip())
+            return parse(reply or click.prompt(_("What is the price?")).strip())
         except UsageError as error:
             click.echo(f"{clean(error.message).rstrip('.')}.")
             click.echo(_("Enter a price such as “3 euro”, or “free”. Ctrl-C cancels."))

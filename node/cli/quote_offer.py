@@ -47,7 +47,7 @@ def offer_for_request(
     """
     name = clean(request["name"] or "?")
     if not is_new and (offers := _matching_offers(session, request)):
-        prompt: Choices = {"question": _("Which of your offers is it?"), "found": offers}
+        prompt: Choices = {"question": _("Which of your offers do you mean?"), "found": offers}
         return str((chosen(session, prompt, ()) if offers[1:] else offers[0])["id"])
     if not is_new and not session.can_ask:
         typed = shlex.join(["quote", *click.get_current_context().meta[TYPED]])
@@ -92,7 +92,7 @@ def offer_for_request(
     (result,) = api.publish(session, {"lots": [lot]})["results"]
     if "error" in result:
         raise RefusedError(result["error"]["message"], result["error"].get("hint") or "")
-    session.note(_("On offer: {what}.", what=name))
+    session.note(_("Listed: {what}.", what=name))
     return str(result["id"])
 
 

@@ -44,27 +44,47 @@ if TYPE_CHECKING:
     from passby.node.api.trade_types import ProposeFields
     from passby.node.parsing.prices import TypedPrice
 
-_DELIVERY_NOTE = "If their node is off, it arrives when their node is back."
+_DELIVERY_NOTE = "If their node is offline, this will be delivered once it's back online."
 
 
 @command(
     "quote",
-    'passby quote 9f0e1d2c --lot ab12cd34 --price "1.80"',
-    'passby quote jam 1.50 euro --valid "2 hours"',
-    "passby quote ab12cd34 --price free --place 52.37403,4.89025",
+    'passby trade quote 9f0e1d2c --lot ab12cd34 --price "1.80"',
+    'passby trade quote jam 1.50 euro --valid "2 hours"',
+    "passby trade quote ab12cd34 --price free --place 52.37403,4.89025",
 )
 @click.argument("request", nargs=-1)
-@click.option("--lot", metavar="LOT", help="Your offer, if it answers a request.")
+@click.option("--lot", metavar="LOT", help="The offer to quote when replying to a request.")
 @click.option("--new-offer", is_flag=True, help="Publish an offer that matches the request.")
-@click.option("--lend", metavar="TIME", help='With --new-offer: lend it, such as for "2 days".')
-@click.option("--price", metavar="PRICE", help="For the whole amount; or say it behind the name.")
-@click.option("--amount", metavar="AMOUNT", help="How much; without it, what they ask for.")
-@click.option("--to", metavar="NAME", help="Whom you answer; without it, who came last.")
-@click.option("--valid", metavar="TIME", help='How long it holds: "2 hours"; without it, a day.')
 @click.option(
-    "--place", metavar="PLACE", help="Where exactly: latitude,longitude. Only they see it."
+    "--lend",
+    metavar="TIME",
+    help='With --new-offer: lend the item for this long, such as "2 days".',
 )
-@click.option("--window", metavar="SPAN", help="When exactly; without it, as your offer says.")
+@click.option(
+    "--price",
+    metavar="PRICE",
+    help="Total price for the whole amount. You can also type it after the name.",
+)
+@click.option(
+    "--amount", metavar="AMOUNT", help="Amount to quote for. The default is the requested amount."
+)
+@click.option(
+    "--to", metavar="NAME", help="Recipient of the quote. The default is the latest bidder."
+)
+@click.option(
+    "--valid",
+    metavar="TIME",
+    help='How long the quote is valid, such as "2 hours". The default is one day.',
+)
+@click.option(
+    "--place",
+    metavar="PLACE",
+    help="Exact pickup location as latitude,longitude. Only the recipient sees it.",
+)
+@click.option(
+    "--window", metavar="SPAN", help="Exact pickup window. The default is the window in your offer."
+)
 @text_option
 @measure_option
 def quote_command(
@@ -83,11 +103,11 @@ def quote_command(
     new_offer: bool = False,
     lend: str | None = None,
 ) -> None:
-    """Answer with a price.
+    """Reply to a request or a bid with a price.
 
-    REQUEST is what somebody asks for; or an offer of yours for which they have offered another
-    price: then the answer goes to the last of them, or to whom you say. Whoever asks for it at your
-    price gets your yes at once, from your node.
+    REQUEST is someone's request, or one of your offers that has received a bid. For an offer,
+    the quote goes to the latest bidder unless you name someone else. If the recipient orders at
+    the quoted price, your node accepts automatically.
     """
     if (new_offer and lot is not None) or (lend is not None and not new_offer):
         raise click.UsageError("Use either --lot or --new-offer. --lend needs --new-offer.")
@@ -108,7 +128,7 @@ def quote_command(
     price = formatting.money(fields["total_minor"], currency)
     if amount is None and session.can_ask and (line := _current_demand_line(session, about, to)):
         click.echo(line)
-        agree(_("Answer with {price}?", price=price))
+        agree(_("Send a quote for {price}?", price=price))
     if valid is not None:
         fields["valid_within_s"] = max(1, (moment_option(valid) - formatting.now_ms()) // 1000)
     if place is not None:
@@ -158,7 +178,11 @@ def _current_demand_line(session: Session, about: str, to: str | None) -> str:
             "what": clean(lot["name"] or "?"),
         }
         is_changed = lot["entry"] != lot["id"]
-        return _("They want {amount} of {what} now.", **placeholders) if is_changed else ""
+        return (
+            _("The request has changed and is now for {amount} of {what}.", **placeholders)
+            if is_changed
+            else ""
+        )
     bids = [
         bid
         for bid in api.list_quotes(session)["bids"]
@@ -168,10 +192,16 @@ def _current_demand_line(session: Session, about: str, to: str | None) -> str:
     return price_line(bids[0]) if bids else ""  # bids are sorted newest first
 
 
-@command("bid", "passby bid sofa 30 euro", 'passby bid ab12cd34 --price "1.50"')
+@command("bid", "passby trade bid sofa 30 euro", 'passby trade bid ab12cd34 --price "1.50"')
 @click.argument("lot", nargs=-1)
-@click.option("--price", metavar="PRICE", help="For the whole amount; or say it behind the name.")
-@click.option("--amount", metavar="AMOUNT", help="How much of it; without it, all.")
+@click.option(
+    "--price",
+    metavar="PRICE",
+    help="Total price for the whole amount. You can also type it after the name.",
+)
+@click.option(
+    "--amount", metavar="AMOUNT", help="Amount to bid for. The default is the whole amount."
+)
 @text_option
 @measure_option
 def bid_command(
@@ -183,9 +213,9 @@ def bid_command(
     text: str | None,
     measure: str | None,
 ) -> None:
-    """Offer another price than is asked. It binds nobody.
+    """Suggest a different price. A bid is not binding.
 
-    The other side may answer with a price at which you can take it.
+    The seller can reply with a quote, which you can then accept.
     """
     lot, price = split_price(session, lot, price)
     terms = _priced(session, price, amount, measure)
@@ -236,7 +266,7 @@ def offer_price(
                 "price": formatting.money(total_minor, currency),
                 "now": formatting.money(asking_terms["total_minor"], currency),
             }
-            question = _("It costs {now} now. Offer {price} all the same?", **placeholders)
+            question = _("The price is now {now}. Bid {price} anyway?", **placeholders)
             agree(f"{clean(offer['name'] or '?')}: {question}")
     body: BidFields = {
         "lot": lot,
@@ -276,7 +306,9 @@ def take_bid_by_id(session: Session, prefix: str) -> bool:
     }
     response = api.send_quote(session, body)
     bidder = formatting.who(bid["other_name"], bid["other"])
-    next_step = _("Accepted. `passby news` shows when the trade with {who} is agreed.", who=bidder)
+    next_step = _(
+        "Accepted. `passby notifications` shows when the trade with {who} is agreed.", who=bidder
+    )
     if response.get("recalls"):
         next_step = _("Because of the recall, you'll be asked again if {who} agrees.", who=bidder)
     session.out(response, lambda: [*_price_lines(response), session.addressed(next_step)])
@@ -305,7 +337,7 @@ def check_price(session: Session, said: MessageJson) -> None:
     if session.can_ask:
         click.echo(price_line(said))
         price = formatting.money(said["total_minor"], said["currency"])
-        agree(_("Say yes to {price}?", price=price))
+        agree(_("Accept {price}?", price=price))
 
 
 def refuse_bid(
@@ -343,40 +375,43 @@ def refuse_bid(
         "text": clean(response["text"]),
     }
     quote_line = session.line(
-        f"quote {formatting.short(bid['about'])} --price PRICE --to {bid['other'][:12]}"
+        f"trade quote {formatting.short(bid['about'])} --price PRICE --to {bid['other'][:12]}"
     )
     session.out(
         response,
         lambda: [
-            _("You have said no to {price}. Sent to {who}, about {what}: {text}", **placeholders),
-            _("    name another price: {step}", step=quote_line),
+            _(
+                "You declined the bid of {price}. Sent to {who} about {what}: {text}",
+                **placeholders,
+            ),
+            _("    to suggest another price: {step}", step=quote_line),
         ],
     )
     return True
 
 
-@command("quotes", "passby quotes")
+@command("quotes", "passby trade quotes")
 def quotes_command(session: Session) -> None:
-    """List the prices that others ask from you, and what they offer for your things."""
+    """List the quotes and bids that you have received."""
     response = api.list_quotes(session)
 
     def lines() -> list[str]:
         bids = [bid for bid in response["bids"] if not bid["answered"]]
         if not response["quotes"] and not bids:
-            return [_("Nobody waits for a price, and nobody has offered you one.")]
+            return [_("You have no open bids or quotes.")]
         output = []
         for quote in response["quotes"]:
             output += [
                 *_price_lines(quote),
                 _(
-                    "    take it: {command_to_take}",
+                    "    to accept: {command_to_take}",
                     command_to_take=command_to_take(session, quote),
                 ),
             ]
         latest_bidder: dict[str, str] = {}
         for bid in bids:
             lot = formatting.short(bid["about"])
-            quote_line = session.line(f"quote {lot} --price PRICE")
+            quote_line = session.line(f"trade quote {lot} --price PRICE")
             if latest_bidder.setdefault(bid["about"], bid["other"]) != bid["other"]:
                 quote_line += f" --to {bid['other'][:12]}"
             reaches_lowest = bid.get("reaches_lowest")
@@ -384,17 +419,17 @@ def quotes_command(session: Session) -> None:
                 ""
                 if reaches_lowest is None
                 else _(
-                    " (reaches your lowest price)"
+                    " (meets your minimum price)"
                     if reaches_lowest
-                    else " (below your lowest price)"
+                    else " (below your minimum price)"
                 )
             )
-            cancel_line = session.line(f"cancel {formatting.short(bid['id'])}")
+            cancel_line = session.line(f"trade cancel {formatting.short(bid['id'])}")
             output += [
                 price_line(bid) + lowest_note,
                 *recall_lines(bid.get("recalls", ())),
-                _("    answer: {step}", step=quote_line),
-                _("    say no: {step}", step=cancel_line),
+                _("    to reply: {step}", step=quote_line),
+                _("    to decline: {step}", step=cancel_line),
             ]
         return output
 
@@ -404,17 +439,19 @@ def quotes_command(session: Session) -> None:
 def answer_lines(session: Session, message: MessageJson) -> list[str]:
     """Return the command that accepts a received bid or quote, followed by the alternatives."""
     short_id = formatting.short(message["id"])
-    counter = _("or make a counter-offer: {command}", command=session.line(f"counter {short_id}"))
+    counter = _(
+        "or make a counter-offer: {command}", command=session.line(f"trade counter {short_id}")
+    )
     if message["kind"] != "bid":
         return [command_to_take(session, message), counter]
-    decline = _("or decline: {command}", command=session.line(f"cancel {short_id}"))
+    decline = _("or decline: {command}", command=session.line(f"trade cancel {short_id}"))
     return [session.line(f"accept {short_id}"), counter, decline]
 
 
 def command_to_take(session: Session, quote: MessageJson) -> str:
-    """Return the `passby propose` command line that accepts a seller's price quote."""
+    """Return the `passby trade propose` command line that accepts a seller's price quote."""
     return session.line(
-        f"propose {formatting.short(quote['lot'])} --quote {formatting.short(quote['id'])}"
+        f"trade propose {formatting.short(quote['lot'])} --quote {formatting.short(quote['id'])}"
     )
 
 
@@ -435,11 +472,11 @@ def price_line(message: MessageJson) -> str:
         case "bid", "in":
             line = _("{who} offers {price} for {what}, {amount}", **placeholders)
         case "bid", _:
-            line = _("You offer {who} {price} for {what}, {amount}", **placeholders)
+            line = _("You offered {who} {price} for {what}, {amount}", **placeholders)
         case _, "in":
-            line = _("{who} asks {price} for {what}, {amount}", **placeholders)
+            line = _("{who} quotes {price} for {what}, {amount}", **placeholders)
         case _:
-            line = _("You ask {price} from {who} for {what}, {amount}", **placeholders)
+            line = _("You quoted {who} {price} for {what}, {amount}", **placeholders)
     if "valid_until_ms" in message:
         line += _(", until {time}", time=formatting.hour(message["valid_until_ms"]))
     if message.get("at"):
@@ -481,7 +518,7 @@ def split_price(
         with suppress(UsageError):
             parse_price(" ".join(tokens[:split]), session.home.config().currency)
             return tuple(tokens[split:]), " ".join(tokens[:split])
-    raise UsageError(_("At what price?"), "Say it like this: `passby bid sofa 30 euro`")
+    raise UsageError(_("At what price?"), "Example: `passby trade bid sofa 30 euro`")
 
 
 class _Terms(TypedDict):

@@ -32,16 +32,18 @@ _DRY_RUN_COMMANDS: Final = PREVIEWED | {"say", "ask", "answer", "ride"}
 
 @command(
     "read",
-    "passby read sell three folding chairs, 4 euro each",
-    "passby read --json buy 2 jars of jam from anna",
+    "passby dev read sell three folding chairs, 4 euro each",
+    "passby dev read --json buy 2 jars of jam from anna",
 )
 @click.argument("words", nargs=-1, required=True)
-@click.option("--now", metavar="TIME", help="From when to count, as 2026-12-24T18:00.")
+@click.option(
+    "--now", metavar="TIME", help="Use this as the current time, such as 2026-12-24T18:00."
+)
 def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -> None:
     """Show what a sentence would do, without doing it.
 
-    If a word may change the meaning but fits no field, or the sentence has two meanings, you see
-    the question that passby would ask.
+    If the sentence is ambiguous, or has a word that could change its meaning but fits no field,
+    you see the question that passby would ask.
     """
     if not "".join(words).strip():
         context = click.get_current_context()
@@ -97,7 +99,7 @@ def _reference_time(typed: str) -> Now:
         parsed_time = datetime.fromisoformat(typed)
     except ValueError:
         raise UsageError(
-            _('"{text}" is not a time.', text=typed), "Write it like 2026-12-24T18:00."
+            _('"{text}" is not a valid time.', text=typed), "Use the format 2026-12-24T18:00."
         ) from None
     return Now(to_ms(parsed_time if parsed_time.tzinfo else parsed_time.replace(tzinfo=zone)), zone)
 

@@ -34,7 +34,7 @@ def confirm_recalls(session: Session, recalls: Sequence[Recall], *, anyway: bool
     lines, question = recall_lines(recalls), _("Go ahead despite the recall?")
     if recalls and not anyway and not session.can_ask:
         message = " ".join(click.unstyle(line).removeprefix("! ") for line in lines)
-        raise UsageError(message, _("{question} Then add --anyway.", question=question))
+        raise UsageError(message, _("{question} If so, add --anyway.", question=question))
     for line in lines:
         session.note(line)
     if recalls and not anyway:
@@ -48,7 +48,7 @@ def trade_recall_lines(session: Session, trade: TradeJson) -> list[str]:
         return []
     short_id = formatting.short(trade["id"])
     if trade["may_leave"]:
-        command = session.line(f"cancel {short_id}")
+        command = session.line(f"trade cancel {short_id}")
         lines.append("  " + _("To cancel the trade: {command}", command=command))
     if trade["needs_acknowledgement"]:
         command = session.line(f"accept {short_id} --anyway")

@@ -101,7 +101,7 @@ def _days(times: Times, typed: str) -> int:
     days = round((times.every_s or 0) / formatting.DAY_S)
     if not 1 <= days <= _DAYS_MAX:
         raise UsageError(
-            _("An order repeats every 1 to {most} days.", most=_DAYS_MAX),
+            _("An order must repeat every 1 to {most} days.", most=_DAYS_MAX),
             _("Give the number of days, such as --every 7"),
         )
     return days
@@ -110,6 +110,9 @@ def _days(times: Times, typed: str) -> int:
 def _check_no_dates(times: Times, typed: str) -> None:
     if times.span or times.until_ms or times.lent_s or times.other_days:
         raise UsageError(
-            _("A recurring order starts now and has no fixed day or end: “{text}”.", text=typed),
+            _(
+                "A recurring order starts now and can't have a fixed day or an end date: “{text}”.",
+                text=typed,
+            ),
             _("Give the number of days, such as --every 7"),
         )

@@ -1,4 +1,4 @@
-"""The options of `passby edit` that depend on a listing's current price, amount or end."""
+"""The options of `passby listing edit` that depend on a listing's current price, amount or end."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ _ALTERNATIVES: Final = [
 
 
 def relative_options(function: F) -> F:
-    """Decorate `passby edit` with the options that `relative_changes` reads."""
+    """Decorate `passby listing edit` with the options that `relative_changes` reads."""
     for name, metavar, text in (
-        ("--extend", "SPAN", 'Keep it listed for longer: "1 week".'),
+        ("--extend", "SPAN", 'Extend the listing by this long, such as "1 week".'),
         ("--amount-by", "AMOUNT", "Add to the amount, or subtract with -AMOUNT."),
-        ("--price-by", "PRICE", "Raise the price by this sum, or lower it with -PRICE."),
-        ("--unit-price", "PRICE", "A new price for the same quantity as the current one."),
+        ("--price-by", "PRICE", "Raise the price by this amount, or lower it with -PRICE."),
+        ("--unit-price", "PRICE", "New price for the same quantity as the current price."),
     ):
         function = click.option(name, metavar=metavar, help=text)(function)
     return function
@@ -60,7 +60,7 @@ def relative_changes(session: Session, lot: LotJson, options: dict[str, Any]) ->
         start_ms = max(lot["until_ms"] or 0, formatting.now_ms())
         changes["until_ms"] = read_length(text.casefold(), Now(start_ms, local_zone()))
         if changes["until_ms"] is None:
-            raise UsageError(_('"{text}" is not a time.', text=text), '--extend "1 week"')
+            raise UsageError(_('"{text}" is not a valid time.', text=text), '--extend "1 week"')
     return changes
 
 
@@ -71,12 +71,12 @@ def _price(session: Session, current: PriceJson, options: dict[str, Any]) -> Jso
     typed = price_option(session, text, current["currency"])
     if typed.per is not None or (sign and typed.currency != current["currency"]):
         raise UsageError(
-            _("Give only a sum in {currency}, or use --price.", currency=current["currency"])
+            _("Give just an amount in {currency}, or use --price.", currency=current["currency"])
         )
     minor = current["minor"] + sign * typed.minor if sign else typed.minor
     if minor < 0:
         raise UsageError(
-            _("It costs less than that already."), _("Say the new price, or that it is free now.")
+            _("The reduction is more than the current price."), _("Enter the new price, or “free”.")
         )
     if sign and current.get("knots"):
         raise UsageError(_("This price changes over time. Set a new one with --price."))

@@ -49,7 +49,7 @@ def said_of(lot: _AnyListing, every_s: int | None = None) -> str:
     ]
     if lot.get("per_person"):
         share = formatting.amount(lot["per_person"], unit).removesuffix(" pc")
-        parts.append(_("{amount} a person", amount=share))
+        parts.append(_("{amount} per person", amount=share))
     if lot.get("window"):
         parts.append(formatting.window(lot["window"]))
     if lot.get("best_before_ms"):
@@ -57,7 +57,7 @@ def said_of(lot: _AnyListing, every_s: int | None = None) -> str:
     if lot.get("until_ms"):
         parts.append(_("ends {time}", time=formatting.until(lot["until_ms"])))
     if every_s:
-        parts.append(_("again every {span}", span=formatting.every(every_s)))
+        parts.append(_("repeats every {span}", span=formatting.every(every_s)))
     return ", ".join(part for part in [*parts, clean(lot.get("text") or "")] if part)
 
 
@@ -105,7 +105,7 @@ def price_of(lot: _AnyListing) -> str:
 
 
 def taking(session: Session, lot: LotJson, options: str = "", amount: int | None = None) -> str:
-    """Return the `passby propose` command line to buy an offer for at most its current price.
+    """Return the `passby trade propose` command line to buy an offer for at most its current price.
 
     `amount` is the quantity used to compute the `--most` price cap, by default the remaining stock.
     `options` is inserted after the offer's id. A swap-only offer gets `--give` instead of `--most`.
@@ -172,7 +172,9 @@ def match_lines(session: Session, match: MatchJson) -> list[str]:
     suggested = match.get("suggested")
     if suggested is not None and suggested != match["amount"]:
         share = formatting.amount(suggested, offer["unit"]) if suggested else _("nothing")
-        lines.append(_("    others want it too; your share of it would be {share}", share=share))
+        lines.append(
+            _("    others have requested it too; your share would be {share}", share=share)
+        )
     lines += [
         _("    fits your {thing}", thing=clean(item_name))
         for item_name in offer.get("fits_yours") or ()
@@ -180,7 +182,7 @@ def match_lines(session: Session, match: MatchJson) -> list[str]:
     if request["own"]:
         for_option = f" --for {formatting.short(request['id'])}"
         propose_line = taking(session, offer, for_option, match["amount"])
-        lines.append(_("    take it: {step}", step=propose_line))
+        lines.append(_("    to request it: {step}", step=propose_line))
     else:
         lines.append(
             _(
@@ -204,9 +206,9 @@ def together_lines(session: Session, matches: list[MatchJson]) -> list[str]:
             )
     return [
         _(
-            "Together: {offers}; you get all of it or nothing: {command}",
+            "Combined: {offers}. To request all of them or none: {command}",
             offers=", ".join(parts),
-            command=session.line(f"propose --for {formatting.short(request)}"),
+            command=session.line(f"trade propose --for {formatting.short(request)}"),
         )
         for request, parts in shares.items()
         if len(parts) > 1

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
         TradeWitnesses,
     )
 
-_QUEUED: Final = "your node accepts it as soon as enough is free"
+_QUEUED: Final = "your node accepts it as soon as enough stock is available"
 
 
 # --- the next step -------------------------------------------------------------------------
@@ -56,18 +56,20 @@ def whose_turn(trade: TradeJson) -> str:
     """Return a hint that says what a trade is waiting for, with a command to run."""
     if (requested_ms := day_to_agree(trade)) is not None:
         line = f"`passby {agreeing(trade, requested_ms)}`"
-        return _("They ask to move it to {day}. To agree: {line}", day=day(requested_ms), line=line)
+        return _(
+            "They asked to reschedule to {day}. To agree: {line}", day=day(requested_ms), line=line
+        )
     if own_steps := _awaited(trade):
         return _("Next: `{command}`", command=clean(own_steps[0]["command"]))
     show_hint = _("`passby trade show {id}`", id=formatting.short(trade["id"]))
     if other_steps := trade["waiting_for"]:
         return _(
-            "It waits for {who_does_what}{deadline}: {look}",
+            "Waiting for {who_does_what}{deadline}. Details: {look}",
             who_does_what=_describe_awaited_step(trade, other_steps[0]),
             deadline=_deadline(other_steps[0]),
             look=show_hint,
         )
-    return _("See where it stands: {look}", look=show_hint)
+    return _("To check the status: {look}", look=show_hint)
 
 
 def _awaited(trade: TradeJson) -> list[OwnStep]:
@@ -135,7 +137,7 @@ def _next_step(session: Session, trade: TradeJson) -> str:
         line = session.line(agreeing(trade, requested_ms))
         until = day(requested_ms)
         return click.style(_("you: {line}", line=line), fg="yellow") + _(
-            " (to move it to {until})", until=until
+            " (to reschedule to {until})", until=until
         )
     until = _(" (by {day})", day=day(trade["put_off_until_ms"] or 0)) if is_put_off(trade) else ""
     if reminder_text := reminder(session, trade):
@@ -146,7 +148,7 @@ def _next_step(session: Session, trade: TradeJson) -> str:
             + until
         )
         if "--queue" in own_steps[0]["command"]:
-            awaited += _(" (not free yet: so it waits in line)")
+            awaited += _(" (not available yet, so the request is queued)")
     elif other_steps := trade["waiting_for"]:
         awaited = _describe_awaited_step(trade, other_steps[0]) + until
     else:
@@ -172,7 +174,7 @@ def trade_lines(session: Session, trade: TradeJson) -> list[str]:
                 *_pickup_facts(trade),
                 # The protocol's name for the state is English, so omit it in other languages.
                 ("state", clean(trade["state"]) if current_language() == ENGLISH else ""),
-                *(("called off", mark) for mark in called_off(trade)),
+                *(("cancelled", mark) for mark in called_off(trade)),
                 *mark_facts(session, trade),
                 *_step_facts(session, trade),
                 *keep_facts(session, trade),
@@ -197,8 +199,9 @@ def kept_lines(trade: TradeJson) -> list[str]:
     if not (rating := trade.get("kept_rating")):
         return []
     note = _(
-        "Your {stars} are kept here, and published once the trade is finished and paid. "
-        "Until then you can rate anew; if the trade goes wrong, they are dropped.",
+        "Your rating ({stars}) is saved and will be published once the trade is finished"
+        " and paid. You can change it until then. If the trade falls through, the rating is"
+        " discarded.",
         stars="★" * rating["stars"],
     )
     return [note]
@@ -212,7 +215,7 @@ def rating_lines(ratings: Sequence[Mapping[str, Any]]) -> list[str]:
         text = f": {clean(rating['text'])}" if rating.get("text") else ""
         lines.append(
             _(
-                "  {author} gives {stars} of 5{text}",
+                "  {author} rated it {stars} out of 5{text}",
                 author=author,
                 stars=rating["stars"],
                 text=text,
@@ -232,20 +235,20 @@ def _title(trade: TradeJson) -> str:
     }
     match trade["role"]:
         case "taker":
-            title = _("You get {what} from {who}: {state}", **placeholders)
+            title = _("You're getting {what} from {who}: {state}", **placeholders)
         case "lister":
-            title = _("You give {what} to {who}: {state}", **placeholders)
+            title = _("{who} is getting {what} from you: {state}", **placeholders)
         case "carrier":
-            title = _("You carry {what} to {who}: {state}", **placeholders)
+            title = _("You're delivering {what} to {who}: {state}", **placeholders)
         case _:
             placeholders["who"] = formatting.who(trade.get("taker_name"), trade["taker"])
-            title = _("{who} gets {what}: {state}", **placeholders)
+            title = _("{who} is getting {what}: {state}", **placeholders)
     return f"{title} ({_other_device(trade)})" if trade.get("other_device") else title
 
 
 def _leg_line(leg: LegJson, *, is_swap: bool) -> str:
     seller = formatting.who(leg.get("lister_name"), leg["lister"])
-    preposition = _("carried by") if leg.get("carries") else _("from")
+    preposition = _("delivered by") if leg.get("carries") else _("from")
     amount = formatting.amount(leg["amount"], leg["unit"])
     price = (
         _("in a swap") if is_swap and leg["total_minor"] == 0 else _("for {cost}", cost=_cost(leg))
@@ -268,15 +271,15 @@ def _done(leg: LegJson) -> list[str]:
     labels = [
         label
         for is_done, label in (
-            (leg["reserved"], _("set aside")),
+            (leg["reserved"], _("reserved")),
             (leg["committed"], _("promised")),
             (leg["handed_over"], _("handed over")),
-            (leg["returned"], _("given back")),
+            (leg["returned"], _("returned")),
         )
         if is_done
     ]
     if leg["released"] and not leg["handed_over"]:
-        labels = [_("no longer set aside")]
+        labels = [_("no longer reserved")]
     received_amount, paid_minor = leg["received_amount"], leg["paid_minor"]
     if leg["received"]:
         differs = (
@@ -339,17 +342,17 @@ def _step_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     for step in trade["your_turn"]:
         is_optional = _is_optional(step)
         line = click.style(step_line(session, step), fg="yellow")
-        label = _("you may") if is_optional else _("your turn")
+        label = _("optional") if is_optional else _("your turn")
         if step["step"] == "cancel" and trade["role"] != "taker":
             label = _("to say no")
         facts.append((label, line + _deadline(step)))
         if is_optional and step["step"] == "receipt":
-            facts.append(("", _("only if the goods came after all")))
+            facts.append(("", _("only if you did receive the goods after all")))
     if trade["other_device"] and trade["your_turn"]:
         device = formatting.short(trade["other_device"])
         facts.append(("device lost?", session.line(f"device take-over {device}")))
     facts += [
-        ("waits for", _describe_awaited_step(trade, step) + _deadline(step))
+        ("waiting for", _describe_awaited_step(trade, step) + _deadline(step))
         for step in trade["waiting_for"]
         if not _is_early_receipt(trade, step)
     ]
@@ -375,12 +378,12 @@ def _code_facts(trade: TradeJson) -> list[tuple[str, str]]:
     for code, leg in codes.items():
         seller = formatting.who(leg["lister_name"], leg["lister"])
         seller_note = _(", for {giver}", giver=seller) if len(codes) > 1 else ""
-        facts.append(("your code", click.style(clean(code), bold=True) + seller_note))
+        facts.append(("your pickup code", click.style(clean(code), bold=True) + seller_note))
     if codes:
         facts.append(("", _code_advice(next(iter(codes.values())))))
     if trade["return_code"]:
         facts.append(("return code", click.style(clean(trade["return_code"]), bold=True)))
-        facts.append(("", _("say it when what you gave is back in your hands, not before")))
+        facts.append(("", _("share this code only once you have your item back")))
     return facts
 
 
@@ -389,17 +392,17 @@ def _future_code_facts(session: Session, trade: TradeJson) -> list[tuple[str, st
     is_pending = trade["role"] == "taker" and trade["state"] in {"PROPOSED", "RESERVED"}
     if not is_pending or any(leg["code"] for leg in trade["legs"]):
         return []
-    hint = _("shown once they accept: {command}", command=session.line("news"))
+    hint = _("shown once they accept: {command}", command=session.line("notifications"))
     return [(_("pickup code"), hint)]
 
 
 def _code_advice(leg: LegJson) -> str:
     """Return advice on when to reveal the handover code, worded for a ride, a service or goods."""
     if leg.get("way") and leg["unit"] == "IE":
-        return _("say it when you get in, not before")
+        return _("share this code only when you get in")
     if leg["unit"] == "MIN" or leg["category"].partition("/")[0] == "services":
-        return _("say it when you meet and begin, not before")
-    return _("say it when you have the goods in your hands, not before")
+        return _("share this code only when you meet and the service starts")
+    return _("share this code only once you have the goods")
 
 
 def _warning_facts(trade: TradeJson) -> list[tuple[str, str]]:
@@ -408,16 +411,17 @@ def _warning_facts(trade: TradeJson) -> list[tuple[str, str]]:
     for warning in trade["warnings"]:
         name = formatting.who(warning.get("name"), warning["author"])
         text = _(
-            "{name} has broken a rule, which is proven from entry {false_from} on: {rule}",
+            "{name} is proven to have broken a protocol rule, starting at entry"
+            " {false_from}: {rule}",
             name=name,
             false_from=warning["false_from"],
             rule=clean(warning["rule"]),
         )
         facts.append(("warning", click.style(text, fg="red")))
-        facts.append(("", _("finish what was agreed, and agree to nothing more")))
+        facts.append(("", _("complete this trade, but don't start new ones with this person")))
     return facts + [
         (
-            "broken rule",
+            "rule violation",
             _(
                 "{rule}, by {accused}",
                 rule=clean(fault["rule"]),
@@ -431,7 +435,7 @@ def _warning_facts(trade: TradeJson) -> list[tuple[str, str]]:
 def _entry_line(entry: TradeEntry) -> str:
     return (
         f"  {formatting.moment(entry['at_ms'])}  {clean(entry['words'])}"
-        + (_(" (after two histories began)") if entry["after_fork"] else "")
+        + (_(" (after the chain forked)") if entry["after_fork"] else "")
         + (f": {clean(entry['text'])}" if entry["text"] else "")
     )
 
@@ -445,7 +449,7 @@ def _witness_summary(witnesses: TradeWitnesses) -> str:
         asked=len(cosigned) + len(lacking),
     )
     if lacking:
-        text += _("; lacking: {names}", names=", ".join(map(clean, lacking)))
+        text += _("; missing: {names}", names=", ".join(map(clean, lacking)))
     return text + (f" ({clean(witnesses['why'])})" if witnesses["why"] else "")
 
 
@@ -465,7 +469,7 @@ def _swap_goods(legs: list[LegJson]) -> str:
 
 def _cost(leg: LegJson) -> str:
     if leg["total_minor"] is None or leg["currency"] is None:
-        return _("a price not known here yet")
+        return _("a price that isn't known yet")
     return formatting.money(leg["total_minor"], leg["currency"])
 
 

@@ -24,13 +24,14 @@ from passby.protocol.i18n import gettext as _
 _YES_WORDS: Final = frozenset({"yes", "ja", "oui", "si", "sí", "ok", "okay"})
 
 
-@command("answer", 'passby answer "yes, 45 cm"', 'passby answer bo "yes, 45 cm"')
+@command("answer", 'passby message reply "yes, 45 cm"', 'passby message reply bo "yes, 45 cm"')
 @click.argument("words", nargs=-1, required=True, metavar="[TO] TEXT")
 @about_option
 def answer_command(session: Session, *, words: tuple[str, ...], about: str | None = None) -> None:
-    """Answer whoever has written to you; without TO, the only one who waits for it.
+    """Reply to a message.
 
-    A yes to somebody who wants your offer is what `passby accept` says.
+    You can omit TO if only one person is waiting for a reply. Replying yes to someone who
+    requested your offer is the same as `passby accept`.
     """
     if say_about_listing(session, words, about):
         return
@@ -52,5 +53,11 @@ def answer_command(session: Session, *, words: tuple[str, ...], about: str | Non
         if thread["last"] and thread["last"]["state"] == "in" and thread["last"]["kind"] == "say"
     ]
     if not unanswered:
-        raise LocalError("Nobody waits for an answer.", "`passby messages` shows what was said.")
-    say_in(session, chosen_thread(session, _("Whom do you answer?"), unanswered, (), text), text)
+        raise LocalError(
+            "Nobody is waiting for a reply.", "Run `passby message list` to see your conversations."
+        )
+    say_in(
+        session,
+        chosen_thread(session, _("Who do you want to reply to?"), unanswered, (), text),
+        text,
+    )

@@ -114,7 +114,8 @@ def reprice_all(session: Session, percent: Fraction, *, yes: bool) -> None:
     ]
     if not changes:
         raise RefusedError(
-            _("None of your prices would change."), "`passby book --own` lists them."
+            _("None of your prices would change."),
+            "Run `passby listing list` to see your listings.",
         )
     rows = [
         [clean(lot["name"] or "?"), price_of(lot), price_of({**lot, "price": price})]

@@ -104,14 +104,14 @@ def ask_another_day(session: Session, trade_id: str, why: str) -> None:
     trade = api.get_trade(session, trade_id)
     legs, other = seen(trade)
     other_name, name = formatting.who(*other), clean(legs[0]["name"] or "?")
-    text = _("Can we find another day for “{thing}”? {why}", thing=name, why=why).strip()
+    text = _("Can we arrange another day for “{thing}”? {why}", thing=name, why=why).strip()
     updated = api.trade_step(session, trade_id, "say", {"text": text})
-    line = session.line(f"later {formatting.short(trade_id)} friday 18:00")
+    line = session.line(f"trade reschedule {formatting.short(trade_id)} friday 18:00")
     session.out(
         updated,
         lambda: [
             _("Sent to {name}: {text}", name=other_name, text=text),
-            _("Nothing is called off. To name a day: {line}", line=line),
+            _("The trade is still on. To propose a date: {line}", line=line),
         ],
     )
 

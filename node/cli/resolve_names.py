@@ -185,7 +185,7 @@ def number_chosen(most: int) -> int:
     """
     from passby.node.nlu.reply_words import NO
 
-    question = _("Number; Enter leaves it")
+    question = _("Choose a number, or press Enter to cancel")
     while True:
         typed: str = click.prompt(question, default="", show_default=False)
         reply = typed.strip(" .").casefold()
@@ -193,7 +193,7 @@ def number_chosen(most: int) -> int:
             return int(reply)
         if not reply or reply == "n" or reply in NO:
             raise click.Abort
-        click.echo(_("Type a number from 1 to {most}.", most=most))
+        click.echo(_("Enter a number from 1 to {most}.", most=most))
 
 
 def chosen_line(
@@ -341,7 +341,7 @@ def _question_subject(session: Session, purpose: str, words: Sequence[str]) -> s
             return which(session, purpose, name)
     text = shell_text(words)
     raise UsageError(
-        _("What do you ask about?"),
+        _("Which listing is your question about?"),
         "\n".join(session.line(line) for line in (f"ask LADDER {text}", f"say {text}")),
     )
 

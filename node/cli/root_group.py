@@ -144,7 +144,7 @@ def _show_version(ctx: click.Context, _option: click.Parameter, is_set: object) 
 @click.group(
     cls=Commands,
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 96},
-    epilog="Examples and options of a command: passby help COMMAND",
+    epilog="For a command's options and examples, run: passby help COMMAND",
 )
 @home_option
 @click.option(
@@ -157,7 +157,7 @@ def _show_version(ctx: click.Context, _option: click.Parameter, is_set: object) 
 )
 @click.pass_context
 def passby(ctx: click.Context, home_path: Path | None) -> None:
-    """Buy, sell, lend and give in your neighbourhood, with nobody in the middle."""
+    """Buy, sell, lend and give away locally, with no middleman."""
     ctx.obj = home_path
 
 
@@ -271,28 +271,28 @@ def _usage_error(error: click.ClickException, args: list[str]) -> LocalError:
         code = Exit.AUDIT_USAGE
     message, hint = (
         error.format_message(),
-        _("See how to use it: {command} --help", command=command),
+        _("For usage, run: {command} --help", command=command),
     )
     if isinstance(error, click.MissingParameter) and error.ctx is not None:
         examples = getattr(error.ctx.command, "examples", ())
         if examples and isinstance(error.param, click.Argument):
-            message = _("Something is missing behind the command.")
-            hint = _("Like this: {examples}", examples=examples[0])
+            message = _("This command needs an argument.")
+            hint = _("Example: {examples}", examples=examples[0])
     if isinstance(error, click.BadOptionUsage) and "requires" in message:
-        message = _("Something is missing behind {option_name}.", option_name=error.option_name)
+        message = _("Option {option_name} needs a value.", option_name=error.option_name)
         typed_command = passby.get_command(click.Context(passby), name) if name else None
         examples = getattr(typed_command, "examples", ())
         if example := next(
             (candidate for candidate in examples if f"{error.option_name} " in candidate), None
         ):
-            hint = _("Like this: {examples}", examples=example)
+            hint = _("Example: {examples}", examples=example)
     if isinstance(error, click.NoSuchOption):
-        message = _("There is no option {option_name}.", option_name=error.option_name)
+        message = _("Unknown option {option_name}.", option_name=error.option_name)
         if suggestion := _suggested_option(error):
             hint = _("Did you mean {meant}? {hint}", meant=suggestion, hint=hint)
     if "unexpected extra argument" in message:
         message = " (".join(map(_, message.split(" (", 1)))
-        hint = _('Put words that belong together in quotes: "two words". {hint}', hint=hint)
+        hint = _('Put quotes around values that contain spaces: "two words". {hint}', hint=hint)
     # Replace click's jargon for a bounded integer.
     return LocalError(message.replace("a valid integer range", "a whole number"), hint, code)
 
@@ -318,8 +318,8 @@ def unexpected(error: Exception) -> LocalError:
     """Wrap an unexpected exception in a `LocalError`, as either a system error or a passby bug."""
     if isinstance(error, OSError) and error.strerror:
         reason = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
-        return LocalError(_("The system refused: {what}.", what=reason), "", Exit.IO)
+        return LocalError(_("Operating system error: {what}.", what=reason), "", Exit.IO)
     return LocalError(
         _("This is a bug in passby: {name}: {error}", name=type(error).__name__, error=error),
-        "Please report it. With PASSBY_DEBUG=1 before the command you see where it happened.",
+        "Please report it. To see a traceback, run the command again with PASSBY_DEBUG=1.",
     )

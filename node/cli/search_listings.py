@@ -48,27 +48,33 @@ _PAGE_MAX: Final = 1000
 
 @command(
     "book",
-    "passby book",
-    "passby book ladder",
-    "passby book ab12cd34",
-    "passby book --wanted --category fluids",
-    "passby book --own",
+    "passby search",
+    "passby search ladder",
+    "passby listing show ab12cd34",
+    "passby search --wanted --category fluids",
+    "passby listing list",
 )
 @click.argument("words", nargs=-1)
-@click.option("--wanted", is_flag=True, help="Show requests, not offers.")
-@click.option("--category", metavar="PATH", help="Only this category and those below it.")
+@click.option("--wanted", is_flag=True, help="Show requests instead of offers.")
+@click.option("--category", metavar="PATH", help="Show only this category and its subcategories.")
 @click.option(
     "--text",
     metavar="WORDS",
-    help="Words of the name, brand or description. You may stop in the middle of the last.",
+    help="Search the title, brand and description. The last word can be incomplete.",
+)
+@click.option("--gtin", metavar="DIGITS", help="Show only the product with this barcode number.")
+@click.option("--own", is_flag=True, help="Show only your own listings.")
+@click.option(
+    "--fits",
+    is_flag=True,
+    help="Show only listings that fit a vehicle or appliance in your garage.",
 )
 @click.option(
-    "--gtin", metavar="DIGITS", help="Only the product with this number under its bar code."
+    "--radius",
+    metavar="DISTANCE",
+    help='Show only listings within this distance, such as "800 m" or "5km".',
 )
-@click.option("--own", is_flag=True, help="Only your own.")
-@click.option("--fits", is_flag=True, help="Only what fits something in your garage.")
-@click.option("--radius", metavar="DISTANCE", help='Only what is so near: "800 m", "5km".')
-@click.option("--of", metavar="NAME", hidden=True, help="Only what this neighbour has.")
+@click.option("--of", metavar="NAME", hidden=True, help="Show only this neighbour's listings.")
 @limit_option(50)
 def book_command(
     session: Session,
@@ -84,15 +90,15 @@ def book_command(
     limit: int,
     of: str | None = None,
 ) -> None:
-    """See what is on offer near you, or find something.
+    """Browse or search the listings near you.
 
-    WORDS are those of a name, a brand or a description. With an id, you see all that is known of
-    this offer or request.
+    WORDS are matched against the title, brand and description. Pass an ID to see all details of
+    an offer or request.
     """
     is_search = any((words, category, text, gtin, own, radius, fits, of))
     if words and is_id(words[0]):
         if words[1:] or wanted or any((category, text, gtin, own, radius, fits)):
-            raise click.UsageError("Give an id, or words and options to search with, not both.")
+            raise click.UsageError("Give either an id or search terms and options, not both.")
         listing = api.get_lot(session, session.identity(words[0]))
         session.out(listing, lambda: _lot_lines(session, listing))
         return
@@ -185,9 +191,12 @@ def _partial_chain_notes(session: Session, lots: list[LotJson]) -> list[str]:
             held=chain["entries_held"],
             known=chain["entries_known"],
         ),
-        _("The rest is fetched once a node that has it is connected.")
+        _("The rest will be fetched when a node that has it connects.")
         if chain["remedy"] == "connect"
-        else _("To fetch all: {command}", command=session.line(f"follow {chain['author'][:12]}")),
+        else _(
+            "To fetch all: {command}",
+            command=session.line(f"neighbour follow {chain['author'][:12]}"),
+        ),
     ]
     if len(chains) > 1:
         command_line = session.line("status")
@@ -225,8 +234,8 @@ def _book_lines(
     is_search: bool,
 ) -> list[str]:
     if not lots and is_search:
-        everything = session.line("book --wanted" if wanted else "book")
-        return [_("Nothing like that is here. See everything: {command}", command=everything)]
+        everything = session.line("search --wanted" if wanted else "book")
+        return [_("No matching listings. To see all listings: {command}", command=everything)]
     if not lots:
         example = 'request "..."' if wanted else 'offer "..."'
         return [_("Nothing here yet. Add a listing: {command}", command=session.line(example))]
@@ -263,11 +272,11 @@ def _search_hints(session: Session, words: tuple[str, ...], *, is_there: bool) -
     phrase = shell_text(words)
     request = session.line(f"request {phrase}")
     if is_there:
-        return [_("Not what you look for? Ask your neighbours: {command}", command=request)]
-    wish = session.line(f"wish save {phrase}")
+        return [_("Not what you're looking for? Ask your neighbours: {command}", command=request)]
+    wish = session.line(f"alert add {phrase}")
     return [
         _("Ask your neighbours for it: {command}", command=request),
-        _("Be told when somebody offers it: {command}", command=wish),
+        _("Get notified when someone offers it: {command}", command=wish),
     ]
 
 
@@ -280,7 +289,7 @@ def _others_paused_lines(
         seller = formatting.who(offer["author_name"], offer["author"])
         by_name.setdefault(seller, []).append(clean(offer["name"]))
     lines = [
-        _("{who} has paused this, and offers it again later: {things}.", who=seller, things=things)
+        _("{who} has paused these offers for now: {things}.", who=seller, things=things)
         for seller, names in by_name.items()
         for things in [", ".join(names)]
     ]
@@ -291,13 +300,13 @@ def _paused_lines(session: Session, paused: list[OwnLotStatus]) -> list[str]:
     """Return one line per paused offer of the user, with the command to resume it."""
     return [
         _(
-            "Paused{hour}: {thing}. Offer it again: ",
+            "Paused{hour}: {thing}. To resume: ",
             hour=_(" until {hour}", hour=formatting.hour(until))
             if (until := lot["paused_until_ms"])
             else "",
             thing=clean(lot["name"] or "?"),
         )
-        + session.line(f"resume {formatting.short(lot['id'])}")
+        + session.line(f"listing resume {formatting.short(lot['id'])}")
         for lot in paused
     ]
 
@@ -306,17 +315,19 @@ def _wanted_lines(session: Session) -> list[str]:
     """Return a hint to run `book --wanted` if other people have open requests, or else no lines."""
     if not api.search(session, side="request", own=False, limit=1)["lots"]:
         return []
-    return [_("What neighbours look for: {command}", command=session.line("book --wanted"))]
+    return [
+        _("See what neighbours are looking for: {command}", command=session.line("search --wanted"))
+    ]
 
 
 def _scheduled_pause_lines(session: Session, ahead: list[OwnLotStatus]) -> list[str]:
     """Return one line per offer with a scheduled pause, with the command to cancel the pause."""
     return [
         _(
-            "Will be paused from {hour}: {thing}. Leave it on offer: {command}",
+            "Will be paused from {hour}: {thing}. To keep it listed: {command}",
             hour=formatting.hour(lot["paused_from_ms"] or 0),
             thing=clean(lot["name"] or "?"),
-            command=session.line(f"resume {formatting.short(lot['id'])}"),
+            command=session.line(f"listing resume {formatting.short(lot['id'])}"),
         )
         for lot in ahead
     ]
@@ -330,7 +341,7 @@ def _lot_lines(session: Session, lot: LotJson) -> list[str]:
 
     short_id = formatting.short(lot["id"])
     has_matches = is_request or lot["own"]
-    line = session.line(f"matches {short_id}") if has_matches else taking(session, lot)
+    line = session.line(f"listing matches {short_id}") if has_matches else taking(session, lot)
     if not has_matches and not lot["remaining"]:
         line = ""  # paused, reserved or sold out
     pairs = [
@@ -340,8 +351,8 @@ def _lot_lines(session: Session, lot: LotJson) -> list[str]:
         ("price", price_of(lot)),
         ("fits your", clean(", ".join(lot["fits_yours"]))),
         *_said(lot),
-        ("its history", session.line(f"thing history {short_id}") if lot.get("thing") else ""),
-        (_("what fits") if has_matches else _("take it"), line),
+        ("item history", session.line(f"item history {short_id}") if lot.get("thing") else ""),
+        (_("to see matches") if has_matches else _("to request it"), line),
         (_("unavailable"), "" if line else _ask_hint(session, short_id)),
     ]
     side = _("wanted by") if is_request else _("from")
@@ -396,20 +407,20 @@ def left(lot: LotJson) -> str:
     """Format a listing's available quantity, followed by its reserved quantity if there is any."""
     reserved = lot.get("reserved") or 0
     reserved_note = (
-        _(" (+{amount} set aside)", amount=formatting.amount(reserved, lot["unit"]))
+        _(" (+{amount} reserved)", amount=formatting.amount(reserved, lot["unit"]))
         if reserved
         else ""
     )
     return formatting.amount(lot["remaining"], lot["unit"]) + reserved_note
 
 
-@command("matches", "passby matches", "passby matches ladder")
+@command("matches", "passby listing matches", "passby listing matches ladder")
 @click.argument("lot", nargs=-1)
 @limit_option(20)
 def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> None:
-    """Show what fits your offers and requests, and why.
+    """Show matches for your offers and requests, and why they match.
 
-    The best comes first. With an offer or a request, you see only what fits it.
+    The best match comes first. Name an offer or a request to see only its matches.
     """
     is_request = bool(lot) and can_be_done(
         session, "request", lot
@@ -425,7 +436,7 @@ def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> No
         output += [line for swap in swaps for line in _swap_lines(session, swap)]
         output += [line for hook in command_hooks("matches") for line in hook(session, response)]
         return output or [
-            _("Nothing fits yet. See all there is: {command}", command=session.line("book")),
+            _("No matches yet. To see all listings: {command}", command=session.line("search")),
             *_too_expensive_lines(session, lot_id),
             *why_empty(session),
         ]
@@ -463,8 +474,10 @@ def _too_expensive_lines(session: Session, lot_id: str | None) -> list[str]:
                     "who": formatting.who(offer.get("author_name"), offer["author"]),
                     "limit": price_of(request),
                 }
-                line = _("{what} from {who} costs {price}; you would pay {limit}.", **placeholders)
-                bid = session.line(f"bid {formatting.short(offer['id'])} PRICE")
+                line = _(
+                    "{what} from {who} costs {price}, but your maximum is {limit}.", **placeholders
+                )
+                bid = session.line(f"trade bid {formatting.short(offer['id'])} PRICE")
                 lines += [line, f"  {bid}"]
     return lines
 
@@ -487,7 +500,7 @@ def _swap_lines(session: Session, swap: SwapJson) -> list[str]:
     distance = formatting.distance(swap["distance_m"])
     return [
         _(
-            "Swap: your {mine}, {gives}, for {theirs}, {gets}, of {who}, {away} away",
+            "Swap: your {mine} ({gives}) for {theirs} ({gets}) from {who}, {away} away",
             mine=mine,
             gives=gives,
             theirs=theirs,
@@ -495,7 +508,7 @@ def _swap_lines(session: Session, swap: SwapJson) -> list[str]:
             who=other_name,
             away=distance,
         ),
-        _("    ask for it: {command}", command=session.line(line)),
+        _("    to request it: {command}", command=session.line(line)),
     ]
 
 
@@ -536,10 +549,10 @@ def found_otherwise(session: Session, typed: str, asked: SearchFilters) -> list[
 # `carriers`: ways to have someone else's offer delivered.
 
 
-@command("carriers", "passby carriers plum jam")
+@command("carriers", "passby listing carriers plum jam")
 @click.argument("lot", nargs=-1, required=True, metavar="WHAT")
 def carriers_command(session: Session, *, lot: tuple[str, ...]) -> None:
-    """See who could bring you what somebody offers."""
+    """Find people who could deliver an offer to you."""
     goods = api.get_lot(session, which(session, "take", lot))
     carriers = api.search(session, side="offer", own=False, category="carriage", limit=5)["lots"]
     carriers = [offer for offer in carriers if offer["unit"] != Unit.SEAT]
@@ -548,17 +561,17 @@ def carriers_command(session: Session, *, lot: tuple[str, ...]) -> None:
 
 def _lines(session: Session, goods: LotJson, carriers: list[LotJson]) -> list[str]:
     short_id, owner = formatting.short(goods["id"]), listed_by(goods)
-    ask_line = session.line(f"ask {short_id} {shell_text(_('can you bring it to me?'))}")
+    ask_line = session.line(f"message ask {short_id} {shell_text(_('can you bring it to me?'))}")
     return [
-        _("To ask {owner} to bring it: {command}", owner=owner, command=ask_line),
+        _("To ask {owner} to deliver it: {command}", owner=owner, command=ask_line),
         *(
             _(
-                "{who} has room, {what} for {price}. To have it brought: {command}",
+                "{who} can deliver it: {what} for {price}. To request delivery: {command}",
                 who=listed_by(carrier),
                 what=named(carrier),
                 price=price_of(carrier),
                 command=session.line(
-                    f"propose {short_id} --carrier {formatting.short(carrier['id'])}"
+                    f"trade propose {short_id} --carrier {formatting.short(carrier['id'])}"
                 ),
             )
             for carrier in carriers

@@ -66,18 +66,18 @@ def last_line(
     needs_no_prompt = (has_yes or only_receipts) and all(part["sure"] for part in parts)
     if earlier_steps and not (session.can_ask or needs_no_prompt):
         lines = (line for part in parts for line in choice_lines(session, choices_of(part)))
-        raise UsageError(_("Those are several steps:"), "\n".join(lines))
+        raise UsageError(_("This involves several steps:"), "\n".join(lines))
 
     def line_of(number: int, part: SentenceStep) -> list[str]:
         if earlier_steps:
             session.note(click.style(f"{number}/{len(parts)}  {clean(part['words'])}", bold=True))
         choices = choices_of(part)
-        question = _("What do you mean?")
+        question = _("What do you want to do?")
         if session.can_ask:
-            question += " " + _("Only the step that you choose is taken.")
+            question += " " + _("Only the step you choose will be run.")
         line = choices[0][1] if part["sure"] else chosen_line(session, question, choices)
         if line[:2] == ["trade", "show"]:
-            session.note(_("Nothing is recorded by this. So it stands:"))
+            session.note(_("Nothing was recorded. This is the current status:"))
         is_seen = not part["sure"] and line[0] in {"say", "ask"}
         _print_ignored_words(
             session, [remark for remark in parsed["besides"] if remark in part["words"]], line

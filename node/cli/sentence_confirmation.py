@@ -1,7 +1,7 @@
 """Previews of the API requests that result from free text.
 
 A preview is built from the request itself, after the listing, person and values have been resolved.
-The user therefore confirms what the node will receive, and `passby read` shows the same.
+The user therefore confirms what the node will receive, and `passby dev read` shows the same.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ def previewed(command: Command) -> Command:
 
 
 def show_as(preview: Preview) -> None:
-    """Set the preview of a command that sends several requests, for `passby read` to report."""
+    """Set the preview of a command that sends several requests, for `passby dev read` to report."""
     click.get_current_context().meta[_WHOLE_COMMAND] = preview
 
 

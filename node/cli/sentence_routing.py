@@ -67,7 +67,7 @@ def is_sentence(args: list[str]) -> bool:
 
 
 def line_to_run(args: list[str], home: Path | None) -> list[str]:
-    """Resolve arguments like `line_of`, but route words without a command to `edit --said`.
+    """Resolve arguments like `line_of`, but route words without a command to `listing edit --said`.
 
     That command treats input such as "drill 28 euro" as an edit to an offer or as a new offer.
 
@@ -192,7 +192,9 @@ def _parse_to_command(first: str, words: list[str], home: Path | None) -> list[s
         line = guess or line
     if line[0] in COMMANDS or line[0] in UNLISTED:
         if not parsed.line and not guess and _is_open(line[0], words, parsed):
-            raise OpenSentenceError(parsed.question or _("No command does all of that. Say less."))
+            raise OpenSentenceError(
+                parsed.question or _("No single command does all of that. Try one step at a time.")
+            )
         return line
     if parsed.line:
         return line

@@ -34,24 +34,24 @@ def name_command(session: Session, *, words: tuple[str, ...]) -> None:
     """Change your name, as neighbours read it."""
     name = " ".join(words)
     if not name:
-        raise UsageError("What are you called?", session.line("name Bobby"))
+        raise UsageError("Enter your new name.", session.line("name Bobby"))
     change(session, "name", name)
     _take_up(session, "name", session.home.config().name)
     result = {"name": session.home.config().name}
-    session.out(result, lambda: [_("You are called {name} now.", name=clean(result["name"]))])
+    session.out(result, lambda: [_("Your name is now {name}.", name=clean(result["name"]))])
 
 
-@command("move", "passby move Zandvoort")
+@command("move", "passby node move Zandvoort")
 @click.argument("words", nargs=-1, metavar="PLACE")
 def move_command(session: Session, *, words: tuple[str, ...]) -> None:
-    """Move house: your offers there come along, and you see the neighbours of the new place."""
+    """Change your home location, and move your offers with it."""
     from passby.geo.cells import centre_of, parse_cell
     from passby.geo.places.regions import full_name
     from passby.geo.places.reverse_geocode import nearest_place
 
     place = " ".join(words)
     if not place:
-        raise UsageError("Where do you live now?", session.line("move Zandvoort"))
+        raise UsageError("Enter your new location.", session.line("node move Zandvoort"))
     change(session, "cell", place)
     cell = session.home.config().cell
     _take_up(session, "cell", cell)
@@ -59,7 +59,9 @@ def move_command(session: Session, *, words: tuple[str, ...]) -> None:
     town = clean(formatting.place(cell) if nearest is None else full_name(nearest))
     session.out(
         {"cell": cell},
-        lambda: [_("You live in or near {place} now. Your offers come along.", place=town)],
+        lambda: [
+            _("Your location is now in or near {place}. Your offers move with you.", place=town)
+        ],
     )
     if pickup_address := session.home.config().place:
         session.note(
@@ -94,14 +96,14 @@ def _take_up(session: Session, key: str, value: str) -> None:
     if has_restarted:
         return  # restarted, but incoming data keeps the listings from finishing loading
     raise LocalError(
-        "Your node does not answer yet.",
-        _("Wait a little, then: {command}", command=session.line("status")),
+        "Your node is not responding yet.",
+        _("Wait a moment, then run: {command}", command=session.line("status")),
     )
 
 
 # `config`: read, change and validate the settings in config.toml.
 
-config_command = CommandGroup("config", help="Read and change your settings, the file config.toml.")
+config_command = CommandGroup("config", help="View and change your settings (config.toml).")
 config_command.examples = ("passby config set currency GBP",)
 
 
@@ -113,7 +115,7 @@ def config_get(session: Session, *, key: str | None) -> None:
 
     config = session.home.chosen()  # not the fallback to the last working settings
     if key is not None and key not in KEYS:
-        raise UsageError(_("There is no setting {key!r}.", key=key), nearest(key))
+        raise UsageError(_("Unknown setting {key!r}.", key=key), nearest(key))
     values = {name: shown_value(config, name) for name in ([key] if key else KEYS)}
     session.out(
         values,
@@ -155,7 +157,7 @@ def config_set(session: Session, *, key: str, value: str) -> None:
         {key: shown_value(home.config(), key)},
         lambda: [
             _(
-                "{key} is {value} now.",
+                "{key} is now {value}.",
                 key=key,
                 value=typed_value(shown_value(home.config(), key)) or _("not set"),
             )
@@ -165,7 +167,7 @@ def config_set(session: Session, *, key: str, value: str) -> None:
         session.note(f"  {note}")
     if home.daemon_pid() is not None and key not in AT_ONCE:
         restart = _("{stop}, then {start}", stop=session.line("down"), start=session.line("up"))
-        session.note(_("  Your node uses it from its next start on: {restart}", restart=restart))
+        session.note(_("  Restart your node to apply this change: {restart}", restart=restart))
 
 
 # Treat a negative number as an (invalid) value rather than as an option.
@@ -174,19 +176,19 @@ config_set.context_settings["ignore_unknown_options"] = True
 
 @config_command.add("path", "passby config path")
 def config_path(session: Session) -> None:
-    """Show where config.toml is."""
+    """Show the path of config.toml."""
     path = str(session.home.config_path)
     session.out({"path": path}, lambda: [path])
 
 
 @config_command.add("check", "passby config check")
 def config_check(session: Session) -> None:
-    """Check config.toml for mistakes.
+    """Check config.toml for errors.
 
-    The exit code is 78 if there is one, and 0 if there is none.
+    The exit code is 78 if there are errors, and 0 otherwise.
     """
     from passby.node.home.config import load
 
     path = session.home.config_path
     load(path, strict=True)
-    session.out({"ok": True, "path": str(path)}, lambda: [_("{path} is in order.", path=path)])
+    session.out({"ok": True, "path": str(path)}, lambda: [_("{path} is valid.", path=path)])

@@ -67,7 +67,7 @@ def _due_debts(session: Session, person: Sequence[str]) -> _Debts:
             {"id": key, "kind": "person", "name": name, "who": "", "detail": "", "gives": False}
             for key, name in people.items()
         ]
-        key = chosen(session, {"question": _("Whom do you mean?"), "found": found}, ())["id"]
+        key = chosen(session, {"question": _("Who do you mean?"), "found": found}, ())["id"]
     else:
         key = ""
     # A person's devices have different keys but the same displayed name.
@@ -81,7 +81,9 @@ def _due_debts(session: Session, person: Sequence[str]) -> _Debts:
         or (debt["author_name"] in names and namesakes[debt["author_name"]] == 1)
     ]
     if not debts:
-        raise RefusedError(_("No payment is due."), _("`passby owed` lists all open payments."))
+        raise RefusedError(
+            _("No payment is due."), _("`passby trade owed` lists all open payments.")
+        )
     return debts
 
 

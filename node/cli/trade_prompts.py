@@ -44,14 +44,15 @@ def asked_at_door(session: Session, trade: TradeJson) -> str:
         formatting.short(trade["id"]),
     )
     instructions = _(
-        "Bring {thing} to {who}, who reads you four words at the door: `passby return {trade}`.",
+        "Take {thing} back to {who}, who will give you a four-word return code. Enter it"
+        " with `passby trade return {trade}`.",
         thing=clean(leg["name"] or "it"),
         who=owner,
         trade=short_id,
     )
     if not session.can_ask:
-        raise UsageError(instructions, session.line(f"return {short_id} FOUR WORDS"))
-    code: str = click.prompt(_("The four words that {who} reads you", who=owner))
+        raise UsageError(instructions, session.line(f"trade return {short_id} FOUR WORDS"))
+    code: str = click.prompt(_("Enter the return code from {who}", who=owner))
     return code
 
 
@@ -62,15 +63,15 @@ def said_at_return(trade: TradeJson) -> str:
     """
     code, buyer = trade["back_code"], formatting.who(trade["taker_name"], trade["taker"])
     if not code:
-        return _("{who} has nothing of yours that could come back now.", who=buyer)
+        return _("{who} has nothing to return to you right now.", who=buyer)
     instructions = _(
-        "Once it is back in your hands, read {who} these four words: {words}",
+        "Once you have the item back, give {who} this return code: {words}",
         who=buyer,
         words=click.style(clean(code), bold=True),
     )
-    putback_line = f"passby putback {formatting.short(trade['id'])}"
+    putback_line = f"passby trade relist {formatting.short(trade['id'])}"
     return (
-        _("It is on offer again only when you say so: {line}", line=putback_line)
+        _("The item won't be relisted automatically. To relist it: {line}", line=putback_line)
         + f"\n{instructions}"
     )
 
@@ -91,15 +92,15 @@ def check_call_off(session: Session, trade: TradeJson, *, heard: bool = False) -
     legs, other = seen(trade)
     placeholders = {"thing": clean(legs[0]["name"] or "it"), "who": formatting.who(*other)}
     if trade["state"] == "CONFIRMED":
-        question = _("Call off {thing} with {who}? You two have agreed on it.", **placeholders)
+        question = _("Cancel your agreed trade with {who} for {thing}?", **placeholders)
     elif heard and trade["role"] == "taker":
-        question = _("Take back that you asked {who} for {thing}?", **placeholders)
+        question = _("Withdraw your request to {who} for {thing}?", **placeholders)
     elif heard:
-        question = _("Say no to {who}, who asks for {thing}?", **placeholders)
+        question = _("Decline {who}'s request for {thing}?", **placeholders)
     else:
         return
     if not session.can_ask:
-        raise UsageError(question, session.line(f"cancel {formatting.short(trade['id'])}"))
+        raise UsageError(question, session.line(f"trade cancel {formatting.short(trade['id'])}"))
     agree(question)
 
 
@@ -160,11 +161,11 @@ def question(seen: list[SeenTerms], when: str | None = None, *, given: int = 0) 
             phrases.append(formatting.money(terms["total_minor"], terms["currency"]))
     wanted = ", ".join([*phrases, *([when] if when else [])])
     if not given:
-        return _("Ask for {what}?", what=wanted)
+        return _("Request {what}?", what=wanted)
     offered = ", ".join(
         much_of(given_terms, is_named=True) for given_terms in seen[len(seen) - given :]
     )
-    return _("Give {mine} for {what}?", mine=offered, what=wanted)
+    return _("Swap {mine} for {what}?", mine=offered, what=wanted)
 
 
 def is_known(session: Session, body: ProposeFields) -> bool:
@@ -213,9 +214,15 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> StepFiel
                 "price": formatting.money(leg["total_minor"] or 0, leg["currency"] or ""),
                 "now": formatting.money(leg["now_minor"] or 0, leg["currency"] or ""),
             }
-            session.note(_("  They pay {price}, as they asked; today it is {now}.", **placeholders))
+            session.note(
+                _(
+                    "  They pay {price}, the price at the time of their request. The"
+                    " current price is {now}.",
+                    **placeholders,
+                )
+            )
             if session.can_ask:
-                agree(_("Say yes to {price}?", **placeholders))
+                agree(_("Accept {price}?", **placeholders))
             break
     else:
         if is_named and session.can_ask and _has_cancelled_before(session, trade):
@@ -225,7 +232,12 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> StepFiel
                 "what": much_of(leg, is_named=True),
                 "price": formatting.money(leg["total_minor"] or 0, leg["currency"] or ""),
             }
-            agree(_("{who} asks for {what} now, {price}. Say yes?", **placeholders))
+            agree(
+                _(
+                    "{who} is now requesting {what} for {price}. Accept this request?",
+                    **placeholders,
+                )
+            )
     return _seen_field(trade, seen_in_trade(trade))
 
 
@@ -273,7 +285,9 @@ def yes_to_day(session: Session, trade: TradeJson) -> StepFields:
             "day": day(until_ms),
         }
         name = clean(trade["legs"][0]["name"] or "?")
-        agree(f"{name}: " + _("{who} asks for {day}. Say yes?", **placeholders))
+        agree(
+            f"{name}: " + _("{who} wants to reschedule to {day}. Accept this date?", **placeholders)
+        )
     return {"until_ms": until_ms, **_seen_field(trade, [{"until_ms": until_ms}])}
 
 
@@ -295,9 +309,9 @@ def note_left_off(session: Session, trade: TradeJson, reason: str) -> None:
         if leg["own"] and tells_no_longer_good(reason, leg["name"] or ""):
             session.note(
                 _(
-                    "“{name}” is offered to nobody else until you say so: {command}",
+                    "“{name}” stays paused until you resume it: {command}",
                     name=clean(leg["name"] or "?"),
-                    command=session.line(f"resume {formatting.short(leg['lot'])}"),
+                    command=session.line(f"listing resume {formatting.short(leg['lot'])}"),
                 )
             )
 
@@ -305,7 +319,9 @@ def note_left_off(session: Session, trade: TradeJson, reason: str) -> None:
 # Features can show warnings about an offer before the user proposes a trade.
 
 anyway_option = click.option(
-    "--anyway", is_flag=True, help="Also if it is recalled, or somebody else offers the same."
+    "--anyway",
+    is_flag=True,
+    help="Continue even if the item has been recalled or someone else is offering the same item.",
 )
 
 

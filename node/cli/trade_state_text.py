@@ -44,11 +44,11 @@ def state_words(trade: TradeJson) -> str:
     """Return a translated label for a trade's state, such as "agreed" or "handed over"."""
     state = trade["state"]
     if state == "SETTLED" and _is_lent_out(trade):
-        return _("not back yet")
+        return _("not returned yet")
     if state == "SETTLED" and any(leg["paid_minor"] for leg in trade["legs"]):
         return _("paid")
     if state == "NO_SHOW" and is_put_off(trade):
-        return _("put off")
+        return _("rescheduled")
     if state == "CANCELLED" and not any(leg["reserved"] for leg in trade["legs"]):
         return _(STATES["WITHDRAWN"])
     return _(STATES[state]) if state in STATES else clean(state)
@@ -72,7 +72,7 @@ def called_off(trade: TradeJson) -> list[str]:
 def how_early(mark: Mapping[str, Any]) -> str:
     """Format how long before or after the handover deadline a trade was cancelled."""
     return _(
-        "{span} before it was due" if mark["before_ms"] >= 0 else "{span} after it was due",
+        "{span} before the deadline" if mark["before_ms"] >= 0 else "{span} after the deadline",
         span=formatting.span(abs(mark["before_ms"]) / 1000),
     )
 
@@ -119,8 +119,8 @@ def day(until_ms: int) -> str:
 
 
 def agreeing(trade: TradeJson, until_ms: int) -> str:
-    """Return the `passby later` command, minus "passby", to agree to postpone to `until_ms`."""
-    return f"later {formatting.short(trade['id'])} {day(until_ms)}"
+    """Return the `trade reschedule` command, minus "passby", to agree to postpone to `until_ms`."""
+    return f"trade reschedule {formatting.short(trade['id'])} {day(until_ms)}"
 
 
 def other_day_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
@@ -131,10 +131,10 @@ def other_day_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]
     facts, request = [], trade["day_asked"]
     if is_put_off(trade):
         facts.append(
-            ("new day", _("{day}, as all agreed", day=day(trade["put_off_until_ms"] or 0)))
+            ("new date", _("{day}, agreed by everyone", day=day(trade["put_off_until_ms"] or 0)))
         )
     if request and request["said"]:
-        facts.append(("another day", _("you have asked for {day}", day=day(request["until_ms"]))))
+        facts.append(("another day", _("you proposed {day}", day=day(request["until_ms"]))))
     elif request:
         requester, until = (
             formatting.who(request["name"], request["party"]),
@@ -142,13 +142,13 @@ def other_day_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]
         )
         line = click.style(session.line(agreeing(trade, request["until_ms"])), fg="yellow")
         facts += [
-            ("another day", _("{who} asks for {until}", who=requester, until=until)),
+            ("another day", _("{who} proposed {until}", who=requester, until=until)),
             ("to agree", line),
         ]
     elif trade["state"] != "IN_CUSTODY":
-        facts.append(("another day", session.line(f"later {short_id} WHEN")))
+        facts.append(("another day", session.line(f"trade reschedule {short_id} WHEN")))
     if trade["may_leave"]:
-        facts.append(("to call off", session.line(f"cancel {short_id}")))
+        facts.append(("to cancel", session.line(f"trade cancel {short_id}")))
     return facts
 
 
@@ -156,18 +156,18 @@ def other_day_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]
 # protocol violations.
 
 
-_MARK_LABELS: Final = {"late": "late", "nobody_came": "missed", "less_came": "less came"}
+_MARK_LABELS: Final = {"late": "late", "nobody_came": "missed", "less_came": "short delivery"}
 _MARK_COUNT_LABELS: Final = {
-    "late": ("loan was not back in time", "loans were not back in time", "back by now"),
+    "late": ("loan was not returned on time", "loans were not returned on time", "since returned"),
     "nobody_came": (
-        "meeting did not happen; nobody can know who stayed away",
-        "meetings did not happen; nobody can know who stayed away",
-        "met later",
+        "pickup was missed; it isn't known who didn't show up",
+        "pickups were missed; it isn't known who didn't show up",
+        "completed later",
     ),
     "less_came": (
-        "time one side got less than the other says it gave",
-        "times one side got less than the other says it gave",
-        "agreed on since",
+        "handover where the amount received was less than the amount declared",
+        "handovers where the amount received was less than the amount declared",
+        "since resolved",
     ),
 }
 """Labels for counting each kind of trade incident: singular, plural and "resolved since"."""
@@ -187,11 +187,11 @@ def mark_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
 
 def _command_label(mark: IncidentJson) -> str:
     return _(
-        "to remind"
+        "to send a reminder"
         if mark["kind"] == "late"
         else "to agree"
         if mark["kind"] == "less_came"
-        else "once more"
+        else "to try again"
     )
 
 
@@ -241,7 +241,11 @@ def counted_marks(answer: ReputationJson) -> list[str]:
         lines.append(
             f"  {mark['count']} {singular if mark['count'] == 1 else plural}{resolved_note}"
         )
-    return [_("Not as agreed, which is no fault and lowers no trust:"), *lines] if lines else []
+    return (
+        [_("Incidents (these are not rule violations and don't reduce trust):"), *lines]
+        if lines
+        else []
+    )
 
 
 def step_line(session: Session, mark: Mapping[str, Any]) -> str:
@@ -259,5 +263,5 @@ def keep_facts(session: Session, told: Mapping[str, Any]) -> list[tuple[str, str
     line = session.line(clean(goods["command"]).removeprefix("passby "))
     name = clean(goods["name"])
     if goods["thing"]:
-        return [("its history", _("{name}: {command}", name=name, command=line))]
-    return [("to keep", _("a history of “{name}”: {command}", name=name, command=line))]
+        return [("item history", _("{name}: {command}", name=name, command=line))]
+    return [("tip", _("start an item history for “{name}”: {command}", name=name, command=line))]

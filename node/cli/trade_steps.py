@@ -77,58 +77,60 @@ HANDOVER_WORDS = 4
 
 @command(
     "propose",
-    'passby propose ab12cd34 --amount "half a quart"',
-    "passby propose ab12cd34 --for 9f0e1d2c",
-    "passby propose ab12cd34 --carrier 77be10c4",
-    "passby propose ab12cd34 --quote 77aa01bc",
-    'passby propose ab12cd34 --backup --wait "3 days"',
-    'passby propose ab12cd34 --with "9f0e1d2c=2 pieces"',
-    "passby propose --for 9f0e1d2c",
-    'passby propose ab12cd34 --give "77aa01bc=6 pieces"',
+    'passby trade propose ab12cd34 --amount "half a quart"',
+    "passby trade propose ab12cd34 --for 9f0e1d2c",
+    "passby trade propose ab12cd34 --carrier 77be10c4",
+    "passby trade propose ab12cd34 --quote 77aa01bc",
+    'passby trade propose ab12cd34 --backup --wait "3 days"',
+    'passby trade propose ab12cd34 --with "9f0e1d2c=2 pieces"',
+    "passby trade propose --for 9f0e1d2c",
+    'passby trade propose ab12cd34 --give "77aa01bc=6 pieces"',
 )
 @click.argument("lot", nargs=-1)
 @click.option(
     "--amount",
     metavar="AMOUNT",
-    help="How much; without it, what your request asks for, or all.",
+    help="Amount to buy. The default is the amount in your request, or else the whole offer.",
 )
 @click.option(
     "--for",
     "request",
     metavar="REQUEST",
-    help="Your request that it fulfils, or `none`; without it, the request that fits.",
+    help="The request that this trade fulfils, or `none`. The default is your matching request.",
 )
 @click.option(
     "--carrier",
     "carriers",
     multiple=True,
     metavar="LOT",
-    help="The offer of somebody who brings it. Give several in their order.",
+    help="A carrier's offer to deliver the goods. Give several carriers in travel order.",
 )
 @click.option(
     "--with",
     "more",
     multiple=True,
     metavar="LOT[=AMOUNT]",
-    help="This offer too. You get all of them or none.",
+    help="Add another offer to the trade. You get either all of them or none.",
 )
 @click.option(
-    "--give", metavar="LOT[=AMOUNT]", help="Swap: the offer of yours that you give for it."
+    "--give", metavar="LOT[=AMOUNT]", help="For a swap: the offer that you give in exchange."
 )
-@click.option("--room", metavar="AMOUNT", help="How much room it takes at the carrier: 900g, 2l.")
 @click.option(
-    "--quote", metavar="QUOTE", help="At the price and amount that they have answered you with."
+    "--room", metavar="AMOUNT", help="Weight or volume for the carrier, such as 900g or 2l."
 )
-@click.option("--most", metavar="PRICE", help="Ask only if all of it costs no more than that.")
+@click.option("--quote", metavar="QUOTE", help="Use the price and amount from this quote.")
 @click.option(
-    "--backup", is_flag=True, help="Wait in line for what is set aside for somebody else."
+    "--most", metavar="PRICE", help="Send the request only if the total is at most this price."
+)
+@click.option(
+    "--backup", is_flag=True, help="Join the waiting list if the item is reserved for someone else."
 )
 @click.option(
     "--wait",
     metavar="TIME",
-    help='How long they have to answer: "3 hours"; else a day.',
+    help='How long the seller has to respond, such as "3 hours". The default is one day.',
 )
-@click.option("--by", metavar="TIME", help="When the goods must be handed over at the latest.")
+@click.option("--by", metavar="TIME", help="Deadline for the handover.")
 @anyway_option
 @text_option
 @measure_option
@@ -151,9 +153,9 @@ def propose_command(
     text: str | None,
     measure: str | None,
 ) -> None:
-    """Say that you want an offer, or a part of it.
+    """Ask to buy an offer, or part of it.
 
-    You pay the price of this moment, also if it changes later.
+    You pay the current price, even if it changes later.
     """
     for_no_request = request is not None and request.lower() == "none"
     has_other_source = quote is not None or (request is not None and not for_no_request)
@@ -231,9 +233,9 @@ def _note_offline_sellers(session: Session, trade: TradeJson) -> None:
     if offline_names:
         session.note(
             _(
-                "  No direct connection to {names}. If they are online, neighbours pass your "
-                "request on. They have until {moment} to answer. With "
-                '--wait "3 days" they get longer.',
+                "  No direct connection to {names}. If they are online, other nodes will"
+                " forward your request. They have until {moment} to respond. To allow more"
+                ' time, use --wait "3 days".',
                 names=", ".join(sorted(offline_names)),
                 moment=formatting.moment(trade["respond_by_ms"]),
             )
@@ -265,9 +267,11 @@ def _amount_and_unit(session: Session, amount: str | None, measure: str | None) 
 @command("accept", "passby accept 5c77aa01", "passby accept 77be10c4 --queue")
 @click.argument("trade", nargs=-1)
 @click.option(
-    "--queue", is_flag=True, help="Put it in line: your node says yes as soon as enough is free."
+    "--queue",
+    is_flag=True,
+    help="Queue the request. Your node accepts it as soon as enough stock is available.",
 )
-@click.option("--text", metavar="TEXT", hidden=True, help="What you say along with your yes.")
+@click.option("--text", metavar="TEXT", hidden=True, help="A message to send when you accept.")
 @anyway_option
 def accept_command(
     session: Session,
@@ -277,10 +281,10 @@ def accept_command(
     text: str | None = None,
     anyway: bool = False,
 ) -> None:
-    """Say yes to somebody who wants your offer. The goods are set aside for them.
+    """Accept a buyer's request for your offer.
 
-    If somebody has answered you with a price, it takes that. Where less came than you handed over,
-    it says that you agree. To say no: passby cancel TRADE
+    The goods are then reserved for the buyer. This command also accepts a quote that you have
+    received, or a buyer's report of a short delivery. To decline, run `passby trade cancel TRADE`.
     """
     is_one_id = len(trade) == 1 and is_id(trade[0])
     if not queue and is_one_id and take_bid_by_id(session, trade[0].rstrip("…").lower()):
@@ -308,7 +312,7 @@ def accept_command(
         body["acknowledged_recalls"] = confirm_recalls(session, recalled.recalls, anyway=anyway)
         updated = _take_step(session, trade_id, "accept", body)
     if not updated["id"].startswith(trade_id):
-        session.note(_("  You have made it cheaper since they asked, and they pay that."))
+        session.note(_("  You lowered the price after their request, so they pay the lower price."))
     if text:
         api.trade_step(session, updated["id"], "say", {"text": text})
     own_leg = next((leg for leg in updated["legs"] if leg["own"]), None)
@@ -324,16 +328,18 @@ def accept_command(
     "passby handover 5c77aa01 --code-file -",
 )
 @click.argument("words", nargs=-1, metavar="[TRADE] [FOUR WORDS]")
-@click.option("--code", metavar="WORDS", help="The four words of the person who gets the goods.")
+@click.option("--code", metavar="WORDS", help="The recipient's four-word pickup code.")
 @click.option(
     "--code-file",
     type=click.File(),
     metavar="FILE",
-    help="Read the four words from FILE, or from standard input with -. Other users of"
-    " this computer cannot see them then.",
+    help="Read the pickup code from FILE, or from standard input with -. This hides it from"
+    " other users of this computer.",
 )
 @click.option(
-    "--amount", metavar="AMOUNT", help="How much you hand over, if it is not what was agreed."
+    "--amount",
+    metavar="AMOUNT",
+    help="The amount handed over, if it differs from the agreed amount.",
 )
 @measure_option
 def handover_command(
@@ -345,12 +351,17 @@ def handover_command(
     amount: str | None,
     measure: str | None,
 ) -> None:
-    """Hand the goods over. The other person tells you four words, which prove that you met."""
+    """Hand over the goods.
+
+    The other person gives you their four-word pickup code, which proves that you met.
+    """
     words, code = _join_unquoted_code(words, code)
     name_words, code_words = _split_code(words)
     if code_words:
         if code is not None or code_file is not None:
-            raise click.UsageError("Give the four words once.")
+            raise click.UsageError(
+                "Give the code only once, either as an argument or with an option."
+            )
         code = " ".join(code_words)
     if (
         code_words
@@ -364,7 +375,9 @@ def handover_command(
         code = code_file.read(CODE_FILE_MAX)
     if code is None:
         if session.can_ask:
-            click.echo(_("The other person finds their four words in `passby news`."))
+            click.echo(
+                _("The other person can find their pickup code with `passby notifications`.")
+            )
         code = session.ask("Pickup code", '--code "lake moon tree stone"')
     body: StepFields = {"code": " ".join(code.lower().split())}
     if amount is not None:
@@ -372,19 +385,21 @@ def handover_command(
     _take_step(session, trade, "handover", body)
 
 
-@command("return", "passby return ladder", "passby return ladder lake moon tree stone")
+@command("return", "passby trade return ladder", "passby trade return ladder lake moon tree stone")
 @click.argument("words", nargs=-1, metavar="[TRADE] [FOUR WORDS]")
-@click.option("--code", metavar="WORDS", help="The four words that the giver tells you.")
+@click.option("--code", metavar="WORDS", help="The four-word return code that the owner gives you.")
 def return_command(session: Session, *, words: tuple[str, ...], code: str | None) -> None:
-    """Give goods back. The giver tells you four words, which prove that you met.
+    """Return goods, using the owner's return code as proof that you met.
 
-    If something of yours comes back, it shows the words that you say.
+    If the goods are being returned to you, this shows the four-word code for you to read out.
     """
     words, code = _join_unquoted_code(words, code)
     name_words, code_words = _split_code(words)
     if code_words:
         if code is not None:
-            raise click.UsageError("Give the four words once.")
+            raise click.UsageError(
+                "Give the code only once, either as an argument or with an option."
+            )
         code = " ".join(code_words)
     trade = thing_in(session, "return", name_words).id
     if code is None:
@@ -397,14 +412,14 @@ def return_command(session: Session, *, words: tuple[str, ...], code: str | None
     _take_step(session, trade, "return", {"code": " ".join(code.lower().split())})
 
 
-@command("putback", "passby putback 5c77aa01")
+@command("putback", "passby trade relist 5c77aa01")
 @click.argument("trade", nargs=-1)
-@click.option("--amount", metavar="AMOUNT", help="How much is still good, if not all of it.")
+@click.option("--amount", metavar="AMOUNT", help="Amount to relist, if only part is still usable.")
 @measure_option
 def putback_command(
     session: Session, *, trade: tuple[str, ...], amount: str | None, measure: str | None
 ) -> None:
-    """Offer goods again that came back to you."""
+    """Relist goods that were returned to you."""
     trade_id = which(session, "putback", trade)
     body: StepFields = (
         {} if amount is None else {"amount": _goods_amount(session, trade_id, amount, measure)}
@@ -420,14 +435,25 @@ def putback_command(
     'passby receive 5c77aa01 --amount "400 ml"',
 )
 @click.argument("trade", nargs=-1)
-@click.option("--money", is_flag=True, help="You gave the goods, and you got the money.")
 @click.option(
-    "--paid", metavar="PRICE", help="With --money: how much you got, if it is not what was agreed."
+    "--money", is_flag=True, help="Confirm, as the seller, that you received the payment."
 )
-@click.option("--amount", metavar="AMOUNT", help="How much you got, if it is not what was agreed.")
-@click.option("--all", "every", is_flag=True, help="With --money: all that one person owes you.")
+@click.option(
+    "--paid",
+    metavar="PRICE",
+    help="With --money: the sum received, if it differs from the agreed price.",
+)
+@click.option(
+    "--amount", metavar="AMOUNT", help="The amount received, if it differs from the agreed amount."
+)
+@click.option(
+    "--all",
+    "every",
+    is_flag=True,
+    help="With --money: confirm all outstanding payments from one person.",
+)
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@click.option("--text", metavar="TEXT", hidden=True, help="What you say to who gets your money.")
+@click.option("--text", metavar="TEXT", hidden=True, help="A message to the person you paid.")
 @measure_option
 def receive_command(
     session: Session,
@@ -441,7 +467,7 @@ def receive_command(
     every: bool = False,
     yes: bool = False,
 ) -> None:
-    """Confirm that you got the goods, or the money with --money."""
+    """Confirm that you received the goods, or the payment with --money."""
     if paid is not None and not money:
         raise click.UsageError("--paid works only with --money.")
     if money and amount is not None:
@@ -470,16 +496,16 @@ def receive_command(
             if price.currency != leg["currency"]:
                 raise RefusedError(
                     _(
-                        "The trade is in {currency}, not in {typed}.",
+                        "This trade is in {currency}, not {typed}.",
                         currency=leg["currency"],
                         typed=price.currency,
                     ),
-                    _("Say what you got in {currency}.", currency=leg["currency"]),
+                    _("Enter the amount you received in {currency}.", currency=leg["currency"]),
                 )
             body["amount_minor"] = price.minor
             if session.can_ask and (shortfall := (leg["total_minor"] or 0) - price.minor) > 0:
                 question = _(
-                    "That settles it: the other {price} are then no longer owed. Go on?",
+                    "This settles the trade and waives the remaining {price}. Continue?",
                     price=formatting.money(shortfall, leg["currency"]),
                 )
                 agree(question)
@@ -507,7 +533,7 @@ def _settle_several(
         confirm_all(session, person, yes=yes)
     elif price is not None or paid is not None:
         if every:
-            raise UsageError(_("Give either a sum or --all."))
+            raise UsageError(_("Give either an amount or --all."))
         return False
     elif every:
         confirm_all(session, person, yes=yes)
@@ -520,22 +546,22 @@ def _settle_several(
 
 @command(
     "later",
-    "passby later oil tomorrow, I am ill today",
-    "passby later 5c77aa01 friday 18:00",
-    'passby later 5c77aa01 "2 weeks" --text "I have a cold"',
-    "passby later 5c77aa01",
+    "passby trade reschedule oil tomorrow, I am ill today",
+    "passby trade reschedule 5c77aa01 friday 18:00",
+    'passby trade reschedule 5c77aa01 "2 weeks" --text "I have a cold"',
+    "passby trade reschedule 5c77aa01",
 )
 @click.argument("words", nargs=-1, metavar="[TRADE] [WHEN, WHY]")
-@click.option("--to", metavar="TIME", help='The new date: "friday 18:00".')
+@click.option("--to", metavar="TIME", help='The new date, such as "friday 18:00".')
 @text_option
 def later_command(
     session: Session, *, words: tuple[str, ...], text: str | None, to: str | None = None
 ) -> None:
-    """Ask for another day to meet, or say yes to the one that they ask for.
+    """Propose a new pickup date, or accept the one proposed to you.
 
-    WHEN is the last moment to hand over. Without it, you agree to what they ask for; "another day"
-    asks them for one.
-    The goods stay set aside until then, once all have agreed.
+    WHEN is the new deadline for the handover. Omit it to accept the other person's proposal, or
+    use "another day" to ask them to suggest a date. Once everyone agrees, the goods stay
+    reserved until the new deadline.
     """
     tokens, is_any_day = without_asking(words)
     name_words, when, why = (
@@ -572,17 +598,26 @@ def later_command(
 
 @command(
     "cancel",
-    "passby cancel oil, nobody came",
-    'passby cancel 5c77aa01 --reason "found one at home"',
-    "passby cancel cake --no-show --relist",
+    "passby trade cancel oil, nobody came",
+    'passby trade cancel 5c77aa01 --reason "found one at home"',
+    "passby trade cancel cake --no-show --relist",
 )
 @click.argument("trade", nargs=-1, metavar="[TRADE] [WHY]")
-@click.option("--reason", metavar="TEXT", help="Why. Only the other side reads it.")
+@click.option(
+    "--reason", metavar="TEXT", help="Reason for cancelling. Only the other party sees it."
+)
 @click.option("--no-show", is_flag=True, help="The other person did not come to the handover.")
 @click.option("--relist", is_flag=True, help="With --no-show: do not wait for the deadline.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@click.option("--asked", is_flag=True, hidden=True, help="Only who waits for your yes or no.")
-@click.option("--heard", is_flag=True, hidden=True, help="A sentence probably means it.")
+@click.option(
+    "--asked",
+    is_flag=True,
+    hidden=True,
+    help="Choose among the requests that are waiting for your answer.",
+)
+@click.option(
+    "--heard", is_flag=True, hidden=True, help="The command was inferred from a sentence."
+)
 def cancel_command(
     session: Session,
     *,
@@ -594,12 +629,13 @@ def cancel_command(
     relist: bool = False,
     yes: bool = False,
 ) -> None:
-    """Say no to somebody, take back what you asked for, or call off what was agreed.
+    """Decline or withdraw a request, or cancel an agreed trade.
 
-    The goods are free again. What was agreed can be called off until the goods change hands.
-    Everybody can see who did so, and how long before. To meet later instead: passby later
-    Whoever has waited in vain says so, and is not blamed: passby cancel oil, nobody came
-    If you name a request or offer of yours that has no open trade, the listing is closed.
+    The goods become available again. You can cancel a trade at any time before the handover.
+    Everyone can see who cancelled and with how much notice. To reschedule instead, use
+    `passby trade reschedule`. To report a no-show without being blamed, use
+    `passby trade cancel oil, nobody came`. If you name one of your listings that has no open trade,
+    the listing is closed.
     """
     if relist and not no_show:
         raise click.UsageError("Use --relist only with --no-show.")
@@ -689,7 +725,7 @@ def _reject_misspelt_weekday(word: str) -> None:
 
 
 def _with_moment(typed: tuple[str, ...]) -> tuple[list[str], str, str]:
-    """Split the arguments of `passby later` into the trade's name, a new time, and a reason.
+    """Split the arguments of `trade reschedule` into the trade's name, a new time, and a reason.
 
     The reason is the text after the time. Both are "" if no time is found.
 

@@ -24,12 +24,12 @@ if TYPE_CHECKING:
     from passby.node.api.people_types import ReputationJson
     from passby.node.api.trade_types import LegJson, StepFields, TradeJson
 
-trade_command = CommandGroup("trade", help="See your trades: what was agreed, and what is next.")
+trade_command = CommandGroup("trade", help="View your trades and their next steps.")
 trade_command.examples = ("passby trade list", "passby trade show 5c77aa01")
 
 
 @trade_command.add("list", "passby trade list", "passby trade list --all")
-@click.option("--all", "finished", is_flag=True, help="Finished ones too.")
+@click.option("--all", "finished", is_flag=True, help="Include finished trades.")
 def trade_list(session: Session, *, finished: bool) -> None:
     """List your trades, and whose turn it is in each."""
     response = api.list_trades(session, state="all" if finished else "open")
@@ -54,10 +54,15 @@ def trade_list(session: Session, *, finished: bool) -> None:
 
 @trade_command.add("show", "passby trade show 5c77aa01", "passby trade show 5c77aa01 --evidence")
 @click.argument("trade", nargs=-1)
-@click.option("--owed", is_flag=True, hidden=True, help="One that you still have to pay.")
-@click.option("--evidence", is_flag=True, help="What each side has signed and said, side by side.")
+@click.option(
+    "--owed",
+    is_flag=True,
+    hidden=True,
+    help="Choose among the trades that you haven't paid for yet.",
+)
+@click.option("--evidence", is_flag=True, help="Compare both parties' signed entries and messages.")
 def trade_show(session: Session, *, trade: tuple[str, ...], owed: bool, evidence: bool) -> None:
-    """Show one trade: all steps so far, and the next."""
+    """Show a trade's history and its next step."""
     details = api.get_trade(session, which(session, "pay" if owed else "trade", trade))
     if evidence:
         session.out(details, lambda: evidence_lines(details))
@@ -68,16 +73,16 @@ def trade_show(session: Session, *, trade: tuple[str, ...], owed: bool, evidence
 @trade_command.add("check", "passby trade check 5c77aa01")
 @click.argument("trade", nargs=-1)
 def trade_check(session: Session, *, trade: tuple[str, ...]) -> None:
-    """Ask the witnesses once more, before you pay in advance.
+    """Re-check a trade with the witnesses before paying in advance.
 
-    The exit code is 3 if too few of them have signed.
+    The exit code is 3 if too few witnesses have cosigned.
     """
     updated = api.trade_step(session, which(session, "trade", trade), "check", {})
     session.out(
         updated,
         lambda: [
             *trade_lines(session, updated),
-            _("Enough witnesses have just signed that this still stands."),
+            _("Enough witnesses have just confirmed that this trade is still valid."),
         ],
     )
 
@@ -103,14 +108,16 @@ COLUMN = 44
 
 @command(
     "dispute",
-    "passby dispute chest a leg is broken",
-    'passby dispute 5c77aa01 --amount "400 ml" --text "The bottle had leaked"',
+    "passby trade dispute chest a leg is broken",
+    'passby trade dispute 5c77aa01 --amount "400 ml" --text "The bottle had leaked"',
 )
 @click.argument("trade", nargs=-1, metavar="[TRADE] [TEXT]")
 @click.option(
-    "--amount", metavar="AMOUNT", help="How much really came; with --text alone, nothing."
+    "--amount",
+    metavar="AMOUNT",
+    help="Amount actually received. With only --text, this is taken as zero.",
 )
-@click.option("--text", metavar="TEXT", help="What is wrong. The other side reads it.")
+@click.option("--text", metavar="TEXT", help="Description of the problem, sent to the other party.")
 @measure_option
 def dispute_command(
     session: Session,
@@ -120,10 +127,11 @@ def dispute_command(
     text: str | None,
     measure: str | None,
 ) -> None:
-    """Say what is wrong with something that you got.
+    """Report a problem with something you received.
 
-    They read it, and you see on what you two can agree. If less came than they handed over, say how
-    much with --amount: you sign that.
+    The seller gets your message, and you see your options for settling the problem. If you
+    received less than the seller claims to have handed over, use --amount to sign a receipt for
+    the actual amount.
     """
     is_inline_text = text is None
     if text is None:
@@ -132,20 +140,25 @@ def dispute_command(
     else:
         trade_id = which(session, "dispute", trade)
     if not text:
-        raise UsageError(_("What is wrong with it?"), "passby dispute chest a leg is broken")
+        raise UsageError(
+            _("Describe the problem with the item."), "passby trade dispute chest a leg is broken"
+        )
     details = api.get_trade(session, trade_id)
     legs = [leg for leg in details["legs"] if leg["to"] == 0]
     if details["role"] != "taker" or not legs:
         raise UsageError(
-            "Only the person who gets the goods can say how much came.",
-            _("Write to them: {command}", command=session.line(f"say {trade_id} TEXT")),
+            "Only the buyer can report how much was received.",
+            _(
+                "To send a message instead: {command}",
+                command=session.line(f"message send {trade_id} TEXT"),
+            ),
         )
     leg = legs[0]
     if is_inline_text and amount is None and not leg["handed_over"]:
         updated = api.trade_step(session, trade_id, "say", {"text": text})
         seller = formatting.who(leg["lister_name"], leg["lister"])
-        confirmation = _("You told {who}: {text}", who=seller, text=clean(text))
-        advice = _("Tell {who} your four words only if you keep it.", who=seller)
+        confirmation = _("Sent to {who}: {text}", who=seller, text=clean(text))
+        advice = _("Give {who} your pickup code only if you're keeping the item.", who=seller)
         session.out(updated, lambda: [confirmation, advice])
         return
     if amount is None and (is_inline_text or (leg["received"] and not leg["disputed"])):
@@ -154,9 +167,9 @@ def dispute_command(
         return
     if leg["carries"]:
         raise UsageError(
-            "These goods were brought by somebody else, so --amount works differently.",
+            "These goods were delivered by a carrier, so you can't use --amount with this command.",
             _(
-                "Say how much came: {command}",
+                "To report the amount you received: {command}",
                 command=session.line(f"receive {trade_id} --amount AMOUNT"),
             ),
         )
@@ -165,8 +178,8 @@ def dispute_command(
         received_amount = in_unit(amount_option(session, amount, measure), known_unit(leg["unit"]))
     if received_amount == leg["handed_amount"]:
         raise UsageError(
-            "That is as much as was handed over, so nothing is in dispute.",
-            _("Say that it came: {command}", command=session.line(f"receive {trade_id}")),
+            "That is the amount that was handed over, so there is nothing to dispute.",
+            _("To confirm receipt: {command}", command=session.line(f"receive {trade_id}")),
         )
     api.trade_step(session, trade_id, "receive", {"amount": received_amount})
     updated = api.trade_step(session, trade_id, "say", {"text": text})
@@ -181,17 +194,21 @@ def _remedy_lines(session: Session, trade: TradeJson, leg: LegJson, text: str) -
         formatting.who(leg["lister_name"], leg["lister"]),
         formatting.short(trade["id"]),
     )
-    return_line = session.line(f"return {short_id}")
-    lines = [_("You told {who}: {text}", who=seller, text=clean(text)), _("You two can agree:")]
-    lines.append(_("  to give it back: {line}", line=return_line))
+    return_line = session.line(f"trade return {short_id}")
+    lines = [_("Sent to {who}: {text}", who=seller, text=clean(text)), _("Ways to settle this:")]
+    lines.append(_("  return the item: {line}", line=return_line))
     if not leg["total_minor"]:
         return lines
     if leg["paid"]:
-        return [*lines, _("  on less money: {who} gives you some of it back", who=seller)]
+        return [*lines, _("  agree on a lower price: {who} gives you a partial refund", who=seller)]
     discount_line = f"passby paid {short_id} 5 euro"
     return [
         *lines,
-        _("  on less money: {who} then types, say, {line}", who=seller, line=discount_line),
+        _(
+            "  agree on a lower price: {who} then runs, for example, {line}",
+            who=seller,
+            line=discount_line,
+        ),
     ]
 
 
@@ -226,18 +243,18 @@ def evidence_lines(trade: TradeJson) -> list[str]:
             lines.append("   ".join(f"{cell:<{COLUMN}}" for cell in cells).rstrip())
     lines += [
         _(
-            "  broken rule: {rule}, by {accused}",
+            "  rule violation: {rule}, by {accused}",
             rule=clean(fault["rule"]),
             accused=formatting.short(fault["accused"]),
         )
         for fault in trade["faults"]
     ]
-    lines += [_("  called off {mark}", mark=mark) for mark in called_off(trade)]
+    lines += [_("  cancelled {mark}", mark=mark) for mark in called_off(trade)]
     if not trade["faults"]:
         lines.append(
             _(
-                "No rule was broken, as far as these entries can prove. You have to "
-                "talk to each other."
+                "These entries don't prove any rule violation. You'll need to resolve this"
+                " with each other."
             )
         )
     return lines
@@ -266,7 +283,7 @@ def _party_names(trade: TradeJson) -> dict[str, str | None]:
 
 
 def _amount(value: int | None, unit: str | None) -> str:
-    return _("not said") if value is None else formatting.amount(value, unit)
+    return _("not stated") if value is None else formatting.amount(value, unit)
 
 
 # `rate` and `reputation`: rating a trade, and showing how far a person can be trusted.
@@ -275,16 +292,17 @@ _CALLED_OFF_SHOWN = 5
 _STARS = ("1", "2", "3", "4", "5")
 
 
-@command("rate", "passby rate 5", 'passby rate 5c77aa01 5 "Sealed, as described"')
+@command("rate", "passby trade rate 5", 'passby trade rate 5c77aa01 5 "Sealed, as described"')
 @click.argument("words", nargs=-1, metavar="[TRADE] STARS [TEXT]")
 def rate_command(session: Session, *, words: tuple[str, ...]) -> None:
-    """Rate a trade, from 1 to 5 stars. Everybody can read it, and it cannot be changed.
+    """Rate a trade from 1 to 5 stars. Ratings are public and permanent.
 
-    Between the hand-over and the end of the trade, your node keeps it and publishes it then.
+    If you rate after the handover but before the trade is finished, your node saves the rating
+    and publishes it when the trade finishes.
     """
     stars_index = next((index for index, word in enumerate(words) if word in _STARS), None)
     if stars_index is None:
-        raise UsageError("How many stars, from 1 to 5?", "Like this: `passby rate 5`")
+        raise UsageError("How many stars, from 1 to 5?", "Example: `passby trade rate 5`")
     text = " ".join(words[stars_index + 1 :])
     body: StepFields = {"stars": int(words[stars_index])}
     if text:
@@ -293,13 +311,13 @@ def rate_command(session: Session, *, words: tuple[str, ...]) -> None:
     session.out(response, lambda: [*rating_lines(response["ratings"]), *kept_lines(response)])
 
 
-@command("reputation", "passby reputation Ben", "passby reputation 4be1f0a2 --json")
+@command("reputation", "passby neighbour show Ben", "passby neighbour show 4be1f0a2 --json")
 @click.argument("author", nargs=-1, required=True, metavar="NAME")
 def reputation_command(session: Session, *, author: tuple[str, ...]) -> None:
-    """Show how far you can trust somebody, by the trades they finished.
+    """Show someone's reputation, based on their finished trades.
 
-    What counts is with how many different people they were. You trust those you have traded with,
-    and half as much those whom they have traded with, and so on.
+    What counts is how many different people they have traded with. You trust your own trading
+    partners fully, their partners half as much, and so on.
     """
     response = admin_endpoints.get_reputation(session, author=which_person(session, author))
     session.out(response, lambda: _reputation_lines(response))
@@ -311,12 +329,13 @@ def _reputation_lines(report: ReputationJson) -> list[str]:
     if report["frozen"]:
         notes.append(
             _(
-                "{who} has broken a rule, which is proven: there are two versions of their chain.",
+                "{who} is proven to have broken a protocol rule: there are two versions of"
+                " their chain.",
                 who=name,
             )
         )
     if not report["partners"]:
-        empty_message = _("Your node knows no finished trade of {who}.", who=name)
+        empty_message = _("Your node has no record of any finished trades by {who}.", who=name)
         return [*notes, empty_message, *_cancellation_lines(report), *counted_marks(report)]
     steps = report["steps"]
     through = ", ".join(
@@ -345,7 +364,7 @@ def _reputation_lines(report: ReputationJson) -> list[str]:
     return [
         *notes,
         _(
-            "You trust {who} {trust:.0%}: {distance}.",
+            "Your trust in {who} is {trust:.0%}: {distance}.",
             who=name,
             trust=report["trust"],
             distance=distance,
@@ -369,10 +388,10 @@ def _supplied_lines(report: ReputationJson) -> list[str]:
             category=formatting.category(totals["category"]),
             count=formatting.count(totals["trades"], "trade"),
         )
-        + ("" if totals["stars"] is None else _(" ({stars:.1f} of 5)", stars=totals["stars"]))
+        + ("" if totals["stars"] is None else _(" ({stars:.1f} out of 5)", stars=totals["stars"]))
         for totals in report["given"]
     ]
-    return [_("They have given {given}.", given=", ".join(summaries))] if summaries else []
+    return [_("They have supplied {given}.", given=", ".join(summaries))] if summaries else []
 
 
 def _cancellation_lines(report: ReputationJson) -> list[str]:
@@ -389,7 +408,7 @@ def _cancellation_lines(report: ReputationJson) -> list[str]:
         for mark in marks[::-1]
     ]
     return [
-        _("Called off {count}:", count=formatting.count(len(marks), "agreed trade")),
+        _("Cancelled {count}:", count=formatting.count(len(marks), "agreed trade")),
         *lines[:_CALLED_OFF_SHOWN],
     ]
 
@@ -408,7 +427,7 @@ def _stars_lines(report: ReputationJson) -> list[str]:
         return [_("Nobody you trust has rated them{more}.", more=uncounted_note)] if ratings else []
     lines = [
         _(
-            "People you trust give {stars:.1f} of 5{more}:",
+            "People you trust rate them {stars:.1f} out of 5{more}:",
             stars=report["stars"],
             more=uncounted_note,
         )
@@ -417,7 +436,7 @@ def _stars_lines(report: ReputationJson) -> list[str]:
         rater = _("you") if rating["you"] else formatting.who(rating["name"], rating["author"])
         lines.append(
             _(
-                "  {stars} of 5 by {by}, trade {trade}",
+                "  {stars} out of 5 from {by}, trade {trade}",
                 stars=rating["stars"],
                 by=rater,
                 trade=formatting.short(rating["trade"]),

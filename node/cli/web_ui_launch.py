@@ -43,11 +43,20 @@ _PORTS_TRIED: Final = 10
 )
 @click.argument("name", required=False)
 @click.argument("place", nargs=-1)
-@click.option("--page", metavar="HOST:PORT", help="Where a new node shows its pages.")
 @click.option(
-    "--listen", multiple=True, metavar="MULTIADDR", help="At which address a new node listens."
+    "--page", metavar="HOST:PORT", help="The address on which a new node serves the web app."
 )
-@click.option("--mdns/--no-mdns", default=None, help="Whether it looks on your home network.")
+@click.option(
+    "--listen",
+    multiple=True,
+    metavar="MULTIADDR",
+    help="The address on which a new node listens for peers.",
+)
+@click.option(
+    "--mdns/--no-mdns",
+    default=None,
+    help="Whether a new node looks for peers on your local network.",
+)
 @public_discovery_option
 @discovery_server_option
 @click.option("--join", multiple=True, hidden=True)
@@ -65,9 +74,10 @@ def start_command(
     join: tuple[str, ...],
     detach: bool,
 ) -> None:
-    """Start your node and open its pages.
+    """Start your node and open the web app.
 
-    If you have no home yet, a few questions in your browser make one; or say your name and place.
+    The first time, answer a few setup questions in your browser, or pass your name and location
+    as arguments.
     """
     del detach  # accepted for compatibility, as `start` used to be an alias of `up`
     settings: dict[str, object] = {
@@ -110,7 +120,7 @@ def _start(session: Session, name: str | None, place: str, options: dict[str, ob
                 _link_opener(session)(link)
             return
         home, listener, invite = _ask(session, settings, start_lock)
-        session.note(_("Your home is {folder}. The node starts ...", folder=home.path))
+        session.note(_("Your data directory is {folder}. Starting the node ...", folder=home.path))
         start_in_background(session, listener)
         listener.close()
     if invite:
@@ -150,9 +160,9 @@ def _ask(
     return trio.run(ask_in_browser, session.path, address, settings, show_link, start_lock.keep)
 
 
-@command("open", "passby open")
+@command("open", "passby node open")
 def open_command(session: Session) -> None:
-    """Open your node's pages in your browser."""
+    """Open the web app in your browser."""
     _open(session)
 
 
@@ -192,7 +202,7 @@ def _create_home(session: Session, name: str, place: str, settings: dict[str, ob
 
     if not place:
         place = session.ask(
-            "Where you live (town, quarter or postcode)",
+            "Your location (town, district or postcode)",
             session.line(f"start {shell_word(name)} Haarlem"),
         )
     cell = home_cell_at(session, place)
@@ -201,7 +211,7 @@ def _create_home(session: Session, name: str, place: str, settings: dict[str, ob
     if "public_discovery" not in settings:
         config = ask_public_discovery(session, config)
     home, phrase = create_home(session.path, config, now_ms=formatting.now_ms())
-    show_words(session, home, phrase, _("The node starts ..."))
+    show_words(session, home, phrase, _("Starting the node ..."))
 
 
 def _open(session: Session) -> None:
@@ -215,12 +225,12 @@ def _tell(session: Session, link: str | None) -> None:
     session.out(
         {"name": status["name"], "link": link},
         lambda: [
-            _("{name} is up.", name=clean(status["name"]))
+            _("{name} is running.", name=clean(status["name"]))
             if link is None
-            else _("{name} is up: {link}", name=clean(status["name"]), link=link),
+            else _("{name} is running: {link}", name=clean(status["name"]), link=link),
             _(
-                "Open the pages again: {again}   Stop your node: {stop}",
-                again=session.line("open"),
+                "Reopen the web app: {again}   Stop your node: {stop}",
+                again=session.line("node open"),
                 stop=session.line("down"),
             ),
         ],
@@ -240,7 +250,7 @@ def _link_opener(session: Session) -> Callable[[str], None]:
                 {"link": link},
                 lambda: [
                     _("Set up passby in your browser: {link}", link=link),
-                    _("Without a browser, type: {command}", command=command),
+                    _("To set up without a browser, run: {command}", command=command),
                 ],
             )
             sys.stdout.flush()
@@ -275,8 +285,8 @@ def _free_addresses() -> list[str]:
             probe.bind(("", port))
             return list(everywhere(port))
     raise LocalError(
-        _("The ports from {port} on are all taken.", port=PORT),
-        _("Choose another: {option}", option="--listen /ip4/0.0.0.0/tcp/N"),
+        _("No free port was found, starting from {port}.", port=PORT),
+        _("Choose another port: {option}", option="--listen /ip4/0.0.0.0/tcp/N"),
     )
 
 
@@ -312,8 +322,8 @@ def show_page(link: str, home: Path | None = None) -> None:
     if has_browser():
         # Translate the error here, because the thread does not inherit the current language.
         error = LocalError(
-            _("No browser has opened, and passby shows itself in one."),
-            _("Install one, as Firefox, and start passby again."),
+            _("Could not open a browser, which passby needs for its web app."),
+            _("Install a browser such as Firefox, then start passby again."),
         )
         Thread(target=_open_page, args=[link, home or default_path(), error]).start()
 

@@ -57,7 +57,7 @@ def is_outdated() -> bool:
 
 
 def can_begin_anew() -> bool:
-    """Return whether the installed code was replaced and `passby version` succeeds with it."""
+    """Return whether the installed code was replaced and `passby node version` succeeds with it."""
     if not is_outdated():
         return False
     command = [sys.executable, "-P", "-m", "passby.node.cli", "version"]

@@ -140,11 +140,11 @@ def tell_mailbox(book: NoticeStore, node: Participant, gone: str, now_at: str | 
     `now_at` is the peer that replaces it, or None if there is no replacement.
     """
     old_name, new_name = (_name(node, peer) for peer in (gone, now_at))
-    text = _("{who} no longer keeps your messages while you are away.", who=old_name)
+    text = _("{who} no longer stores your messages while you're offline.", who=old_name)
     follow_up = (
-        _("{other} does now.", other=new_name)
+        _("{other} stores them now.", other=new_name)
         if now_at
-        else _("Ask another neighbour: `passby mailbox use NAME`")
+        else _("Choose another neighbour as your mailbox: `passby community mailbox use NAME`")
     )
     notification_id = notice_id("mailbox", gone, now_at or "", str(node.clock() // 86_400_000))
     book.add(Notice(notification_id, "mailbox", shortened(f"{text} {follow_up}"), node.clock()))

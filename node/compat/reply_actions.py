@@ -374,7 +374,7 @@ def reply(session: Session, words: Sequence[str], meant: str | None = None) -> l
             return (
                 choices[0][1]
                 if step["sure"]
-                else chosen_line(session, _("What do you mean?"), choices)
+                else chosen_line(session, _("What do you want to do?"), choices)
             )
     return None
 

@@ -21,7 +21,7 @@ WANTED_BESIDE: Final = 5
 WANTED_SHOWN: Final = 12
 """Maximum number of product types in demand that are listed on their own page."""
 SAVED_MEANS: Final = (
-    "Saved is how much less you paid than was first asked for as much of the same thing."
+    "“Saved” is the original asking price for the same quantity, minus what you paid."
 )
 
 

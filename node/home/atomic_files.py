@@ -43,7 +43,8 @@ _RESOURCE_ERRORS: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM, e
 """Error codes for exhausted system resources. The file may be intact, so a retry can succeed."""
 _TEMPORARY_NAME: Final = ".{}.new"
 FROM_BACKUP: Final = (
-    "Put it back from a copy of the home. If there is none, `passby restore` makes a new device of"
+    "Put it back from a copy of the home. If there is none, `passby device restore` makes"
+    " a new device of"
     " yours from a backup."
 )
 
@@ -96,7 +97,7 @@ def go_on_with_copy(path: Path) -> None:
 def unwritable(path: Path, error: OSError, hint: str = "") -> LocalError:
     """Return the `LocalError` for a failed write to `path`, such as on a full disk."""
     return LocalError(
-        _("{path} cannot be written: {why}.", path=path, why=error.strerror),
+        _("Could not write {path}: {why}.", path=path, why=error.strerror),
         hint,
         Exit.IO,
     )
@@ -142,9 +143,10 @@ def is_there(path: Path) -> bool:
         path.stat()
     except PermissionError:
         raise ConfigError(
-            _("{parent} is not open to you.", parent=path.parent),
+            _("You don't have permission to access {parent}.", parent=path.parent),
             _(
-                "Use a folder of your own with --home, or: sudo chown -R $USER {parent}",
+                "Use --home to choose a directory that you own, or run: sudo chown -R $USER"
+                " {parent}",
                 parent=shell_path(path.parent),
             ),
         ) from None
@@ -161,8 +163,11 @@ def check_no_link(path: Path) -> None:
     """
     if path.is_symlink():
         raise ConfigError(
-            _("{path} is a link, which another user may have put there.", path=path),
-            _("Remove it, or use a home with a shorter path: rm {path}", path=shell_path(path)),
+            _("{path} is a symbolic link, which another user may have created.", path=path),
+            _(
+                "Use a data directory with a shorter path, or remove the link: rm {path}",
+                path=shell_path(path),
+            ),
         )
 
 
@@ -181,7 +186,7 @@ def check_private(path: Path) -> None:
     if mode & 0o077:
         private_mode = "700" if stat.S_ISDIR(status.st_mode) else "600"
         raise ConfigError(
-            _("{path} is open to other users (mode {mode:04o}).", path=path, mode=mode),
+            _("{path} is accessible to other users (mode {mode:04o}).", path=path, mode=mode),
             _("chmod {wanted} {path}", wanted=private_mode, path=shell_path(path)),
         )
 
@@ -244,9 +249,9 @@ class PrivateFile(Generic[T]):
             return msgspec.json.decode(data, type=self._kind)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise ConfigError(
-                _("{path} does not hold what it should: {error}.", path=path, error=error),
+                _("{path} has invalid contents: {error}.", path=path, error=error),
                 _(
-                    "Repair it, or remove it to start with an empty one: rm {path}",
+                    "Fix the file, or delete it to start with an empty one: rm {path}",
                     path=shell_path(path),
                 ),
             ) from error
@@ -324,12 +329,12 @@ class PrivateLog(Generic[T]):
         if len(data) > PRIVATE_FILE_MAX:
             raise ConfigError(
                 _(
-                    "{path} is too large: it has over {private_file_max} bytes.",
+                    "{path} is too large (over {private_file_max} bytes).",
                     path=self._path,
                     private_file_max=PRIVATE_FILE_MAX,
                 ),
                 _(
-                    "Shorten it, or remove it to start with an empty one: rm {path}",
+                    "Shorten the file, or delete it to start with an empty one: rm {path}",
                     path=shell_path(self._path),
                 ),
             )
@@ -416,8 +421,12 @@ class PrivateList(Generic[N]):
         """Raise `RefusedError` if the list is full."""
         if len(self._read()) >= self._max_items:
             raise RefusedError(
-                _("{most} {what} are kept already.", most=self._max_items, what=self._plural_noun),
-                _("Drop one: `{drop} ID`.", drop=self._remove_command),
+                _(
+                    "You've reached the limit of {most} {what}.",
+                    most=self._max_items,
+                    what=self._plural_noun,
+                ),
+                _("Remove one with `{drop} ID`.", drop=self._remove_command),
             )
 
     def keep(self, one: N) -> N:
@@ -431,12 +440,12 @@ class PrivateList(Generic[N]):
         if len(matches) != 1:
             raise RefusedError(
                 _(
-                    "{number} {what} have an id that begins with “{text}”.",
+                    "{number} {what} have an ID that starts with “{text}”.",
                     number=len(matches) or _("No"),
                     what=self._plural_noun,
                     text=text[:20],
                 ),
-                _("`{show}` lists them.", show=self._list_command),
+                _("Run `{show}` to list them.", show=self._list_command),
             )
         return matches[0]
 

@@ -139,23 +139,29 @@ class BrowserSessions:
         is_phone = (scope != "whole" or bool(name)) and not by_host
         if not is_phone and self.address is None:
             raise RefusedError(
-                _("This node shows no pages."),
-                _("Have it do so: passby config set page 127.0.0.1:4480"),
+                _("The web app is turned off on this node."),
+                _("To turn it on: passby config set page 127.0.0.1:4480"),
             )
         if is_phone and self.home_address() is None:
             raise RefusedError(
-                _("Phones cannot reach this node’s pages yet."),
-                _("Have it show them: passby config set page_home 0.0.0.0:4481"),
+                _("Phones can't reach this node’s web app yet."),
+                _("To allow access from your network: passby config set page_home 0.0.0.0:4481"),
             )
         if is_phone and scope == "whole" and not self.is_secure_at_home:
             raise RefusedError(
-                _("On its way to a phone, others in your network could take this pass."),
-                _("Have your pages use HTTPS: `passby config set certificate FILE`"),
+                _(
+                    "Without HTTPS, others on your network could intercept the phone's"
+                    " session token."
+                ),
+                _("Turn on HTTPS for the web app: `passby config set certificate FILE`"),
             )
         if not is_phone and not str(self.address).startswith(_LOOPBACK_PREFIXES):
             raise RefusedError(
-                _("This node’s pages are open to a network, where others could take your pass."),
-                _("Show them here alone: passby config set page 127.0.0.1:4480"),
+                _(
+                    "This node's web app is exposed to the network, where others could"
+                    " intercept your session token."
+                ),
+                _("Restrict it to this computer: passby config set page 127.0.0.1:4480"),
             )
         key = secrets.token_urlsafe(24)
         self._links[key] = _Link(self._clock() + LINK_VALID_MS, scope, name)
@@ -276,7 +282,7 @@ class BrowserSessions:
     def find(self, pass_id: str) -> BrowserSession:
         match = next((session for session in self.all() if session.id == pass_id), None)
         if match is None:
-            raise RefusedError(_("No browser has this pass."))
+            raise RefusedError(_("No signed-in browser has this ID."))
         return match
 
     def on_take_back(self, tell: Callable[[str], None]) -> None:

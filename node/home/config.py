@@ -176,15 +176,15 @@ def read_settings(path: Path) -> str:
     except OSError as error:
         raise ConfigError(
             _("{path} cannot be read: {error}.", path=path, error=error),
-            "Repair it, or put back a copy.",
+            "Fix the file, or restore it from a backup.",
         ) from error
     try:
         return data.decode().replace("\r\n", "\n")
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise ConfigError(
-            _("{path} is not UTF-8 in line {line}.", path=path, line=line),
-            "Save it as UTF-8; an editor offers that beside the name of the file.",
+            _("{path} contains invalid UTF-8 on line {line}.", path=path, line=line),
+            'Save the file with UTF-8 encoding. Most editors offer this under "Save As".',
         ) from None
 
 
@@ -199,14 +199,14 @@ def parse(text: str, where: str = "config.toml", *, strict: bool = True) -> Conf
         fields = tomllib.loads(text)
     except (ValueError, RecursionError) as error:  # huge integers, deep nesting
         raise ConfigError(
-            _("{where} is not TOML: {error}.", where=where, error=error),
+            _("{where} is not valid TOML: {error}.", where=where, error=error),
             _("Correct that line in {where}.", where=where),
         ) from None
     for key in sorted(fields.keys() - KEYS.keys()):
-        message = _("{where}: there is no key {key!r}.", where=where, key=key)
+        message = _("{where}: unknown setting {key!r}.", where=where, key=key)
         if strict:
             raise ConfigError(message, nearest(key))
-        pass_over(_("{said} It is ignored.", said=message), _suggest_key(key))
+        pass_over(_("{said} It will be ignored.", said=message), _suggest_key(key))
         del fields[key]
     return _convert(fields, where)
 
@@ -232,10 +232,10 @@ def _convert(fields: dict[str, Any], where: str) -> Config:
             ) from None
         detail = f" ({fields[key]!r})." if key in fields else f": {error}."
         raise ConfigError(
-            _("{where}: {value} does not fit", where=where, value=key or _("a value"))
+            _("{where}: {value} is invalid", where=where, value=key or _("a value"))
             + ("." if key in _NEVER_QUOTED else detail),
             (
-                _("`{key}` is {allowed}.", key=key, allowed=_allowed_values(key))
+                _("`{key}` must be {allowed}.", key=key, allowed=_allowed_values(key))
                 if key in KEYS
                 else ""
             ),
@@ -244,21 +244,21 @@ def _convert(fields: dict[str, Any], where: str) -> Config:
     if not name.strip():
         raise ConfigError(
             _("{where}: the name is empty.", where=where),
-            _("`name` is {name}.", name=_allowed_values("name")),
+            _("`name` must be {name}.", name=_allowed_values("name")),
         )
     if not _is_home_cell(config.cell):
         raise ConfigError(
             _(
-                "{where}: cell {cell!r} is no H3 cell of resolution 8.",
+                "{where}: cell {cell!r} is not a valid H3 cell at resolution 8.",
                 where=where,
                 cell=config.cell,
             ),
-            "`passby init` finds it from coordinates; it looks like 881969c9b7fffff.",
+            "A cell looks like 881969c9b7fffff. `passby init` works it out from your coordinates.",
         )
     if config.pay_to is not None and not is_iban("".join(config.pay_to.split())):
         raise ConfigError(
-            _("{where}: the check digits of pay_to do not fit.", where=where),
-            _("Compare it with your bank card, and correct that line in {where}.", where=where),
+            _("{where}: the IBAN in pay_to has invalid check digits.", where=where),
+            _("Check the IBAN against your bank card and correct it in {where}.", where=where),
         )
     return msgspec.structs.replace(config, name=name)
 
@@ -281,7 +281,7 @@ def _is_home_cell(text: str) -> bool:
 
 def nearest(key: str) -> str:
     """Return a hint that suggests the known key closest to `key`, or else lists all keys."""
-    return _suggest_key(key) or _("Known keys: {keys}.", keys=", ".join(KEYS))
+    return _suggest_key(key) or _("Available settings: {keys}.", keys=", ".join(KEYS))
 
 
 def _suggest_key(key: str) -> str:
@@ -331,8 +331,8 @@ def _check_entries(key: str, entries: Iterable[str]) -> None:
                 ip_network(entry, strict=False)
             except ValueError:
                 raise UsageError(
-                    _("`{key}` cannot be {typed!r}.", key=key, typed=entry),
-                    _("It is {allowed}.", allowed=_allowed_values(key)),
+                    _("{typed!r} is not a valid value for `{key}`.", key=key, typed=entry),
+                    _("Expected {allowed}.", allowed=_allowed_values(key)),
                 ) from None
 
 
@@ -353,7 +353,7 @@ def with_value(text: str, key: str, typed: str) -> str:
         ConfigError: `text` itself is invalid.
     """
     if key not in KEYS:
-        raise UsageError(_("There is no key {key!r}.", key=key), nearest(key))
+        raise UsageError(_("Unknown setting {key!r}.", key=key), nearest(key))
     if any("\ud800" <= letter <= "\udfff" for letter in typed):
         # Surrogates stand for undecodable bytes, which TOML cannot represent.
         raise _invalid_value(key, typed)
@@ -366,8 +366,8 @@ def _invalid_value(key: str, typed: str) -> UsageError:
     return UsageError(
         _("That is not a valid value for `{key}`.", key=key)
         if key in _NEVER_QUOTED
-        else _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-        _("It is {allowed}.", allowed=_allowed_values(key)),
+        else _("{typed!r} is not a valid value for `{key}`.", key=key, typed=typed),
+        _("Expected {allowed}.", allowed=_allowed_values(key)),
     )
 
 
@@ -398,8 +398,9 @@ def _with_value(text: str, key: str, typed: str) -> str:
         for address in value:
             if "/p2p/" not in address and not address.startswith("passby://"):
                 raise UsageError(
-                    _("{address!r} does not say which peer it leads to.", address=address),
-                    "It must end in /p2p/12D3Koo...; `passby id` on that machine shows it.",
+                    _("{address!r} doesn't include a peer ID.", address=address),
+                    "The address must end in /p2p/12D3Koo... Run `passby node id` on the other"
+                    " machine to see it.",
                 )
     if key == "discovery_servers":
         check_discovery_servers(value)

@@ -150,8 +150,12 @@ def check_decided(path: Path) -> None:
     """
     if aside := files_aside(path):
         raise ConfigError(
-            _("{path} could not be read, and is now {aside}.", path=path, aside=aside[-1].name),
-            _("`passby doctor` says what to do with it."),
+            _(
+                "{path} could not be read and was renamed to {aside}.",
+                path=path,
+                aside=aside[-1].name,
+            ),
+            _("Run `passby doctor` to see how to fix this."),
         )
 
 
@@ -168,8 +172,8 @@ def decide(home: Path, name: str, *, comes_back: bool) -> None:
     )
     if damaged is None:
         raise RefusedError(
-            _("Nothing called {name} was set aside.", name=name),
-            _("`passby doctor` names what was."),
+            _("There is no damaged file named {name}.", name=name),
+            _("Run `passby doctor` to list the damaged files."),
         )
     rename_numbered(
         damaged.path, home / f"{damaged.name}{_RESTORE_SUFFIX if comes_back else _KEPT_SUFFIX}"

@@ -242,8 +242,8 @@ class Home:
         home = cls(path)
         if not (is_there(home.config_path) or is_there(home.worked_path)):
             raise ConfigError(
-                _("There is no passby home in {path}.", path=path),
-                _("Make one: passby init --home {path}", path=shell_path(path)),
+                _("There is no passby data directory at {path}.", path=path),
+                _("To create one: passby init --home {path}", path=shell_path(path)),
             )
         for secret in (path, path / "keys", *home.key_paths):
             check_private(secret)
@@ -324,7 +324,7 @@ class Home:
         except ValueError:
             seeds = (b"",)
         if any(len(seed) != SEED_BYTES for seed in seeds):
-            raise DamagedError(_("{path} does not hold keys.", path=path), FROM_BACKUP)
+            raise DamagedError(_("{path} does not contain valid keys.", path=path), FROM_BACKUP)
         return seeds
 
     def keep_former_box_seeds(self, seeds: Sequence[bytes]) -> None:
@@ -380,15 +380,15 @@ class Home:
             raise ConfigError(
                 "This device still needs a certificate from your other device.",
                 _(
-                    "On the other device: passby device add {device}; "
-                    "and here: passby device accept CERTIFICATE",
+                    "Run `passby device add {device}` on the other device, then `passby"
+                    " device accept CERTIFICATE` on this one.",
                     device=device,
                 ),
             )
         raw = _read(self.path / "certificate")
         if len(raw) <= SALT_BYTES:
             raise DamagedError(
-                _("{path} is cut short.", path=self.path / "certificate"), FROM_BACKUP
+                _("{path} is truncated.", path=self.path / "certificate"), FROM_BACKUP
             )
         try:
             Certificate.parse(raw[SALT_BYTES:])
@@ -416,7 +416,7 @@ class Home:
         except ConfigError as error:
             with suppress(ConfigError):
                 last_working = load(self.worked_path)
-                pass_over(error.message, _("The settings that worked last count."))
+                pass_over(error.message, _("Using the last working settings instead."))
                 return replace(last_working, public_discovery=False)
             raise
         if config.public_discovery and self.is_trip:
@@ -433,8 +433,8 @@ class Home:
             last_working = self.worked_path.read_text("utf-8", "replace")
             if last_working != text and last_working.startswith(text):
                 raise ConfigError(
-                    _("{path} is cut short.", path=self.config_path),
-                    _("The whole file is {path}: copy it back.", path=self.worked_path),
+                    _("{path} is truncated.", path=self.config_path),
+                    _("Restore it from the complete copy at {path}.", path=self.worked_path),
                 )
         return parse(text, str(self.config_path), strict=False)
 
@@ -527,9 +527,9 @@ class Home:
 
 def _already_running_error(path: Path, pid: int) -> LocalError:
     return LocalError(
-        _("A node already runs on {path}", path=path)
+        _("A node is already running in {path}", path=path)
         + (_(", process {pid}.", pid=pid) if pid else "."),
-        "See it with `passby status`, or stop it with `passby down`.",
+        "Check it with `passby status`, or stop it with `passby down`.",
     )
 
 
@@ -555,7 +555,7 @@ def _read_seed(path: Path) -> bytes:
     except ValueError:
         seed = b""
     if len(seed) != SEED_BYTES:
-        raise DamagedError(_("{path} does not hold a key.", path=path), FROM_BACKUP)
+        raise DamagedError(_("{path} does not contain a valid key.", path=path), FROM_BACKUP)
     return seed
 
 

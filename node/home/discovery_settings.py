@@ -63,5 +63,5 @@ def trip_device_refusal() -> RefusedError:
     """Return the error for an attempt to turn on public discovery on a trip device."""
     return RefusedError(
         _("A trip device cannot use public discovery, which would publish its IP address."),
-        _("Connect it by a link instead: `passby join LINK`"),
+        _("Connect it with a link instead: `passby join LINK`"),
     )

@@ -57,10 +57,10 @@ class FollowedAuthors:
         if len(current) >= FOLLOWED_MAX:
             raise RefusedError(
                 _(
-                    "You follow {followed_max} people already, which is the most.",
+                    "You can follow at most {followed_max} people.",
                     followed_max=FOLLOWED_MAX,
                 ),
-                "Stop following one: passby unfollow AUTHOR",
+                "To unfollow someone: passby neighbour unfollow AUTHOR",
             )
         self._write((*current, Followed(author.hex(), now_ms)))
         return True

@@ -121,13 +121,16 @@ def accept_certificate(home: Home, certificate: Certificate) -> None:
     expected_root = home.awaited_root
     if expected_root is None:
         raise RefusedError(
-            "This device has its certificate already.", "`passby device list` shows it."
+            "This device already has a certificate.", "Run `passby device list` to see it."
         )
     device = home.ledger_key().public
     if certificate.device != device or certificate.root != expected_root:
         raise RefusedError(
-            "This certificate is for another device, or from another person.",
-            _("Make it on your other device: passby device add {device}", device=device.hex()),
+            "This certificate was issued for a different device or by a different person.",
+            _(
+                "Create the certificate on your other device: passby device add {device}",
+                device=device.hex(),
+            ),
         )
     try:
         _write_certificate(home, certificate)
@@ -139,8 +142,8 @@ def refuse_taken(path: Path) -> None:
     """Raise `RefusedError` if `path` is already an initialised data directory."""
     if is_there(path / "config.toml"):
         raise RefusedError(
-            _("There is a passby home in {path} already.", path=path),
-            "Use it as it is, or choose another folder with --home.",
+            _("{path} is already a passby data directory.", path=path),
+            "Keep using it, or choose another directory with --home.",
         )
 
 
@@ -171,11 +174,11 @@ def _prepare_directory(path: Path) -> None:
     if unrelated:
         raise RefusedError(
             _(
-                "{path} holds other things ({others}) and is no passby home.",
+                "{path} is not a passby data directory and contains other files ({others}).",
                 path=path,
                 others=unrelated[0],
             ),
-            "Choose an empty or a new folder with --home.",
+            "Choose a new or empty directory with --home.",
         )
     if path.stat().st_uid == os.geteuid():
         path.chmod(0o700)

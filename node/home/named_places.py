@@ -101,7 +101,10 @@ class UnnamedPlaceError(UsageError):
     def __init__(self, name: str, typed: str) -> None:
         super().__init__(
             _("Where is {place}?", place=typed),
-            _("Say it once: `passby place add {name} PLACE`", name=shell_word(name)),
+            _(
+                "Save its location with `passby config place add {name} PLACE`",
+                name=shell_word(name),
+            ),
         )
         self.name = name
 
@@ -167,20 +170,21 @@ class OwnPlaces:
         cleaned = " ".join(name.split())
         if not fold(cleaned) or len(cleaned) > LANDMARK_NAME_MAX:
             raise UsageError(
-                _("{name} is no name for a place.", name=repr(name)),
-                _("Use up to {most} letters, as in: school", most=LANDMARK_NAME_MAX),
+                _("{name} is not a valid place name.", name=repr(name)),
+                _("Use up to {most} characters, for example: school", most=LANDMARK_NAME_MAX),
             )
         if fold(cleaned) == _HOME:
             raise UsageError(
-                _("Home is where your node is."), "Move it: `passby config set cell PLACE`"
+                _('The name "home" is reserved for your node\'s location.'),
+                "To change your home location: `passby config set cell PLACE`",
             )
         others = [
             landmark for landmark in self._file().read() if fold(landmark.name) != fold(cleaned)
         ]
         if len(others) >= LANDMARKS_MAX:
             raise RefusedError(
-                _("{most} places are kept already.", most=LANDMARKS_MAX),
-                "Remove one: `passby place remove NAME`",
+                _("You can save at most {most} places.", most=LANDMARKS_MAX),
+                "Remove one: `passby config place remove NAME`",
             )
         added = Landmark(cleaned, *self.find(place).at)
         self._file().write((*others, added))
@@ -191,8 +195,8 @@ class OwnPlaces:
         removed = next((landmark for landmark in saved if fold(landmark.name) == fold(name)), None)
         if removed is None:
             raise RefusedError(
-                _("You have named no place {name}.", name=repr(name)),
-                "These are your places: `passby place list`",
+                _("You have no saved place called {name}.", name=repr(name)),
+                "To list your saved places: `passby config place list`",
             )
         self._file().write(tuple(landmark for landmark in saved if landmark is not removed))
         return removed
@@ -252,8 +256,8 @@ class OwnPlaces:
             return None
         name = " ".join(text.split())
         note = _(
-            "{place} is taken as the middle of {town}. Say where it is once: `passby place add"
-            " {name} PLACE`",
+            "Using the centre of {town} for {place}. To save its exact location: `passby"
+            " config place add {name} PLACE`",
             place=name,
             town=town.name,
             name=min(names & _TOWN_CENTRES, key=len),

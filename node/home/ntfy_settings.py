@@ -25,7 +25,7 @@ def check_topic(url: str) -> None:
     topic = url.rpartition("/")[2]
     if not _TOPIC.fullmatch(topic):
         raise UsageError(
-            _("An ntfy topic has 1 to 64 characters: A-Z, a-z, 0-9, - and _."),
+            _("An ntfy topic must be 1 to 64 characters long and use only A-Z, a-z, 0-9, - and _."),
             _("Choose another topic name."),
         )
     if topic in _RESERVED_TOPICS:

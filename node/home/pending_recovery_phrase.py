@@ -42,7 +42,8 @@ class StoredRecoveryPhrase:
     def read(self) -> tuple[str, ...]:
         if not self.are_kept:
             raise RefusedError(
-                _("Your 24 words are not here any more."), _("They are on your paper alone.")
+                _("Your recovery phrase is no longer stored here."),
+                _("The copy you wrote down is the only one."),
             )
         check_private(self._path)
         return self._read_words()
@@ -54,7 +55,9 @@ class StoredRecoveryPhrase:
         try:
             root_from_words(" ".join(words))
         except UsageError as error:
-            raise ConfigError(_("{path} does not hold your words.", path=self._path)) from error
+            raise ConfigError(
+                _("{path} does not contain a valid recovery phrase.", path=self._path)
+            ) from error
         return words
 
     def asked(self) -> tuple[int, int]:
@@ -77,7 +80,8 @@ class StoredRecoveryPhrase:
             words[position - 1] for position in self.asked()
         ]:
             raise UsageError(
-                _("Your paper says something else."), _("Look at the words again, and compare.")
+                _("Those words don't match your recovery phrase."),
+                _("Check what you wrote down against your recovery phrase."),
             )
         try:
             self._path.unlink()

@@ -57,8 +57,8 @@ class PositionTokens:
         matches = [token for token in self.all() if token_id and token.id.startswith(token_id)]
         if len(matches) != 1:
             raise RefusedError(
-                _("No single position token has the ID “{id}”.", id=token_id[:20]),
-                _("`{show}` lists them.", show="passby position tokens"),
+                _("The ID “{id}” doesn't match exactly one position token.", id=token_id[:20]),
+                _("Run `{show}` to list them.", show="passby route position tokens"),
             )
         self._file.write(tuple(token for token in self.all() if token != matches[0]))
         return matches[0]

@@ -221,8 +221,8 @@ class RollbackGuard:
         if newest_slot.seq > seq:
             raise EntriesLostError(
                 _(
-                    "This ledger is missing entries: its own chain ends at entry {seq}, though"
-                    " {written} were written.",
+                    "The ledger is missing entries: this device's chain ends at entry"
+                    " {seq}, but {written} entries were written.",
                     seq=seq,
                     written=newest_slot.seq,
                 ),
@@ -393,9 +393,9 @@ def _restored_error(reason: str) -> RestoredError:
 
 def _io_error(path: Path, error: OSError) -> LocalError:
     return LocalError(
-        _("The head guard {path} cannot be used: {why}.", path=path, why=error.strerror),
-        "Make room on the disk, and check that the file belongs to you. Your last entry is saved,"
-        " but nobody was told of it yet.",
+        _("Could not access the rollback guard file {path}: {why}.", path=path, why=error.strerror),
+        "Free up disk space and check that you own the file. Your last entry was saved, but"
+        " hasn't been sent to any peer yet.",
         Exit.IO,
     )
 
@@ -420,7 +420,7 @@ def own_loss(home: Home, reader: SqliteReader) -> Finding | None:
     if seq >= guard_seq:
         return None
     text = _(
-        "the own chain ends at entry {seq}, though {written} were written",
+        "this device's chain ends at entry {seq}, but {written} entries were written",
         seq=seq,
         written=guard_seq,
     )

@@ -145,15 +145,23 @@ def check_certificate(certificate: WebCertificate, now: datetime) -> tuple[bool,
     loaded = certificate.now()
     name_list, day = ", ".join(loaded.names), f"{loaded.ends:%Y-%m-%d}"
     if all("*" in name for name in loaded.names):
-        detail = _("{names}: phones need one name to call", names=name_list)
-        return False, detail, _("Get a certificate that names your machine.")
+        detail = _(
+            "{names}: wildcard names only, but phones need a specific host name", names=name_list
+        )
+        return False, detail, _("Get a certificate for this machine's host name.")
     if loaded.ends <= now:
-        detail = _("for {names}, and ended on {day}: browsers refuse it", names=name_list, day=day)
+        detail = _(
+            "for {names}, expired on {day}: browsers will reject it", names=name_list, day=day
+        )
     elif loaded.ends - now < _RENEWAL_MARGIN:
-        detail = _("for {names}, and ends on {day}", names=name_list, day=day)
+        detail = _("for {names}, expires on {day}", names=name_list, day=day)
     else:
-        return True, _("for {names}, until {day}", names=name_list, day=day), ""
-    return False, detail, _("Renew it; see why the tool that does so has not: `certbot renew`")
+        return True, _("for {names}, valid until {day}", names=name_list, day=day), ""
+    return (
+        False,
+        detail,
+        _("Renew the certificate with `certbot renew`, and check why automatic renewal failed."),
+    )
 
 
 def at_port(name: str, port: int) -> str:
@@ -187,7 +195,7 @@ def _load(chain: Path, key: Path) -> FittingCertificate:
         except OSError as error:
             raise ConfigError(
                 _("{path} cannot be read: {error}.", path=file, error=error.strerror),
-                _("The node needs the right to read it, also after it is renewed."),
+                _("The node needs permission to read this file, including after each renewal."),
             ) from None
     context = _new_server_context()
     try:
@@ -197,8 +205,15 @@ def _load(chain: Path, key: Path) -> FittingCertificate:
         alt_names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, OSError, x509.ExtensionNotFound) as error:
         raise ConfigError(
-            _("{path} and its key do not fit: {error}.", path=chain, error=error),
-            _("Name the whole chain in `certificate`, and its key in `certificate_key`."),
+            _(
+                "The certificate {path} and its key are invalid or don't match: {error}.",
+                path=chain,
+                error=error,
+            ),
+            _(
+                "Set `certificate` to the full certificate chain and `certificate_key` to"
+                " its private key."
+            ),
         ) from None
     names = (
         *alt_names.get_values_for_type(x509.DNSName),

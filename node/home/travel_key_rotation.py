@@ -59,8 +59,9 @@ def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
     """
     if not home.is_trip:
         raise RefusedError(
-            "This is not a trip device: its chain shows whose it is, whatever keys it has.",
-            "Make a home for the trip: passby init --trip, in another folder (--home).",
+            "This is not a trip device. Its chain identifies you, so changing its keys"
+            " wouldn't help.",
+            "Set up a trip device with `passby init --trip` in a separate data directory (--home).",
         )
     path, staging = home.path, _staging_path(home.path)
     old_path = path.with_name(f"{path.name}.was-{home.ledger_key().public.hex()[:8]}")

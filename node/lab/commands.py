@@ -1,4 +1,4 @@
-"""The `passby demo`, `passby simulate` and `passby bench` commands."""
+"""The `passby dev demo`, `passby dev simulate` and `passby dev bench` commands."""
 
 from __future__ import annotations
 
@@ -23,30 +23,34 @@ if TYPE_CHECKING:
     from passby.node.lab.simulate.scenario_runner import SeedRun
 
 
-@command("demo", "passby demo", "passby demo --exit --json", "passby demo --data mine.jsonld")
+@command(
+    "demo", "passby dev demo", "passby dev demo --exit --json", "passby dev demo --data mine.jsonld"
+)
 @click.option(
-    "--exit", "end", is_flag=True, help="Stop after the story instead of opening the web app."
+    "--exit", "end", is_flag=True, help="Exit after the demo instead of opening the web app."
 )
 @click.option(
     "--data",
     type=EXISTING_FILE,
     metavar="FILE",
-    help="More offers, as schema.org JSON-LD.",
+    help="File with extra offers, as schema.org JSON-LD.",
 )
 @click.option(
     "--track",
     type=EXISTING_FILE,
     metavar="FILE",
-    help="The trip for the GPS track scene: the first in a CSV file with lat, lon and time.",
+    help="CSV file with lat, lon and time columns. Its first trip is used in the GPS track scene.",
 )
 def demo_command(session: Session, *, end: bool, data: Path | None, track: Path | None) -> int:
-    """Play a story on local nodes, with you as a driver who finds something on the way."""
+    """Run a local demo in which you find an item along your commute."""
     from passby.node.lab import demo
 
     return demo.play(stay=not end, as_json=session.as_json, data=data, track=track)
 
 
-@command("bench", "passby bench", "passby bench ledger --json", "passby bench mesh --json")
+@command(
+    "bench", "passby dev bench", "passby dev bench ledger --json", "passby dev bench mesh --json"
+)
 @click.argument(
     "what",
     type=click.Choice(
@@ -76,22 +80,22 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     default=Path("../shared/data"),
     show_default=True,
     metavar="FOLDER",
-    help="For `market`, `routes` and `learn`: the folder with products.csv and tracks.csv.gz; "
-    "for `photos`: with photos.csv.",
+    help="Data folder: with products.csv and tracks.csv.gz for `market`, `routes` and `learn`,"
+    " or photos.csv for `photos`.",
 )
 @click.option(
     "--nodes",
     type=click.IntRange(2),
     default=30,
     show_default=True,
-    help="For `mesh`: how many nodes.",
+    help="For `mesh`: number of nodes.",
 )
 @click.option(
     "--processes",
     type=click.IntRange(1),
     default=6,
     show_default=True,
-    help="For `mesh`: in how many processes they run.",
+    help="For `mesh`: number of processes to run the nodes in.",
 )
 @click.option(
     "--guests",
@@ -99,19 +103,19 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     type=click.IntRange(2, 50),
     default=50,
     show_default=True,
-    help="For `guests`: how many live on one machine.",
+    help="For `guests`: number of guests hosted on one machine.",
 )
 @click.option(
     "--things",
     type=EXISTING_FILE,
     metavar="FILE",
-    help="For `words`: everyday things, and how people write them.",
+    help="For `words`: file of everyday items and the ways people write their names.",
 )
 @click.option(
     "--rate",
     type=click.IntRange(1),
     metavar="N",
-    help="For `mesh`: only so many entries a second, once.",
+    help="For `mesh`: run once, at this many entries per second.",
 )
 @click.option("--churn", is_flag=True, help="For `mesh`: stop and freeze nodes, for five minutes.")
 @with_cleanup
@@ -181,41 +185,43 @@ def _format_figure(value: object) -> str:
 
 @command(
     "simulate",
-    "passby simulate village --seeds 20",
-    "passby simulate city --nodes 1000 --duration 60 --json",
-    "passby simulate mine.toml --seed 7",
-    "passby simulate recall --nodes 50",
-    "passby simulate market --seeds 5",
-    "passby simulate people --seeds 100",
-    "passby simulate town --plots plots --nodes 200",
+    "passby dev simulate village --seeds 20",
+    "passby dev simulate city --nodes 1000 --duration 60 --json",
+    "passby dev simulate mine.toml --seed 7",
+    "passby dev simulate recall --nodes 50",
+    "passby dev simulate market --seeds 5",
+    "passby dev simulate people --seeds 100",
+    "passby dev simulate town --plots plots --nodes 200",
 )
 @click.argument("scenario", default="village")
 @click.option(
     "--nodes",
     type=int,
     metavar="N",
-    help="How many honest nodes; without it, as the scenario says.",
+    help="Number of honest nodes. The default depends on the scenario.",
 )
-@click.option("--cells", type=int, metavar="N", help="In how many areas they live.")
+@click.option("--cells", type=int, metavar="N", help="Number of areas to spread the nodes over.")
 @click.option(
-    "--seed", type=int, default=1, show_default=True, help="The same seed gives the same run."
+    "--seed",
+    type=int,
+    default=1,
+    show_default=True,
+    help="Random seed. The same seed reproduces the same run.",
 )
 @click.option(
     "--seeds",
     type=click.IntRange(1, 100_000),
     default=1,
     show_default=True,
-    help="How many runs, with this seed and the next ones.",
+    help="Number of runs, using consecutive seeds.",
 )
 @click.option("--duration", type=float, metavar="SECONDS", help="How long the nodes write entries.")
-@click.option(
-    "--rate", type=float, metavar="PER_S", help="Entries a second, of all nodes together."
-)
+@click.option("--rate", type=float, metavar="PER_S", help="Entries per second, across all nodes.")
 @click.option(
     "--plots",
     type=click.Path(path_type=Path, file_okay=False),
     metavar="DIR",
-    help="Instead, draw how the load grows with nodes (up to --nodes), areas and rate. This takes"
+    help="Instead, plot how load scales with nodes (up to --nodes), areas and rate. This takes"
     " many minutes.",
 )
 @with_cleanup
@@ -231,9 +237,9 @@ def simulate_command(
     rate: float | None,
     plots: Path | None,
 ) -> int:
-    """Simulate a neighbourhood, and check that passby keeps its promises.
+    """Simulate a neighbourhood and check that passby's guarantees hold.
 
-    The exit code is 1 if it did not.
+    The exit code is 1 if a guarantee is violated.
     """
     if scenario == "recall":
         return _simulate_recall(session, nodes or RECALL_NODES, range(seed, seed + seeds))
@@ -333,7 +339,7 @@ def _people_lines(run: dict[str, Any]) -> list[str]:
 def _recall_lines(result: RecallRun) -> list[str]:
     rows = [
         (f"{result.owners} owners", f"{result.missed} of them missed it or heard it twice"),
-        ("those awake", f"all had heard after {result.slowest_s:.1f} s"),
+        ("online owners", f"all had heard after {result.slowest_s:.1f} s"),
         (f"{result.asleep} asleep", f"after {result.slowest_woken_s:.1f} s, once awake"),
         ("others", f"{result.others} were told for nothing"),
         ("the maker", f"counts {result.counted} ± {result.off_by} of {result.homes} homes"),
@@ -370,13 +376,13 @@ def _run_lines(result: SeedRun, scenario: Scenario, *, short: bool) -> list[str]
         ("delivered", f"{figures.delivery:.2%}", f"{figures.concerned} deliveries"),
         ("latency p50", _ms(figures.p50_ms), _latency_range([node.p50_ms for node in nodes])),
         ("latency p99", _ms(figures.p99_ms), _latency_range([node.p99_ms for node in nodes])),
-        ("messages sent", f"{figures.messages_per_node_s:.1f}/s", "by each node on average"),
+        ("messages sent", f"{figures.messages_per_node_s:.1f}/s", "average per node"),
         (
             "bytes sent",
             f"{figures.bytes_per_node_s:.0f}/s",
             f"by each node on average; the busiest {figures.busiest_bytes_per_s:.0f}/s",
         ),
-        ("CPU", f"{figures.cpu_ms_per_node_s:.2f} ms/s", "of this computer, for one node"),
+        ("CPU", f"{figures.cpu_ms_per_node_s:.2f} ms/s", "per node, on this computer"),
     ]
     heading = (
         f"{count(scenario.nodes, 'node')} in {count(scenario.cells, 'cell')}, seed {result.seed}"
@@ -404,12 +410,12 @@ def _fault_summary(event_counts: dict[str, int]) -> str:
         "crashes": ("crash", "crashes"),
         "partitions": ("partition", ""),
         "forks": ("fork", ""),
-        "lies_sent": ("lie sent", "lies sent"),
+        "lies_sent": ("malicious message sent", "malicious messages sent"),
     }
     phrases = [
         count(event_counts[key], *forms) for key, forms in labels.items() if event_counts[key]
     ]
-    return ", ".join(phrases) or "no crash, partition or lie"
+    return ", ".join(phrases) or "no crashes, partitions or malicious messages"
 
 
 def _ms(value: float | None) -> str:
@@ -422,4 +428,8 @@ def _seconds(value: float | None) -> str:
 
 def _latency_range(values: list[float | None]) -> str:
     known = sorted(value for value in values if value is not None)
-    return f"from {_ms(known[0])} to {_ms(known[-1])}, by node" if known else "no node got anything"
+    return (
+        f"from {_ms(known[0])} to {_ms(known[-1])}, by node"
+        if known
+        else "no node received anything"
+    )

@@ -136,8 +136,9 @@ class OwnOffers:
             return old.id
         if fields["side"] == "offer" and not fields["amount"]:
             raise RefusedError(
-                "All of it is promised, at the old terms.",
-                "`passby trade list` shows to whom; what is free again can be changed.",
+                "The whole amount is already reserved on the previous terms.",
+                "Run `passby trade list` to see the reservations. You can edit the offer"
+                " once some of it is available again.",
             )
         category_of = self._node.market.meanings.category
         is_renamed = fields["name"] != old_fields["name"] and "category" not in changes
@@ -160,8 +161,8 @@ class OwnOffers:
         )
         if draft.facts[1] != fields["until_ms"] and changes.get("until_ms"):
             raise UsageError(
-                "It ends with its meeting time, or on its best-before day.",
-                "Change that as well: --window, --best-before.",
+                "A listing can't run past its pickup window or best-before date.",
+                "Change --window or --best-before as well.",
             )
         new_id = await self.replace(record, stock, replacing(draft, record))
         if category := changes.get("category"):
@@ -220,14 +221,16 @@ class OwnOffers:
         """
         record = self._own(lot)
         if self._chains.reader.lot(record.entry.id) is None:
-            raise RefusedError("Only offers can be paused.", "`passby close` ends a request.")
+            raise RefusedError(
+                "Only offers can be paused.", "To end a request, use `passby listing remove`."
+            )
         if until_ms and until_ms <= self._node.clock():
-            raise UsageError("That pause would be over already.", "Give a time still to come.")
+            raise UsageError("The pause would end in the past.", "Enter a time in the future.")
         first, pauses = self.first(record.entry.id), self._file.read().paused
         if first.hex() not in pauses and len(pauses) >= PAUSED_MAX:
             raise RefusedError(
-                _("{paused_max} offers are paused already.", paused_max=PAUSED_MAX),
-                "Resume or close some.",
+                _("You can pause at most {paused_max} offers at a time.", paused_max=PAUSED_MAX),
+                "Resume or close some of them first.",
             )
         current_until_ms = pauses.get(first.hex(), -1)
         if current_until_ms == 0 and from_ms:
@@ -257,7 +260,9 @@ class OwnOffers:
             if first not in self.paused():
                 return first
         if first not in self.paused():
-            raise RefusedError("This is not paused.", "`passby book --own` lists what you offer.")
+            raise RefusedError(
+                "This offer isn't paused.", "Run `passby listing list` to see your offers."
+            )
         async with self._chains.moving_stock:
             await self._resume(first)
         return first
@@ -564,8 +569,8 @@ class OwnOffers:
             or record.entry.body.type not in PLACED_TYPES
         ):
             raise RefusedError(
-                "This is neither an offer nor a request of yours.",
-                "`passby book --own` lists what you offer.",
+                "This isn't one of your listings.",
+                "Run `passby listing list` to see your offers.",
             )
         return record
 

@@ -118,7 +118,7 @@ def below_in(text: str) -> Below:
         except ValueError:
             percent = -1
         if not 0 < percent <= 100:
-            raise UsageError(f'"{text}" is no part of a whole', "write it like 20 %")
+            raise UsageError(f'"{text}" is no part of a whole', "use a format like 20 %")
         return Below(part=percent / 100)
     return Below(amount=parse_amount(text))
 
@@ -137,7 +137,7 @@ def kilometres_in(text: str) -> float:
     parsed = _DISTANCE.fullmatch(text)
     number = re.sub(r"[\s.,'’](?=\d{3}(?!\d))", "", parsed[1]).replace(",", ".") if parsed else ""
     if parsed is None or not re.fullmatch(r"\d+(\.\d+)?", number):
-        raise UsageError(f'"{text}" is no distance', "write it like 15000 km")
+        raise UsageError(f'"{text}" is no distance', "use a format like 15000 km")
     return float(number) * (MILE_KM if parsed[2].casefold().startswith("m") else 1)
 
 
@@ -150,7 +150,8 @@ def check_when(rule: InventoryRule, currency: str) -> None:
     """
     if not rule.has_condition:
         raise UsageError(
-            "A rule says when: below, under_least, reaches, best_before_days, is_open, unused_days."
+            "A rule needs a condition: below, under_least, reaches, best_before_days,"
+            " is_open or unused_days."
         )
     if rule.below is not None:
         below_in(rule.below)
@@ -162,7 +163,8 @@ def check_when(rule: InventoryRule, currency: str) -> None:
     limit = None if rule.per_month is None else parse_price(rule.per_month, currency)
     if rule.alone and rule.then == "ask" and price is not None and price.minor and limit is None:
         raise UsageError(
-            "A rule that buys alone needs a limit: per_month.", 'For example per_month = "20 EUR".'
+            "A rule that buys automatically needs a monthly spending limit (per_month).",
+            'For example per_month = "20 EUR".',
         )
 
 
@@ -245,8 +247,8 @@ def condition_in(text: str) -> dict[str, Any]:
             if (parsed := pattern.fullmatch(candidate)) is not None:
                 return _fields(name, *parsed.groups())
     raise UsageError(
-        _('"{text}" does not say when', text=text[:80]),
-        "say it like: when the oil is under a litre; when milk expires in 2 days",
+        _('"{text}" is not a valid condition', text=text[:80]),
+        "try something like: when the oil is under a litre; when milk expires in 2 days",
     )
 
 
@@ -254,7 +256,7 @@ def _fields(name: str, thing: str, value: str = "") -> dict[str, Any]:
     if name == "left":
         amount, thing = take_amount(thing, None, None)
         if amount is None:
-            raise UsageError(_('"{text}" is not an amount', text=thing[:40]))
+            raise UsageError(_('"{text}" is not a valid amount', text=thing[:40]))
         fields: dict[str, Any] = {
             "below": f"{amount.value} pieces" if amount.unit is Unit.PIECE else show_amount(amount)
         }
@@ -282,6 +284,6 @@ def _parse_days(text: str) -> int:
     count_text = parsed[1].casefold() if parsed else ""
     number = int(count_text) if count_text.isdecimal() else NUMBERS.get(count_text)
     if parsed is None or (number is None and " " not in count_text):
-        raise UsageError(_('"{text}" is no number of days', text=text[:40]))
+        raise UsageError(_('"{text}" is not a valid number of days', text=text[:40]))
     days = _DAYS[parsed[2].casefold()]
     return days // 2 if number is None else int(number * days)

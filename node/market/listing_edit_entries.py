@@ -281,7 +281,9 @@ def listing_of(record: Record, left: int) -> Json:
     """
     payload = said_in(record)
     if payload is None:
-        raise RefusedError("What this offer says is not held here (erased, or not arrived).")
+        raise RefusedError(
+            "This offer's details are unavailable. They were erased or haven't arrived yet."
+        )
     thing = thing_named(record, payload)
     return lot_json(payload) | {
         "side": "offer" if isinstance(payload, Offer) else "request",

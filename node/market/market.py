@@ -611,7 +611,8 @@ class Market:
         lot = self.offers.get(lot_id) or self.requests.get(lot_id)
         if lot is None:
             raise RefusedError(
-                "This is no longer on offer, or not known here.", "`passby book` lists what is."
+                "This listing has ended or could not be found.",
+                "Run `passby search` to see the current listings.",
             )
         return lot
 

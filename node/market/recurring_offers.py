@@ -85,20 +85,22 @@ class RecurringOffers:
         """
         if not REPEAT_MIN_S <= every_s <= _EVERY_MAX_S:
             raise UsageError(
-                "An offer can come again after an hour at the soonest, and within a year.",
-                'Say for instance --every "1 week".',
+                "The repeat interval must be between one hour and one year.",
+                'For example: --every "1 week"',
             )
         record = self._chains.reader.record(self._offers.newest(lot))
         stock = None if record is None else self._chains.reader.lot(record.entry.id)
         if record is None or record.entry.author != self._chains.author or stock is None:
-            raise RefusedError("This is no offer of yours.", "`passby book --own` lists them.")
+            raise RefusedError(
+                "This isn't one of your offers.", "Run `passby listing list` to see your listings."
+            )
         if stock.closed:
-            raise RefusedError("This offer is closed.", "List it again first.")
+            raise RefusedError("This offer is closed.", "Relist it first.")
         schedules, first = self._file.read(), self._offers.first(lot)
         if first.hex() not in schedules and len(schedules) >= REPEATS_MAX:
             raise RefusedError(
-                _("{repeats_max} offers come again already.", repeats_max=REPEATS_MAX),
-                "End one of them.",
+                _("You can have at most {repeats_max} recurring offers.", repeats_max=REPEATS_MAX),
+                "Stop repeating one of them first.",
             )
         quantity = stock.remaining + stock.reserved
         day = from_ms(cell_until(record)[1], local_zone()).day
@@ -115,7 +117,7 @@ class RecurringOffers:
         first = self._offers.first(lot)
         schedules = self._file.read()
         if first.hex() not in schedules:
-            raise RefusedError("This offer does not come again by itself.")
+            raise RefusedError("This isn't a recurring offer.")
         self._file.write(
             {lot_hex: repeat for lot_hex, repeat in schedules.items() if lot_hex != first.hex()}
         )

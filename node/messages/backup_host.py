@@ -385,7 +385,8 @@ def _unreadable(file: Path, error: OSError) -> LocalError:
 
 def _damaged(file: Path) -> DamagedError:
     return DamagedError(
-        _("{file} is damaged.", file=file), "Its device leaves a new one within a day."
+        _("{file} is damaged.", file=file),
+        "The device that made this backup will upload a new one within a day.",
     )
 
 

@@ -411,23 +411,24 @@ async def _fetch(addresses: tuple[str, ...], root: SigningKey, device: str) -> F
     # Use a throwaway peer id that cannot be linked to the user.
     network = Libp2pNetwork(secrets.token_bytes(SEED_BYTES), [])
     if not addresses:
-        raise UsageError("This invite names no address.")
+        raise UsageError("This invite doesn't contain an address.")
     async with network.run():
         peer, address = await connect_first(network, addresses, keep=False, is_requested=True)
         try:
             backup = await fetch_backup(network, peer, root, device)
         except RemoteError as error:
             raise LocalError(
-                _("That node gives no backup: {detail}.", detail=error.detail),
-                "Try again in a moment; its passby may also be too old to keep any.",
+                _("Could not get a backup from that node: {detail}.", detail=error.detail),
+                "Try again in a moment. That node's version of passby may also be too old"
+                " to store backups.",
             ) from None
     if backup is None:
         raise RefusedError(
             _(
-                "No backup is kept there for that device."
+                "That node has no backup for this device."
                 if device
-                else "No backup is kept there for these words."
+                else "That node has no backup for this recovery phrase."
             ),
-            "Ask another neighbour, or one who held your mail.",
+            "Try another neighbour, such as one who hosted your mailbox.",
         )
     return FetchedBackup(backup[1], address)

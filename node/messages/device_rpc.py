@@ -104,9 +104,14 @@ class DeviceRpc:
             UsageError: the request is too large.
         """
         if not self.is_own(device):
-            raise RefusedError("That is no device of yours.", "`passby device list` shows them.")
+            raise RefusedError(
+                "That isn't one of your devices.", "Run `passby device list` to see your devices."
+            )
         if len(body) > ORDER_MAX:
-            raise UsageError("This is too much to have another device do.", "Type it there.")
+            raise UsageError(
+                "This request is too large to send to another device.",
+                "Run the command on that device instead.",
+            )
         content = MessageText(text, order=DeviceRequest(path, body))
         return self._messenger.send(device, MessageKind.SAY, about, content)
 

@@ -258,12 +258,12 @@ class Messenger:
         if len(matches) != 1:
             raise RefusedError(
                 _(
-                    "More than one message begins with {text}."
+                    "More than one message ID starts with {text}."
                     if matches
-                    else "No message begins with {text}.",
+                    else "No message ID starts with {text}.",
                     text=text,
                 ),
-                "`passby quotes` lists the prices that you were offered.",
+                "Run `passby trade quotes` to see the prices you've been offered.",
             )
         return matches[0]
 
@@ -284,13 +284,13 @@ class Messenger:
         if self._encryption.key_of(to) is None and not self._awaits_chain(to):
             raise RefusedError(
                 _(
-                    "{to} has published no key, so no message can be sealed for it.",
+                    "Can't encrypt the message because {to} hasn't published an encryption key.",
                     to=to.hex()[:12],
                 )
             )
         if sum(stored.state == "waiting" for stored in self._store) >= TALK_WAITING_MAX:
             raise RefusedError(
-                "Too many messages wait for neighbours who are away.", "Try again later."
+                "Too many messages are queued for neighbours who are offline.", "Try again later."
             )
         if isinstance(body, Enquiry) and self._may_lack_our_chain(to, about):
             body = msgspec.structs.replace(body, reply_key=self._box.public)
@@ -307,7 +307,7 @@ class Messenger:
                 raise RemoteError(Code.TOO_LARGE, "the message is too long")
         except RemoteError as error:
             raise UsageError(
-                _("This cannot be sent: {detail}.", detail=error.detail), "Shorten it."
+                _("Could not send this message: {detail}.", detail=error.detail), "Shorten it."
             ) from None
         self._store.keep(message, "waiting")
         if kind not in TRANSIENT_KINDS:

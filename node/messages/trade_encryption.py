@@ -68,21 +68,22 @@ class TradeEncryption:
             if key is None:
                 raise RefusedError(
                     _(
-                        "{party} has published no key, so nothing can be sealed for it.",
+                        "Can't encrypt the text because {party} hasn't published an"
+                        " encryption key.",
                         party=party.hex()[:12],
                     ),
-                    "Leave the text out; say it when you meet.",
+                    "Leave out the text and tell them in person instead.",
                 )
             keys.append(key)
         content = encode_payload(Note(plain_text(text)))
         # Overhead: 90 bytes per recipient, plus the keys of the payload map.
         if len(content) + 90 * len(keys) + 64 > PAYLOAD_MAX - TERMS_ROOM:
-            raise UsageError("This text is too long for one entry.", "Shorten it.")
+            raise UsageError("This text is too long for a ledger entry.", "Shorten it.")
         try:
             return seal(content, keys, own_author, context, self._entropy)
         except RemoteError as error:
             raise RefusedError(
-                _("This text cannot be sealed: {detail}.", detail=error.detail)
+                _("Could not encrypt this text: {detail}.", detail=error.detail)
             ) from None
 
     def key_of(self, party: bytes) -> bytes | None:

@@ -48,7 +48,7 @@ def listen_address(text: str) -> Multiaddr:
         ) from error
     if names[:2] not in (["ip4", "tcp"], ["ip6", "tcp"]) or names[2:] not in ([], ["ws"]):
         raise UsageError(
-            _("{text!r} is not an address to listen on.", text=text),
+            _("{text!r} is not a valid listen address.", text=text),
             "for example /ip4/0.0.0.0/tcp/4411",
         )
     return address
@@ -70,8 +70,8 @@ def peer_address(text: str) -> tuple[ID, Multiaddr]:
             raise ValueError("something behind the id")
     except Exception as error:
         raise UsageError(
-            _("{address!r} is not an address of a neighbour.", address=text),
-            "It looks like /ip4/192.0.2.7/tcp/4411/p2p/12D3Koo..., or passby://join/...",
+            _("{address!r} is not a valid peer address.", address=text),
+            "Use an address such as /ip4/192.0.2.7/tcp/4411/p2p/12D3Koo... or passby://join/...",
         ) from error
     is_tcp = len(names) == 2 and names[0] in _HOST_PROTOCOLS and names[1] == "tcp"
     if not is_tcp and websocket_address(str(target)) is None:
@@ -110,8 +110,8 @@ def check_free(address: Multiaddr) -> None:
                 raise taken(address) from error
             if error.errno in (errno.EACCES, errno.EPERM):
                 raise LocalError(
-                    _("You may not use port {port} on this machine.", port=port),
-                    "choose one above 1023",
+                    _("You don't have permission to use port {port} on this machine.", port=port),
+                    "choose a port above 1023",
                 ) from error
             raise LocalError(
                 _(
@@ -120,7 +120,7 @@ def check_free(address: Multiaddr) -> None:
                     port=port,
                     why=error.strerror,
                 ),
-                "choose an address of this machine, or 0.0.0.0 for all of them",
+                "choose one of this machine's addresses, or 0.0.0.0 for all of them",
             ) from error
 
 
@@ -187,7 +187,7 @@ def read_peer(text: str) -> str:
         return str(ID.from_base58(text))
     except Exception as error:
         raise UsageError(
-            _("{text!r} is not a peer id.", text=text), "it looks like 12D3Koo..."
+            _("{text!r} is not a valid peer ID.", text=text), "a peer ID looks like 12D3Koo..."
         ) from error
 
 

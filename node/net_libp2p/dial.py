@@ -132,8 +132,8 @@ class Dialler:
             text = f"via a relay: {causes(error)}"
             self._record_failure(peer, address, DialFailure.RELAY, text, is_server=is_server)
             raise DialError(
-                _("{peer} does not answer through the relay {relay}.", peer=peer, relay=relay),
-                "check that the neighbour is up, and its relay",
+                _("{peer} isn't responding through the relay {relay}.", peer=peer, relay=relay),
+                "check that the neighbour's node and its relay are running",
             ) from error
         else:
             self._counts.successful_dials += not is_server

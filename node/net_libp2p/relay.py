@@ -242,7 +242,7 @@ class Relay:
                 with trio.CancelScope(shield=True):
                     await stream.reset()
             raise LocalError(
-                _("{relay} relays nothing: {error}.", relay=relay, error=error),
+                _("Could not use {relay} as a relay: {error}.", relay=relay, error=error),
                 "ask the neighbour for a new invite",
             ) from error
         except trio.Cancelled:
@@ -255,7 +255,7 @@ class Relay:
             with trio.CancelScope(shield=True):
                 await stream.reset()
             why = (
-                "it does not answer"
+                "no response from systemd"
                 if response is None
                 else _STATUS_TEXTS.get(response.status, "it refuses")
             )

@@ -91,8 +91,8 @@ class Blocklist:
             return False
         if len(blocks) >= BLOCKED_MAX:
             raise RefusedError(
-                _("You have blocked {blocked_max} already.", blocked_max=BLOCKED_MAX),
-                "Unblock one first: `passby unblock WHO`.",
+                _("Your block list is full ({blocked_max} entries).", blocked_max=BLOCKED_MAX),
+                "Unblock someone first: `passby neighbour unblock WHO`.",
             )
         self._write((*blocks, block))
         return True

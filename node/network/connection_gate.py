@@ -256,9 +256,9 @@ class GateRefusal(Enum):
         """The explanation for the user, worded to follow the peer id in an error message."""
         match self:
             case GateRefusal.BLOCKED:
-                return "is blocked here. Let it in: `passby unblock WHO`."
+                return "is blocked here. Let it in: `passby neighbour unblock WHO`."
             case GateRefusal.BANNED:
-                return "broke the rules and is kept out. Let it in: `passby unban WHO`."
+                return "broke the rules and is kept out. Let it in: `passby neighbour unban WHO`."
             case GateRefusal.MUTED:
                 return "broke the rules and is kept out. Try again in an hour."
 

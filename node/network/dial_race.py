@@ -85,8 +85,8 @@ def _combined(errors: Sequence[LocalError]) -> DialError:
         by_failure[failure].hint
         if failure in WEB_FAILURES
         else _(
-            "See that the neighbour's node is up. If it is, its router lets nobody in:"
-            " `passby doctor` there says what helps."
+            "Check that the neighbour's node is running. If it is, their router is blocking"
+            " incoming connections: they can run `passby doctor` for advice."
         )
     )
     combined = DialError(" ".join(messages), hint)

@@ -82,17 +82,19 @@ def resolve_endpoint(url: str, *, at_home: bool, use_proxy: bool = False) -> Htt
         addresses = _resolve(host, port, is_literal_only=proxy is not None)
     except (OSError, ValueError, UnicodeError):
         raise UsageError(
-            _("Nothing is found at {url}.", url=url[:_EXCERPT_MAX]),
-            "Give the address of its pages, as your browser shows it.",
+            _("Could not find a server at {url}.", url=url[:_EXCERPT_MAX]),
+            "Enter the site's URL as it appears in your browser.",
         ) from None
     allowed = [address for address in addresses if _is_server_address(_unwrapped(address))]
     if addresses and not allowed:
-        raise UsageError(_("{url} is no address of a program.", url=url[:_EXCERPT_MAX]))
+        raise UsageError(
+            _("{url} doesn't point to a usable server address.", url=url[:_EXCERPT_MAX])
+        )
     allowed = [address for address in allowed if at_home or _unwrapped(address).is_global]
     if addresses and not allowed:
         raise UsageError(
-            _("{host} is within a home network.", host=host),
-            "Allow that with --at-home, if it is the one that you mean.",
+            _("{host} is on a private network.", host=host),
+            "If this is the right address, allow it with --at-home.",
         )
     first, *fallbacks = [""] if proxy else allowed[:_ADDRESSES_MAX]
     return HttpEndpoint(host, port, parts.path.rstrip("/"), is_safe, first, tuple(fallbacks), proxy)
@@ -174,7 +176,7 @@ def http_get(
     """
     response = _request(place, "GET", path, headers, None, within_s, most)
     if len(response.data) > most:
-        raise _request_error(place, _("more than {most:,} bytes", most=most))
+        raise _request_error(place, _("the response is larger than {most:,} bytes", most=most))
     return response.status, response.data
 
 
@@ -243,6 +245,6 @@ def _connect(endpoint: HttpEndpoint, timeout_s: float) -> socket.socket:
 
 def _request_error(endpoint: HttpEndpoint, reason: object) -> LocalError:
     return LocalError(
-        _("{host} does not answer: {why}.", host=endpoint.host, why=reason),
-        "See whether your browser opens it.",
+        _("The request to {host} failed: {why}.", host=endpoint.host, why=reason),
+        "Check whether the address opens in your browser.",
     )

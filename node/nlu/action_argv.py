@@ -79,7 +79,7 @@ class _ActionContext(NamedTuple):
     home: KnownHere
 
     def told(self, line: list[str], what: str, **more: bool) -> StepLine:
-        text_note = _("with your words") if words_along(line) else ""
+        text_note = _("with your message") if words_along(line) else ""
         about = ", ".join(filter(None, (what, self.one.name, self.one.who, text_note)))
         return StepLine(line, about, **more)
 
@@ -187,7 +187,7 @@ def line_alone(deed: str, said: Clause, now: Now, home: KnownHere) -> StepLine:
     if deed not in PUBLISHED:
         return StepLine([], _("something else"))
     is_wanted = deed in ("request", "borrow", "ride")
-    about = _("ask all neighbours for it") if is_wanted else _("offer it to all neighbours")
+    about = _("post a request to all neighbours") if is_wanted else _("offer it to all neighbours")
     is_clear = not isinstance(read(said.text, now, home), Question)
     return StepLine([] if is_clear else _listing_argv(deed, said, now, home), about)
 
@@ -287,7 +287,7 @@ def _say(context: _ActionContext) -> StepLine:
         and text.endswith(text_spans[-1])
     ):
         text = text[text.find(text_spans[0]) :]  # drop the opening of "let Bo know I am on my way"
-    return context.told([*line, text], _("only a message"), is_theirs=is_theirs)
+    return context.told([*line, text], _("just send a message"), is_theirs=is_theirs)
 
 
 _SAY_CONFIDENCE: Final = 0.7
@@ -336,7 +336,7 @@ def _accept(context: _ActionContext) -> StepLine | None:
         return None  # the price in the clause belongs to another subject
     return context.told(
         ["accept", subject.id, *context.with_time],
-        _("yes for {price}", price=context.money(subject.minor)) if subject.minor else _("yes"),
+        _("accept for {price}", price=context.money(subject.minor)) if subject.minor else _("yes"),
         is_theirs=context.is_their_price,
     )
 
@@ -354,11 +354,13 @@ def _cancel(context: _ActionContext) -> StepLine | None:
     clause = context.said
     if clause.is_question or (clause.time and not clause.has(known.CALLING_OFF)):
         return None
-    return context.told(["cancel", context.one.id, "--heard", *context.with_reason], _("call off"))
+    return context.told(
+        ["cancel", context.one.id, "--heard", *context.with_reason], _("cancel the trade")
+    )
 
 
 def _wanted_day(context: _ActionContext) -> str | None:
-    """Return the new time that the clause proposes for a trade, formatted for `passby later`.
+    """Return the new time that the clause proposes for a trade, formatted for `trade reschedule`.
 
     Returns None if the clause has no usable time, or only rejects a time.
     """
@@ -425,7 +427,7 @@ def _agree(context: _ActionContext) -> StepLine | None:
         return None
     day = from_ms(context.one.day_ms or 0, context.now.tz).isoformat(" ")[:16]
     return context.told(
-        ["later", context.one.id], _("yes to {day}", day=day), is_theirs=bool(wanted)
+        ["later", context.one.id], _("agree to {day}", day=day), is_theirs=bool(wanted)
     )
 
 
@@ -441,7 +443,7 @@ def _later(context: _ActionContext) -> StepLine | None:
     is_bare = not context.said.labels.get("why") and "," not in context.said.text
     parsed = when(context.said.time, context.now)
     is_bare = is_bare and not (parsed and _is_part_of_day(context.said.time, parsed.fields))
-    label = _("ask for another day: {day}", day=day)
+    label = _("suggest another day: {day}", day=day)
     # The `later` command words its own request, so a bare question need not be forwarded.
     text_option = [] if is_bare and context.said.is_question else context.with_time
     return context.told(
@@ -466,7 +468,7 @@ def _take(context: _ActionContext) -> StepLine | None:
         if subject.kind == "bid"
         else ["propose", "--quote", subject.id]
     )
-    label = _("yes for {price}", price=context.money(subject.minor))
+    label = _("accept for {price}", price=context.money(subject.minor))
     return context.told([*line, *context.with_time], label, is_theirs=context.is_their_price)
 
 
@@ -515,7 +517,7 @@ def _refuse(context: _ActionContext) -> StepLine | None:
     if subject.kind == "quote":
         return _say(context)  # a quote needs no refusal, because it expires unless accepted
     line = ["cancel", subject.id, *context.with_reason]
-    label = _("no to {price}", price=context.money(subject.minor))
+    label = _("decline {price}", price=context.money(subject.minor))
     return context.told(line, label, is_theirs=context.is_their_price)
 
 
@@ -568,7 +570,7 @@ def _got_paid(context: _ActionContext) -> StepLine | None:
         return None
     price = context.other_price
     paid = [] if price is None else ["--paid", context.money(price)]
-    label = _("{price} has come", price=context.money(price or context.one.minor))
+    label = _("confirm receipt of {price}", price=context.money(price or context.one.minor))
     line = ["receive", "--money", context.one.id, *paid]
     return context.told(
         line, label, is_theirs=context.is_their_price, is_sure=not paid or bool(clause.currencies)
@@ -593,14 +595,14 @@ def _paid(context: _ActionContext) -> StepLine | None:
     has_details = clause.labels.get("why") or clause.has(known.TO_COME)
     text = default_text if clause.people and not has_details else clause.text
     if context.other_price is not None:  # `receive --money` would record payment in full
-        return context.told(["say", subject.id, text], _("only a message"))
+        return context.told(["say", subject.id, text], _("just send a message"))
     line = ["receive", "--money", subject.id, f"--text={text}"]
-    return context.told(line, _("you have paid"), is_theirs=context.is_their_price)
+    return context.told(line, _("mark as paid"), is_theirs=context.is_their_price)
 
 
 def _state(context: _ActionContext) -> StepLine | None:
     line = ["trade", "show", context.one.id] if context.one.kind == "trade" else ["quotes"]
-    return context.told(line, _("how it stands")) if context.said.things else None
+    return context.told(line, _("show the status")) if context.said.things else None
 
 
 def _refund(context: _ActionContext) -> StepLine:
@@ -610,7 +612,7 @@ def _refund(context: _ActionContext) -> StepLine:
     reason = " ".join(clause.labels.get("why") or described)  # "for the missing egg"
     line = ["refund", context.one.id, *([f"--amount={price}"] if price else [])]
     line += [f"--reason={reason}"] if reason else []
-    return context.told(line, _("{price} back", price=price).strip())
+    return context.told(line, _("{price} refund", price=price).strip())
 
 
 def _rate(context: _ActionContext) -> StepLine | None:
@@ -655,15 +657,15 @@ _BUILDERS: Final[dict[str, Callable[[_ActionContext], StepLine | None]]] = {
         ["cancel", asked.one.id, "--no-show"], _("nobody came")
     ),
     "handover": _transfer_builder("handover", lambda: _("handed over")),
-    "receive": _transfer_builder("receive", lambda: _("it has come")),
-    "return": _transfer_builder("return", lambda: _("it is back")),
-    "code": lambda asked: asked.told(
-        ["trade", "show", asked.one.id], _("your four words for the door")
-    ),
+    "receive": _transfer_builder("receive", lambda: _("confirm receipt")),
+    "return": _transfer_builder("return", lambda: _("confirm the return")),
+    "code": lambda asked: asked.told(["trade", "show", asked.one.id], _("show your pickup code")),
     "state": _state,
     "got_paid": _got_paid,
     "paid": _paid,
     "refund": _refund,
-    "dispute": lambda asked: asked.told(["dispute", asked.one.id, asked.said.text], _("complain")),
+    "dispute": lambda asked: asked.told(
+        ["dispute", asked.one.id, asked.said.text], _("report a problem")
+    ),
     "rate": _rate,
 }

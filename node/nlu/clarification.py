@@ -77,7 +77,7 @@ def left_over(about: str) -> UnclearError:
 
     Used for typed words that the parser cannot assign to any field, such as the item or the price.
     """
-    question = _('What does "{words}" mean here? Say it in other words.', words=about)
+    question = _('What does "{words}" mean here? Try rephrasing it.', words=about)
     return UnclearError(question, about, is_left=True)
 
 
@@ -110,7 +110,7 @@ def ask_if_unclear(
     is_browsing = do == "find" and _OPEN_QUESTION.match(text)  # "what are the neighbours offering?"
     for needed in () if is_browsing else _REQUIRED_FIELDS.get(do, "").split():
         if not any(field in values for field in needed.split("|")):
-            raise UnclearError(_("Say more about it."), is_left=True)
+            raise UnclearError(_("Please add more details."), is_left=True)
     if do == "request" and _ANYONE_NEEDS.search(text):
         raise left_over(text)  # "anyone need a ..." may be an offer, not a request
     starts_with_time = "," not in text and text.startswith(said.get("at", "\n"))
@@ -120,10 +120,10 @@ def ask_if_unclear(
         raise UnclearError(_("Who has paid?"), is_left=True)
     price = said.get("price", "")
     if do in ("sell", "edit") and "amount" not in values and _may_be_quantity(do, text, said):
-        raise UnclearError(_('Is "{words}" the price, or how many?', words=price), price)
+        raise UnclearError(_('Is "{words}" the price or the quantity?', words=price), price)
     trailing_number = _TRAILING_NUMBER.search(values["thing"]) if do == "sell" else None
     if trailing_number and "price" not in values:
-        question = _('Is "{words}" the price, or how many?', words=trailing_number[0])
+        question = _('Is "{words}" the price or the quantity?', words=trailing_number[0])
         raise UnclearError(question, values["thing"])
     has_bare_price = bool(values.get("price")) and "per" not in values
     is_small_quantity = values.get("unit") in ("g", "ml") and values.get("amount", _KILO) < _KILO
@@ -133,7 +133,7 @@ def ask_if_unclear(
         and values.get("amount", 1) != 1
         and not is_small_quantity
     ):
-        raise UnclearError(_('Is "{price}" for each, or for all?', price=price), price)
+        raise UnclearError(_('Is "{price}" the price per item or the total?', price=price), price)
     per = values.get("per", 0)
     is_counted = isinstance(per, int) and not values.keys() & {"unit", "per_unit"}
     # "3 euro, 2 for 5" has two prices.
@@ -144,7 +144,7 @@ def ask_if_unclear(
     field = next((key for key in ("until", "at", "from") if key in values), "")
     present = from_ms(now.ms, now.tz).isoformat()
     if do in _FUTURE_INTENTS and "T" in str(values.get(field)) and values[field] <= present:
-        raise UnclearError(_('"{words}" is over already.', words=said[field]), said[field])
+        raise UnclearError(_('"{words}" is in the past.', words=said[field]), said[field])
 
 
 def ask_of_ride(do: str, text: str, tagged: list[Tagged]) -> None:
@@ -161,7 +161,9 @@ def ask_of_ride(do: str, text: str, tagged: list[Tagged]) -> None:
     counts = (people(text[span.start : span.end]) for span in tagged if span.label == "amount")
     is_counted = any(count and count.fields["amount"] > 1 for count in counts)
     if not is_counted and (several := SEVERAL.search(text)):
-        raise UnclearError(_('How many seats do you need? Add "for 2 people".'), several[0])
+        raise UnclearError(
+            _('How many seats do you need? For example, add "for 2 people".'), several[0]
+        )
     places = [span for span in tagged if span.label == "place"]
     if len(places) == 1 and _FROM.search(text[: places[0].start]):
         raise UnclearError(_("Where do you want to go?"))

@@ -622,7 +622,7 @@ def _expanded(part: Part, parts: list[Part], situation: Situation) -> Iterator[P
         and not has_receipt
     ):
         command = StepLine(
-            ["receive", answer.id], f"{_('it has come')}, {answer.name}, {answer.who}"
+            ["receive", answer.id], f"{_('confirm receipt')}, {answer.name}, {answer.who}"
         )
         yield Part(part.said, [best._replace(step="receive", told=command)], is_sure=True)
     yield part

@@ -1,8 +1,8 @@
 """Parses the description of an offer or a request into a `Listing`, the action that is published.
 
-Every entry point calls `read_listing` on the user's own words: the CLI commands, `passby read` and
-the web app's preview. It cuts out the side terms, reads the remaining values, and rejects any value
-that fits no field.
+Every entry point calls `read_listing` on the user's own words: the CLI commands, `passby dev read`
+and the web app's preview. It cuts out the side terms, reads the remaining values, and rejects any
+value that fits no field.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class Listing(NamedTuple):
     Attributes:
         command: the command that publishes it.
         sentence: its fields, including inferred ones.
-        reading: the stated values, in the form that `passby read` reports.
+        reading: the stated values, in the form that `passby dev read` reports.
     """
 
     command: ListingCommand
@@ -139,7 +139,7 @@ def read_listing(
         parts = parts._replace(stated=parts.stated._replace(price=TypedPrice(0, known.currency)))
     elif is_gift and price is not None and price.minor and price.per is None:
         raise UsageError(
-            _("A gift has no price, but {price} is named.", price=show_money(*price[:2])),
+            _("A gift can't have a price, but you entered {price}.", price=show_money(*price[:2])),
             _("To sell it, use `passby offer`. To give it away, leave the price out."),
         )
     values = values_of(parts, now)

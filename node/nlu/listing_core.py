@@ -79,7 +79,10 @@ def _check_is_public(text: str, intent: str, labelled: Labelled, known: KnownHer
         if re.search(rf"(?i)\b(?:to|an|aan) {re.escape(name)}(?![\w'’])", quotes_masked(text)):
             raise UsageError(
                 _("Everyone nearby can see an offer, so it can't be only for {name}.", name=name),
-                _("Leave the name out, or answer their request with `passby quote --new-offer`."),
+                _(
+                    "Leave the name out, or answer their request with"
+                    " `passby trade quote --new-offer`."
+                ),
             )
 
 

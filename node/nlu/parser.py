@@ -107,7 +107,7 @@ def read(
         do: an intent to use instead of the tagger's prediction, if the caller already knows it.
     """
     if len(text) > SENTENCE_MAX:
-        return Question(_("Say it in at most {most} characters.", most=SENTENCE_MAX))
+        return Question(_("Use at most {most} characters.", most=SENTENCE_MAX))
     if not TOKEN.search(text):
         return Question(_("What do you want to do?"))
     try:
@@ -321,7 +321,7 @@ def _top_intent(intents: dict[str, float], text: str) -> tuple[str, str]:
         raise left_over(text)
     if is_uncertain:
         question = _(
-            'Do you mean "{first}" or "{second}"? Say it with that word.',
+            'Do you mean "{first}" or "{second}"? Try again with one of those words.',
             first=intent.replace("_", " "),
             second=runner_up.replace("_", " "),
         )
@@ -646,7 +646,7 @@ class _CollectedValues:
 
 
 def _several_items_error(last: str) -> UnclearError:
-    return UnclearError(_("Are these several things? Say each in a sentence."), last)
+    return UnclearError(_("Are these separate items? Enter each one in its own sentence."), last)
 
 
 def _owner(word: str) -> str:

@@ -376,7 +376,7 @@ def _customary_fields(parsed: Measured, tokens: Sequence[str]) -> SaidMeaning:
         last = "OZA"
     # A pint has 16 fluid ounces in the US and 20 in Britain, so this sum is ambiguous.
     if last == "OZA" and code != last:
-        return SaidMeaning({"amount": 0}, _("Give the amount in one unit, such as fl oz."))
+        return SaidMeaning({"amount": 0}, _("Enter the amount in a single unit, such as fl oz."))
     if (count * 10**_DECIMALS_MAX).denominator != 1 and last in CUSTOMARY_CODES:
         code, count = last, parsed.exact / size_of(last)
     return SaidMeaning({"amount": _plain(count), "unit": _SPELLED_OUT.get(code, SYMBOLS[code])})

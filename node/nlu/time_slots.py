@@ -181,7 +181,7 @@ def when(text: str, now: Now) -> SaidMeaning | None:
     normalised = " ".join(_ABBREVIATIONS.get(word, "") or _corrected(word) for word in tokens)
     word_set = set(normalised.split())
     if word_set & NEXT and word_set & WEEKENDS and now.today().weekday() < WEEKDAYS["saturday"]:
-        return _unclear(_('"{words}" may be this one or the one after.', words=text))
+        return _unclear(_('"{words}" could mean this coming weekend or the one after.', words=text))
     for expression, replacement in _REWRITES.items():
         normalised = re.sub(rf"(?<!\w)(?:{expression})(?!\w)", replacement, normalised)
     normalised = _SPOKEN_HOUR.sub(lambda hour: f"{NUMBERS[hour[1]]}:{NUMBERS[hour[2]]}", normalised)
@@ -292,7 +292,7 @@ _DATE: Final = re.compile(
     r"|[0-9]{1,2}-[0-9]{1,2}-[0-9]{4}"
 )
 _CLOCK: Final = re.compile(
-    r"[0-9]{1,2}(?:[:.h][0-9]{2}(?:[ap]m)?|[ap]m|:[0-9]{2}[-–][0-9].*|[-–][0-9]{1,2}(?:[ap]m|uhr|h))"
+    "[0-9]{1,2}(?:[:.h][0-9]{2}(?:[ap]m)?|[ap]m|:[0-9]{2}[-–][0-9].*|[-–][0-9]{1,2}(?:[ap]m|uhr|h))"
 )
 _ENGLISH: Final = words("one two three four five six seven eight nine ten eleven twelve")
 
@@ -361,7 +361,7 @@ def _recurrence(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
         return None
     if rest[0] in WEEKDAYS or rest[0] in HOURS or rest[0] in ("day", "tag", "dag"):
         if rest[0] in WEEKDAYS and sum(word in WEEKDAYS for word in rest) > 1:
-            return SaidMeaning({"every": 7}, _("An offer comes again on one day of the week."))
+            return SaidMeaning({"every": 7}, _("An offer can only repeat on one day of the week."))
         interval_days, rest = (
             (7, rest) if rest[0] in WEEKDAYS else (1, rest[rest[0] not in HOURS :])
         )
@@ -414,7 +414,7 @@ def _point_or_range(tokens: tuple[str, ...], now: Now) -> SaidMeaning | None:
     """Parse a day, a time of day or a range of them, or return None."""
     text = " ".join(tokens)
     if sum(word in WEEKDAYS or word in DAYS_ON for word in tokens) > 1 and OR.intersection(tokens):
-        return _unclear(_('"{words}" may be either.', words=text))
+        return _unclear(_('"{words}" mentions more than one day.', words=text))
     parsed = read_when(text, now)
     if parsed is not None and parsed.clock is not None:
         at_ms, doubt = _resolve_hour(parsed, parsed.clock, text, now)
@@ -456,7 +456,7 @@ def _resolve_hour(when: When, clock: TimeOfDay, text: str, now: Now) -> tuple[in
     if half_match and _CONTINENTAL.isdisjoint(text.split()):
         hour = int(NUMBERS.get(half_match[1]) or half_match[1]) % _HALF_DAY_HOURS
         return at_ms, _(
-            '"{words}" may be {first} or {second}.',
+            '"{words}" could mean {first} or {second}.',
             words=half_match[0],
             first=f"{(hour - 1) % _HALF_DAY_HOURS or _HALF_DAY_HOURS}:30",
             second=f"{hour or _HALF_DAY_HOURS}:30",
@@ -475,7 +475,7 @@ def _resolve_hour(when: When, clock: TimeOfDay, text: str, now: Now) -> tuple[in
     if is_today and (len(upcoming) < 2 or hour not in _AMBIGUOUS_HOURS):
         return at_ms, ""
     if hour in _AMBIGUOUS_HOURS:
-        return at_ms, _('"{words}" may be in the morning or in the evening.', words=text)
+        return at_ms, _('"{words}" could be in the morning or in the evening.', words=text)
     local_time = from_ms(at_ms, now.tz)
     return to_ms(
         local_time.replace(hour=hour + _HALF_DAY_HOURS * (hour < min(_AMBIGUOUS_HOURS)))

@@ -244,7 +244,7 @@ def _journey(parsed: ReadSentence, text: str) -> list[str] | None:
 
 
 def _remind(parsed: ReadSentence) -> list[str]:
-    """Build a `reminder add` command, or return [] if the text or the time is missing.
+    """Build a `alert reminder add` command, or return [] if the text or the time is missing.
 
     A phrase pattern may still handle such a sentence.
     """

@@ -128,33 +128,39 @@ class NotificationProducer:
             step.party == me and step.type == EntryType.ADJUST for step in steps
         ):
             title = quoted_title(self._node, leg.lot)
-            text = _("{thing} is back. It is on offer again when you say so.", thing=title)
+            text = _("{thing} has been returned. You can relist it whenever you like.", thing=title)
             self._notify_step("reminder", leg.lot, leg.returned, text, trade)
         elif trade.state is TradeState.SETTLED and trade.taker == me and _is_paid_last(leg):
             assert leg.money_receipt is not None
             sender_name = self._node.names.shown(leg.money_receipt.author)
             title = quoted_title(self._node, leg.lot)
             text = _(
-                "{who} has your money for {thing}. You can rate it.", who=sender_name, thing=title
+                "{who} received your payment for {thing}. You can now leave a rating.",
+                who=sender_name,
+                thing=title,
             )
             self._notify_step("reminder", leg.lot, leg.money_receipt, text, trade)
 
     def _notify_accepted(self, trade: Trade, reserve: Entry) -> None:
         lot = trade.legs[0].lot
         seller_name, title = self._node.names.shown(reserve.author), quoted_title(self._node, lot)
-        text = _("{who} says yes: {thing} is set aside for you.", who=seller_name, thing=title)
+        text = _(
+            "{who} accepted your request. {thing} is reserved for you.",
+            who=seller_name,
+            thing=title,
+        )
         self._notify_step("yes", lot, reserve, text, trade)
 
     def _notify_proposal(self, trade: Trade, lot: bytes, *, is_agreed: bool) -> None:
         buyer_name, title = self._node.names.shown(trade.taker), quoted_title(self._node, lot)
         text = (
             _(
-                "{who} has asked for {thing}, and your node has said yes.",
+                "{who} requested {thing}, and your node accepted automatically.",
                 who=buyer_name,
                 thing=title,
             )
             if is_agreed
-            else _("{who} asks for {thing}.", who=buyer_name, thing=title)
+            else _("{who} requested {thing}.", who=buyer_name, thing=title)
         )
         propose = self._node.chains.reader.record(trade.id)
         if propose is not None and (note := self._node.desk.words(propose)):
@@ -197,20 +203,23 @@ class NotificationProducer:
                 day = moment(until_ms, local_zone())
                 if self._confirms_new_deadline(message, until_ms):
                     return "day", _(
-                        "{who} agrees to another day for {thing}: {day}.",
+                        "{who} agreed to the new date for {thing}: {day}.",
                         who=sender_name,
                         thing=title,
                         day=day,
                     )
                 return "day", _(
-                    "{who} asks for another day for {thing}: {day}.",
+                    "{who} suggested a new date for {thing}: {day}.",
                     who=sender_name,
                     thing=title,
                     day=day,
                 )
             case MessageText(text=text) if message.kind is MessageKind.SAY:
                 return "message", _(
-                    "{who}, about {thing}: {text}", who=sender_name, thing=title, text=text
+                    "Message from {who} about {thing}: {text}",
+                    who=sender_name,
+                    thing=title,
+                    text=text,
                 )
             case MessageText() if self._is_late_address(message):
                 return "message", _(
@@ -218,7 +227,7 @@ class NotificationProducer:
                 )
             case Bid(total_minor=minor, currency=currency, text=note):
                 summary = _(
-                    "{who} would give {price} for {thing}.",
+                    "{who} offered {price} for {thing}.",
                     who=sender_name,
                     price=show_money(minor, currency),
                     thing=title,
@@ -228,10 +237,10 @@ class NotificationProducer:
                 fields = {"who": sender_name, "thing": title, "price": show_money(minor, currency)}
                 if self._reports_offer_change(message):
                     return "price", _(
-                        "{who} has changed {thing}, which you asked for. It is {price} now.",
+                        "{who} updated {thing} after you requested it. The price is now {price}.",
                         **fields,
                     )
-                return "price", _("{who} would take {price} for {thing}.", **fields)
+                return "price", _("{who} would accept {price} for {thing}.", **fields)
             case _:
                 return None  # pickup and payment details are part of the acceptance
 
@@ -379,7 +388,7 @@ def things_spoken_of(node: Participant, had: Collection[bytes]) -> Iterator[Noti
         if newest != lot:
             yield from _offer_change_notices(node, original_id, newest)
         elif lot not in proposed_lots and _is_gone(node, lot):
-            text = _("{thing} is no longer on offer.", thing=quoted_title(node, lot))
+            text = _("{thing} is no longer available.", thing=quoted_title(node, lot))
             yield _make_notice(node, "gone", lot, text, original_id)
 
 
@@ -415,7 +424,7 @@ def _offer_change_notices(node: Participant, original_id: bytes, newest: bytes) 
     if lot is None or not lot.remaining:
         return
     text = _(
-        "{who} has changed {thing}: {amount} for {price} now.",
+        "{who} updated {thing}: now {amount} for {price}.",
         who=node.names.shown(lot.author),
         thing=quoted_title(node, newest),
         amount=show_amount(TypedAmount(lot.remaining, lot.unit)),
@@ -447,7 +456,7 @@ def ends_soon(node: Participant) -> Iterator[Notice]:
         # Skip short-lived listings, whose expiry is no surprise.
         if 0 < lot.until_ms - now_ms <= OFFER_ENDS_MS < (lot.until_ms - lot.at_ms) // 2:
             text = _(
-                "{thing} leaves the market on {day}, unless you let it stay.",
+                "Your listing {thing} expires on {day} unless you extend it.",
                 thing=quoted_title(node, lot.id),
                 day=moment(lot.until_ms, local_zone()),
             )
@@ -462,7 +471,7 @@ def _deadline_notices(node: Participant, trade: Trade, now_ms: int) -> Iterator[
         span_ms = trade.respond_by_ms - trade.propose.at_ms
         if 0 < trade.respond_by_ms - now_ms <= ANSWER_DUE_MS < span_ms // 2:
             text = _(
-                "{who} waits for your answer about {thing} until {day}.",
+                "{who} is waiting for your reply about {thing}. Please respond by {day}.",
                 who=node.names.shown(trade.taker),
                 thing=quoted_title(node, trade.legs[0].lot),
                 day=moment(trade.respond_by_ms, local_zone()),
@@ -472,7 +481,7 @@ def _deadline_notices(node: Participant, trade: Trade, now_ms: int) -> Iterator[
         due_ms = node.another_day.back_by_ms(trade, leg)
         if due_ms is not None and 0 < due_ms - now_ms <= LOAN_DUE_MS:
             text = _(
-                "{thing} is to be back by {day}.",
+                "{thing} is due back by {day}.",
                 thing=quoted_title(node, leg.lot),
                 day=moment(due_ms, local_zone()),
             )

@@ -98,7 +98,7 @@ class Notifier:
                 lambda _, payload: self._desktop.tell(payload),
             ),
             "command": NotificationChannel(
-                lambda: _("by your command"),
+                lambda: _("via your custom command"),
                 lambda config: config.notify != "off" and bool(config.notify_command),
                 lambda config, payload: run_command(config.notify_command or "", home, payload),
             ),
@@ -187,7 +187,7 @@ class Notifier:
         description = ", ".join(
             self.by[channel].words() for channel in channels if channel not in self.faults
         )
-        return True, description or _("nowhere but in `passby news`")
+        return True, description or _("only in `passby notifications`")
 
     @property
     def _config(self) -> Config:
@@ -286,8 +286,8 @@ class Desktop:
                 return await self._notify_via_dbus(told["text"])
             except Exception as error:  # noqa: BLE001 - from jeepney, trio or the OS
                 reason = str(error) or repr(error)
-                return _("The desktop cannot be reached: {error}.", error=reason)
-        return _("The desktop does not answer.")
+                return _("Could not reach the desktop notification service: {error}.", error=reason)
+        return _("The desktop notification service isn't responding.")
 
     async def aclose(self) -> None:
         bus, self._bus = self._bus, None
@@ -303,12 +303,16 @@ class Desktop:
         self.is_absent = True
         is_error, capabilities = await self._call("GetCapabilities")
         if is_error:
-            return _("This session shows no notices: {error}.", error=capabilities)
+            return _(
+                "This desktop session doesn't support notifications: {error}.", error=capabilities
+            )
         self.is_absent = False
         body = html.escape(text, quote=False) if "body-markup" in capabilities else text
         arguments: tuple[object, ...] = (self._name, 0, "", "passby", body, [], {}, -1)
         is_error, reply = await self._call("Notify", "susssasa{sv}i", arguments)
-        return _("The desktop refuses the notice: {error}.", error=reply) if is_error else None
+        return (
+            _("The desktop rejected the notification: {error}.", error=reply) if is_error else None
+        )
 
     async def _call(self, *call: Any) -> tuple[bool, Any]:
         """Call a D-Bus notification method and return `(is_error, first value of the reply)`."""
@@ -353,9 +357,9 @@ async def run_command(command: str, home: Path, told: Json) -> str | None:
     try:
         argv = _split_command(command)
     except ValueError as error:
-        return _("`notify_command` cannot be read: {error}.", error=str(error))
+        return _("Could not parse `notify_command`: {error}.", error=str(error))
     if not argv:
-        return _("`notify_command` names no program.")
+        return _("`notify_command` doesn't specify a program.")
     environment = {
         **os.environ,
         "PASSBY_HOME": str(home),
@@ -387,10 +391,12 @@ async def _run(argv: list[str], data: bytes, environment: dict[str, str]) -> str
             )
             if result.returncode == 0:
                 return None
-            return _("{program} ended with {code}.", program=argv[0], code=result.returncode)
+            return _("{program} exited with code {code}.", program=argv[0], code=result.returncode)
     except OSError as error:
-        return _("{program} cannot be run: {error}.", program=argv[0], error=error.strerror)
-    return _("{program} took over {seconds:.0f} s.", program=argv[0], seconds=COMMAND_WITHIN_S)
+        return _("Could not run {program}: {error}.", program=argv[0], error=error.strerror)
+    return _(
+        "{program} timed out after {seconds:.0f} s.", program=argv[0], seconds=COMMAND_WITHIN_S
+    )
 
 
 async def _kill_process_group(process: trio.Process) -> None:

@@ -44,7 +44,9 @@ class AmbiguousInput(UsageError):  # noqa: N818 - more a question to the user th
         first, second = readings
         super().__init__(
             why
-            or _('"{words}" may be {first} or {second}', words=words, first=first, second=second),
+            or _(
+                '"{words}" could mean {first} or {second}', words=words, first=first, second=second
+            ),
             _('write "{first}" or "{second}"', first=first, second=second),
         )
         self.words = words

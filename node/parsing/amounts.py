@@ -177,18 +177,20 @@ def parse_amount(
             total = Counted.of(total.value, f"{total.value} {' '.join(noun_words)}")
             break
     if total is None:
-        raise UsageError("the amount is empty", _FORMAT_HINT)
+        raise UsageError("no amount was entered", _FORMAT_HINT)
     if total.value == 0:
         raise UsageError(
             _(
-                '"{text}" is less than the least amount, 1 {unit}',
+                '"{text}" is below the smallest possible amount, 1 {unit}',
                 text=shown(text),
                 unit=SYMBOL[total.unit],
             ),
-            "give a larger amount",
+            "enter a larger amount",
         )
     if total.value > AMOUNT_MAX:
-        raise UsageError(_('"{text}" is more than passby can count', text=shown(text)), "give less")
+        raise UsageError(
+            _('the amount "{text}" is too large', text=shown(text)), "use a smaller amount"
+        )
     return total
 
 
@@ -251,8 +253,8 @@ def amount_in(number: Fraction, code: str, measure: Measure | None = None) -> Ty
     value, unit = amount
     if not 1 <= value <= AMOUNT_MAX:
         raise UsageError(
-            _("the amount comes to {value} {unit}", value=value, unit=SYMBOL[unit]),
-            f"give at least 1 {SYMBOL[unit]}" if value < 1 else "give less",
+            _("the amount is out of range: {value} {unit}", value=value, unit=SYMBOL[unit]),
+            f"give at least 1 {SYMBOL[unit]}" if value < 1 else "use a smaller amount",
         )
     return amount
 
@@ -292,8 +294,12 @@ def value_in(amount: TypedAmount, unit: Unit, code: str | None = None) -> int:
             _("Use a whole number, such as {metres} m.", metres=-(-amount.value // MM_PER_METRE)),
         )
     raise UsageError(
-        _("{amount} is not counted in {symbol}.", amount=show_amount(amount), symbol=SYMBOL[unit]),
-        _("Give it in {symbol}.", symbol=SYMBOL[unit]),
+        _(
+            "{amount} can't be converted to {symbol}.",
+            amount=show_amount(amount),
+            symbol=SYMBOL[unit],
+        ),
+        _("Enter the amount in {symbol}.", symbol=SYMBOL[unit]),
     )
 
 
@@ -330,7 +336,8 @@ def show_amount(amount: TypedAmount) -> str:
 def _tokens(text: str) -> list[str]:
     if len(text) > TYPED_MAX:
         raise UsageError(
-            _("an amount of {length} characters", length=len(text)), 'write it like "473 ml"'
+            _("the amount is too long ({length} characters)", length=len(text)),
+            'use a format like "473 ml"',
         )
     narrow = _WIDE_LETTERS.sub(lambda match: unicodedata.normalize("NFKC", match[0]), text)
     normalised = join_unit_phrases(ascii_digits(narrow))
@@ -342,7 +349,7 @@ def _tokens(text: str) -> list[str]:
     while pos < len(normalised):
         match = _TOKEN.match(normalised, pos)
         if match is None:
-            raise UsageError(_('"{text}" is not an amount', text=shown(text)), _FORMAT_HINT)
+            raise UsageError(_('"{text}" is not a valid amount', text=shown(text)), _FORMAT_HINT)
         pos = match.end()
         tokens.append(match[1])
     for index, unit in enumerate(tokens[1:]):
@@ -415,7 +422,7 @@ def _parse_simple_number(
     if _word(tokens, pos) in ("/", "⁄") and _word(tokens, pos + 1)[:1].isdecimal():
         denominator = parse_number(tokens[pos + 1])
         if not denominator:
-            raise UsageError("an amount divided by 0", _FORMAT_HINT)
+            raise UsageError("the amount contains a division by zero", _FORMAT_HINT)
         value, pos = value / denominator, pos + 2
     elif value.denominator == 1 and _word(tokens, pos) in PART_WORDS:
         value, pos = value * PARTS[_word(tokens, pos)], pos + 1
@@ -436,18 +443,19 @@ def _sum_of(terms: list[tuple[Fraction, str]], text: str) -> TypedAmount:
     if other := next((other for __, other in parts if other is not unit), None):
         raise UsageError(
             _(
-                '"{text}" adds {unit} to {unit_2}',
+                '"{text}" mixes {unit} and {unit_2}',
                 text=shown(text),
                 unit=SYMBOL[other],
                 unit_2=SYMBOL[unit],
             ),
-            "give one amount, in units of one kind",
+            "enter a single amount, without mixing different kinds of unit",
         )
     exact = sum((quantity for quantity, __ in parts), Fraction(0))
     if unit in (Unit.PIECE, Unit.SEAT) and exact.denominator != 1:
         name = "pieces" if unit is Unit.PIECE else "seats"
         raise UsageError(
-            _("{name} are counted whole", name=name), "give a whole number, or another unit"
+            _("the number of {name} must be a whole number", name=name),
+            "enter a whole number, or use another unit",
         )
     if unit in (Unit.PIECE, Unit.SEAT, Unit.MINUTE):
         return TypedAmount(int(exact), unit)  # rounding minutes up would overstate the amount
@@ -486,6 +494,6 @@ def _unit_code(word: str, measure: Measure | None) -> str:
     if word.upper() in TO_BASE:
         return word.upper()
     raise UsageError(
-        _('"{word}" is not a unit passby knows', word=shown(word)),
-        _("use {understood}", understood=UNDERSTOOD),
+        _('unknown unit "{word}"', word=shown(word)),
+        _("use one of these: {understood}", understood=UNDERSTOOD),
     )

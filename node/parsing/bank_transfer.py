@@ -32,8 +32,8 @@ def parse_iban(text: str) -> str:
     iban = "".join(text.split()).upper()
     if not is_iban(iban):
         raise UsageError(
-            _("{text!r} is no IBAN: its check digits do not fit.", text=text),
-            "Type it as it is on your bank card.",
+            _("{text!r} is not a valid IBAN: the check digits don't match.", text=text),
+            "Enter it exactly as shown on your bank card.",
         )
     return iban
 

@@ -165,7 +165,11 @@ def _check_weekday(weekday: int, days: Days | None, text: str) -> Days | None:
         return None
     if days.first.weekday() != weekday:
         raise UsageError(
-            _('"{text}" is a {first:%A}: {first}', text=text, first=days.first),
+            _(
+                'the weekday in "{text}" is wrong: {first} is a {first:%A}',
+                text=text,
+                first=days.first,
+            ),
             "correct the weekday or the date",
         )
     return days

@@ -25,4 +25,6 @@ def from_ms(at_ms: int, tz: tzinfo) -> datetime:
     try:
         return (_EPOCH + at_ms * _MS).astimezone(tz)
     except OverflowError:
-        raise UsageError("a time beyond the year 9999", 'write it like "2026-12-24"') from None
+        raise UsageError(
+            "the date is after the year 9999", 'use a format like "2026-12-24"'
+        ) from None

@@ -66,17 +66,17 @@ def parse_gtin(text: str, *, padded: bool = False) -> str:
     digits = re.sub(r"[\s-]", "", text) if len(text) <= TYPED_MAX else text
     if not re.fullmatch(r"[0-9]{1,14}", digits) or not digits.strip("0"):
         raise UsageError(
-            _('"{text}" is not a GTIN', text=shown(text)),
-            "give the 8, 12, 13 or 14 digits under the bar code",
+            _('"{text}" is not a valid barcode number (GTIN)', text=shown(text)),
+            "enter the 8, 12, 13 or 14 digits under the barcode",
         )
     if len(digits) not in LENGTHS and not (padded and len(digits) >= _PADDED_MIN):
         raise UsageError(
             _(
-                "{digits} has {length} digits, where a GTIN has 8, 12, 13 or 14",
+                "{digits} has {length} digits, but a GTIN has 8, 12, 13 or 14",
                 digits=digits,
                 length=len(digits),
             ),
-            "give all digits under the bar code, with leading zeros",
+            "enter all the digits under the barcode, including leading zeros",
         )
     expected = check_digit(digits[:-1])
     expanded = _expand_upc_e(digits)
@@ -85,12 +85,12 @@ def parse_gtin(text: str, *, padded: bool = False) -> str:
     if digits[-1] != expected:
         raise UsageError(
             _(
-                "{digits} ends in {value}, where its check digit would be {expected}",
+                "{digits} ends in {value}, but its check digit should be {expected}",
                 digits=digits,
                 value=digits[-1],
                 expected=expected,
             ),
-            "compare it with the digits under the bar code: one is mistyped",
+            "check the digits under the barcode for a typo",
         )
     significant = digits.lstrip("0")
     return significant.zfill(next(n for n in (8, 13, 14) if len(significant) <= n))

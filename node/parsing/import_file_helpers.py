@@ -35,7 +35,10 @@ def read_document(path: Path) -> Any:
         text = path.read_text(encoding=encoding_of(path).codec).strip("\ufeff\0 \t\r\n")
     except UnicodeDecodeError:
         raise UsageError(
-            _("{path} is in old letters, in which some could be mistaken.", path=path),
+            _(
+                "{path} uses a legacy text encoding, so some characters could be misread.",
+                path=path,
+            ),
             "Save it as UTF-8.",
         ) from None
     if not text:
@@ -45,17 +48,17 @@ def read_document(path: Path) -> Any:
     except json.JSONDecodeError as error:
         raise UsageError(
             _(
-                "{path} is no JSON: line {line}, column {column}.",
+                "{path} is not valid JSON (line {line}, column {column}).",
                 path=path,
                 line=error.lineno,
                 column=error.colno,
             ),
-            "Export it again where it comes from, as JSON.",
+            "Export it again as JSON from the original app.",
         ) from None
     except (ValueError, RecursionError):
         raise UsageError(
-            _("{path} holds values that JSON does not have.", path=path),
-            "Export it again where it comes from, as JSON.",
+            _("{path} contains values that aren't valid JSON.", path=path),
+            "Export it again as JSON from the original app.",
         ) from None
 
 

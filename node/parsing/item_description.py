@@ -256,7 +256,8 @@ def _grams(words: str, measure: Measure | None) -> int:
     amount = parse_amount(_APPROXIMATELY.sub("", words), measure)
     if amount.unit is not Unit.GRAM:
         raise UsageError(
-            _("“{text}” is no weight.", text=shown(words)), 'Write it like "weighs 14 kg".'
+            _("“{text}” is not a valid weight.", text=shown(words)),
+            'Use a format like "weighs 14 kg".',
         )
     return amount.value
 
@@ -265,8 +266,12 @@ def _gtin(words: str) -> str:
     gtin = product_gtin(words)
     if gtin is None:
         raise UsageError(
-            _("{text} is a shop's own number: elsewhere it is another product.", text=words),
-            "Leave it out, or give the number that the maker has printed.",
+            _(
+                "{text} is a shop's internal barcode and may identify a different product"
+                " elsewhere.",
+                text=words,
+            ),
+            "Omit it, or use the barcode number printed by the manufacturer.",
         )
     return gtin
 

@@ -195,6 +195,7 @@ def on_the_way_note(phrase: str) -> str:
             phrase=phrase,
         )
     return _(
-        "“{phrase}” is not part of the title. Searches and requests match along all your routes.",
+        "“{phrase}” was left out of the title. Alerts and requests are matched along all"
+        " your routes.",
         phrase=phrase,
     )

@@ -74,7 +74,7 @@ def parse_number(text: str, mark: Mark | None = None) -> Fraction:
         value = comma if point is None else point
         if value is None:
             raise UsageError(
-                _('"{text}" is not a number', text=shown(text)), 'write it like "3" or "0.5"'
+                _('"{text}" is not a number', text=shown(text)), 'use a format like "3" or "0.5"'
             )
         return value
     if point == comma or mark == "." or (mark is None and "." in plain):

@@ -207,15 +207,17 @@ def _left(clause: str, context: BeforeChange) -> dict[str, Any] | None:
         if amount.unit is Unit.MINUTE and not is_left:
             return None  # "3 days" is a duration, not a quantity
         raise UsageError(
-            _('"{text}" is another kind of amount than before.', text=shown(clause)),
-            _("Say it like this: {amount}", amount=show_amount(current)),
+            _('"{text}" uses a different kind of unit than the listing.', text=shown(clause)),
+            _("Use the same unit, for example: {amount}", amount=show_amount(current)),
         )
     if more:
         amount = TypedAmount(current.value + amount.value, current.unit)
     if gone:
         amount = TypedAmount(current.value - amount.value, current.unit)
     if amount.value <= 0:
-        raise NothingLeft(_("Then nothing is left."), _("Close the offer instead of changing it."))
+        raise NothingLeft(
+            _("That would leave nothing to offer."), _("Close the offer instead of changing it.")
+        )
     return {"amount": amount}
 
 
@@ -259,8 +261,8 @@ def _parse_discount(clause: str, context: BeforeChange) -> dict[str, Any] | None
         minor = old_price.minor - discount.price.minor
     if minor < 0:
         raise UsageError(
-            _("It costs less than that already."),
-            _("Say the new price, or that it is free now."),
+            _("The reduction is more than the current price."),
+            _("Enter the new price, or “free”."),
         )
     return {"price": NewPrice(TypedPrice(minor, old_price.currency), old_price)}
 

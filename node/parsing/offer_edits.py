@@ -112,11 +112,13 @@ def read_change(
     if not normalised or len(text) > SENTENCE_MAX:
         raise _unrecognised_error(normalised)
     if normalised.casefold().replace(" ", "-") in AWAY:
-        raise NothingLeft(_("Then nothing is left."), _("Close the offer instead of changing it."))
+        raise NothingLeft(
+            _("That would leave nothing to offer."), _("Close the offer instead of changing it.")
+        )
     if normalised.casefold() in RESERVED:
         raise UsageError(
-            _("What is reserved is no longer on offer."),
-            _("Pause it, or say how many are left."),
+            _("You can't mark an offer as reserved by editing it."),
+            _("Pause the offer, or enter how many are left."),
         )
     if normalised.casefold().startswith(f"{lot.name.casefold()} "):
         normalised = normalised[len(lot.name) :].strip(" ,:")
@@ -139,8 +141,8 @@ def read_change(
 
 def _unrecognised_error(piece: str) -> UsageError:
     return UsageError(
-        _('"{text}" is no change that passby understands.', text=shown(piece)),
-        _('For a new name write: call it "{text}"', text=shown(piece) or "..."),
+        _('Could not understand the change "{text}".', text=shown(piece)),
+        _('To rename the listing, write: call it "{text}"', text=shown(piece) or "..."),
     )
 
 
@@ -189,13 +191,13 @@ def _all(
 
 def _summary(change: TypedChange, lot: LotFacts, now_ms: int, zone: tzinfo) -> Iterator[str]:
     if change.name is not None:
-        yield _('called "{name}"', name=change.name)
+        yield _('renamed to "{name}"', name=change.name)
     if change.amount is not None:
         yield _("{amount} left", amount=show_amount(change.amount))
     if change.price is not None:
         yield price_said(change.price, change.amount or lot.amount)
     if change.lent_s is not None:
-        yield _("lent for {span}", span=show_span(change.lent_s * 1000))
+        yield _("on loan for {span}", span=show_span(change.lent_s * 1000))
     if change.every_s is not None:
         yield every_said(change.every_s)
     if change.window is not None:
@@ -205,7 +207,7 @@ def _summary(change: TypedChange, lot: LotFacts, now_ms: int, zone: tzinfo) -> I
     if change.place is not None:
         yield _("at {place}", place=change.place)
     if change.per_person is not None:
-        yield _("{number} a person", number=change.per_person)
+        yield _("{number} per person", number=change.per_person)
     if change.trusted_until_ms is not None:
         is_only = change.trusted_until_ms - now_ms >= ALWAYS_MS
         yield trusted_said(change.trusted_until_ms, zone, is_only=is_only)

@@ -138,8 +138,11 @@ def check_length(text: str) -> None:
     """Raise `UsageError` if the description of a listing is longer than `SENTENCE_MAX`."""
     if len(text) > SENTENCE_MAX:
         raise UsageError(
-            _("That has {length} characters.", length=len(text)),
-            _("Say it in at most {most}, and the rest in a text.", most=SENTENCE_MAX),
+            _("The text is too long ({length} characters).", length=len(text)),
+            _(
+                "Use at most {most} characters and put the rest in the description.",
+                most=SENTENCE_MAX,
+            ),
         )
 
 
@@ -241,8 +244,8 @@ def _check_pack_price(text: str, extracted: ExtractedAmount, per: TypedAmount | 
     counts_items = f"{amount.value} {name.partition(' ')[0]}" in text
     if amount.unit is Unit.PIECE and counts_items and pack[1].casefold() not in name.casefold():
         raise UsageError(
-            _('What does "{words}" mean here? Say it in other words.', words=pack[0]),
-            _("Say how many there are, and what each costs."),
+            _('What does "{words}" mean here? Try rephrasing it.', words=pack[0]),
+            _("Enter the quantity and the price per item."),
         )
 
 
@@ -419,22 +422,24 @@ def _haggling_notes(word: str, *, is_fixed: bool) -> tuple[str, ...]:
     if not word:
         return ()
     if is_fixed:
-        return (_('"{word}" is left out: you can say no to whoever offers less.', word=word),)
-    return (_('"{word}" is left out: everybody can offer less.', word=word),)
+        return (
+            _('"{word}" was left out, because you can simply decline lower offers.', word=word),
+        )
+    return (_('"{word}" was left out, because buyers can always offer less.', word=word),)
 
 
 def _notes(sentence: Sentence, parts: ListingParts) -> Iterator[str]:
     """Yield notes that tell the user about a guessed total amount and about ignored words."""
     if sentence.per_person is not None and not parts.has_amount:
         yield _(
-            "How many there are was not said: {amount} are enough for {people} people.",
+            "You didn't give a total, so it was set to {amount}, enough for {people} people.",
             amount=show_amount(sentence.amount),
             people=PEOPLE,
         )
     yield from parts.stated.notes
     if parts.times.other_days:
         yield _(
-            "An offer comes again on one day of the week. Make another one for {days}.",
+            "An offer can only repeat on one day of the week. Create another offer for {days}.",
             days=" + ".join(parts.times.other_days),
         )
 
@@ -448,7 +453,11 @@ def _warnings(hours: TypedAmount | None, name: str) -> Iterator[str]:
     if hours is not None:
         yield hours_said(hours)
     if rest := left_over(name):
-        yield _('"{words}" stays in the name: others read it, and passby does no more.', words=rest)
+        yield _(
+            '"{words}" stays in the title as plain text. Others can read it, but passby'
+            " won't act on it.",
+            words=rest,
+        )
 
 
 _GONE_BY: Final = re.compile(
@@ -495,7 +504,7 @@ def _name(extracted: ExtractedAmount, names: list[str]) -> str:
         name = name.replace(_HELD, quoted, 1)
     if not name:
         raise UsageError(
-            _("That does not say what it is."), _('Say it like this: "a ladder for 5 euro".')
+            _("The item's name is missing."), _('Try something like "a ladder for 5 euro".')
         )
     return name
 
@@ -536,9 +545,9 @@ def inferred_amount(
 
 def _describe_loan(sentence: Sentence, zone: tzinfo, *, is_due: bool) -> str:
     if is_due and sentence.until_ms is not None:
-        return _("lent {until}", until=until_said(sentence.until_ms, zone))
+        return _("on loan {until}", until=until_said(sentence.until_ms, zone))
     if sentence.lent_s is not None:
-        return _("lent for {span}", span=show_span(sentence.lent_s * 1000))
+        return _("on loan for {span}", span=show_span(sentence.lent_s * 1000))
     return _("lent")
 
 
@@ -565,7 +574,7 @@ def _summary(sentence: Sentence, now: Now, *, is_only: bool, is_by_hour: bool) -
     if sentence.per_person is not None:
         share = sentence.per_person
         number = share.value if share.unit in (Unit.PIECE, Unit.SEAT) else show_amount(share)
-        phrases.append(_("{number} a person", number=number))
+        phrases.append(_("{number} per person", number=number))
     if sentence.every_s is not None:
         phrases.append(every_said(sentence.every_s))
     if sentence.window is not None and not (is_due and sentence.window.from_ms == now.ms):

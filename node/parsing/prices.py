@@ -113,12 +113,12 @@ def parse_price(
     """
     plain = " ".join(text.split(" ")).strip()
     if len(plain) > TYPED_MAX:
-        raise UsageError(_('"{text}" is not a price', text=shown(text)), _FORMAT_HINT)
+        raise UsageError(_('"{text}" is not a valid price', text=shown(text)), _FORMAT_HINT)
     if " ".join(plain.casefold().split()) in GIFTS:
         return TypedPrice(0, default_currency or "EUR")
     money = find_money(plain, default_currency)
     if money is None:
-        raise UsageError(_('"{text}" is not a price', text=shown(text)), _FORMAT_HINT)
+        raise UsageError(_('"{text}" is not a valid price', text=shown(text)), _FORMAT_HINT)
     per = _parse_price_quantity(plain, money, measure)
     is_zero = not money.number.strip("0.,")
     currency = _currency(money, default_currency or ("EUR" if is_zero else None))
@@ -144,7 +144,7 @@ def parse_money(
     plain = text.strip()
     money = find_money(plain, default_currency) if len(plain) <= TYPED_MAX else None
     if money is None or money.start or plain[money.end :] not in ("", "."):
-        raise UsageError(_('"{text}" is not a price', text=shown(text)), _FORMAT_HINT)
+        raise UsageError(_('"{text}" is not a valid price', text=shown(text)), _FORMAT_HINT)
     currency = _currency(money, default_currency)
     return _minor_units(money, currency, mark), currency
 
@@ -163,7 +163,7 @@ def _parse_price_quantity(
         before = before[:-1]
     rest = " ".join(before or after)
     if (before and after) or not (rest[:1].isalnum() or rest[:1] in "/½"):
-        raise UsageError(_('"{plain}" is not a price', plain=shown(plain)), _FORMAT_HINT)
+        raise UsageError(_('"{plain}" is not a valid price', plain=shown(plain)), _FORMAT_HINT)
     folded = rest.casefold()
     if not folded:
         return None
@@ -177,7 +177,7 @@ def _parse_price_quantity(
     if folded in prepositions or (
         after and folded.split()[0] not in prepositions and rest[0] != "/"
     ):
-        raise UsageError(_('"{plain}" is not a price', plain=shown(plain)), _FORMAT_HINT)
+        raise UsageError(_('"{plain}" is not a valid price', plain=shown(plain)), _FORMAT_HINT)
     for skippable in (FOR, PER):  # "for the pair"
         word, __, remainder = rest.removeprefix("/").strip().partition(" ")
         rest = (
@@ -205,8 +205,8 @@ def _currency(money: Money, default: str | None) -> str:
         code = default if default in candidates else candidates[0]
     else:
         raise UnclearCurrency(
-            _('"{currency}" stands for several currencies', currency=money.currency),
-            _("write the code of three letters, such as {value}", value=candidates[0]),
+            _('"{currency}" could mean several currencies', currency=money.currency),
+            _("use the three-letter currency code, such as {value}", value=candidates[0]),
             *candidates,
         )
     if code is None:
@@ -221,7 +221,7 @@ def _minor_units(money: Money, currency: str, mark: Mark | None) -> int:
         return to_minor(parse_number(money.number, mark) / 100, currency)
     point, comma = meanings(money.number)
     if point is None and comma is None:
-        raise UsageError(_('"{text}" is not a price', text=shown(money.number)), _FORMAT_HINT)
+        raise UsageError(_('"{text}" is not a valid price', text=shown(money.number)), _FORMAT_HINT)
     cents = Fraction(int(money.cents or 0), 100)
     if point is None or comma is None or point == comma:
         return to_minor(((comma if point is None else point) or 0) + cents, currency)
@@ -242,7 +242,7 @@ def _minor_units(money: Money, currency: str, mark: Mark | None) -> int:
                 money.number,
                 readings,
                 _(
-                    '"{number} {currency}" may be {many} or {few} {currency}',
+                    '"{number} {currency}" could mean {many} or {few} {currency}',
                     number=money.number,
                     currency=currency,
                     many=readings[0],
@@ -300,7 +300,7 @@ def parse_terms(
     """
     plain = text.strip()
     if len(plain) > TYPED_MAX:
-        raise UsageError(_('"{text}" is not a price', text=shown(text)), _SCHEDULE_HINT)
+        raise UsageError(_('"{text}" is not a valid price', text=shown(text)), _SCHEDULE_HINT)
     if german := _GERMAN_SCHEDULE.fullmatch(plain):
         to, by = german["to"] or german["price"], german["by"] or german["until"]
         plain = f"{german['first']} falling to {to} by {by}"
@@ -317,19 +317,20 @@ def parse_terms(
         step = _STEP.fullmatch(step_text)
         if step is None:
             raise UsageError(
-                _('"{step_text}" is not a price and a time', step_text=shown(step_text)),
+                _('"{step_text}" must contain a price and a time', step_text=shown(step_text)),
                 _SCHEDULE_HINT,
             )
         at_ms = parse_moment(step["by"], now_ms, tz)
         if at_ms <= knots[-1][0]:
             raise UsageError(
-                _('"{by}" is not after the time before it', by=shown(step["by"])),
-                "give times that come one after the other",
+                _('"{by}" must be later than the previous time', by=shown(step["by"])),
+                "list the times in chronological order",
             )
         knots.append((at_ms, _later(step["price"], first, measure, mark)))
     if len(knots) > KNOTS_MAX:
         raise UsageError(
-            _("a price moves at most {value} times", value=KNOTS_MAX - 1), "name fewer times"
+            _("a price can change at most {value} times", value=KNOTS_MAX - 1),
+            "use fewer price changes",
         )
     return first._replace(knots=tuple(knots)).price(amount)
 
@@ -342,11 +343,13 @@ def _later(text: str, first: TypedPrice, measure: Measure | None, mark: Mark | N
     later = parse_price(text, first.currency, measure, mark)
     if later.per not in (None, first.per):
         raise UsageError(
-            _('"{text}" is for another amount than before', text=shown(text)), "name it once"
+            _('"{text}" is for a different amount than the first price', text=shown(text)),
+            "specify the amount only once",
         )
     if later.currency != first.currency and later.minor:
         raise UsageError(
-            _('"{text}" is in another currency', text=shown(text)), "use one throughout"
+            _('"{text}" is in a different currency than the first price', text=shown(text)),
+            "use the same currency throughout",
         )
     return later.minor
 
@@ -370,8 +373,8 @@ def decimals_of(currency: str) -> int:
         exponent = None
     if not isinstance(exponent, int):
         raise UsageError(
-            _('"{currency}" is not a currency', currency=shown(currency)),
-            "use an ISO 4217 code of three letters, such as EUR, GBP or USD",
+            _('unknown currency "{currency}"', currency=shown(currency)),
+            "use a three-letter ISO 4217 code, such as EUR, GBP or USD",
         )
     return exponent
 
@@ -388,11 +391,15 @@ def to_minor(number: Fraction, currency: str) -> int:
     if minor.denominator != 1:
         allowed = {0: "no decimals", 1: "one decimal"}.get(decimals, f"{decimals} decimals")
         raise UsageError(
-            _("{currency} has {have}, the price has more", currency=currency, have=allowed),
+            _(
+                "the price has too many decimal places: {currency} has {have}",
+                currency=currency,
+                have=allowed,
+            ),
             'round it, or give the price of a larger amount, as in "4.99 EUR per 10 pieces"',
         )
     if not 0 <= minor <= AMOUNT_MAX:
-        raise UsageError("the price is below 0 or beyond counting", _FORMAT_HINT)
+        raise UsageError("the price is negative or too large", _FORMAT_HINT)
     return int(minor)
 
 

@@ -303,7 +303,11 @@ def _take_remainder(text: str, measure: Measure | None, mark: Mark | None) -> Co
     amount, whole = (parse_amount(part, measure, mark) for part in (rest_text, size_text))
     if amount.unit is not whole.unit or amount.value > whole.value:
         raise UsageError(
-            _("{rest} can't be what is left of {whole}.", rest=rest_text, whole=size_text),
+            _(
+                "The remaining amount ({rest}) doesn't fit the original size ({whole}).",
+                rest=rest_text,
+                whole=size_text,
+            ),
             _("Write it like this: 2 kg left of 4 kg"),
         )
     if name := rest.groupdict().get("name"):  # "3 litres of oil left of a 5 litre can"

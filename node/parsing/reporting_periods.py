@@ -58,8 +58,8 @@ def parse_period(text: str, now_ms: int, tz: tzinfo) -> Period:
             bounds = None
     if bounds is None or bounds[1] <= bounds[0] or bounds[0] < _EPOCH_DATE:
         raise UsageError(
-            _("“{text}” is no day, month or year that passby can read.", text=shown(text)),
-            'Write it like "this year", "last month", "march", "2026" or "january to march".',
+            _("“{text}” is not a valid day, month or year.", text=shown(text)),
+            'Use a format like "this year", "last month", "march", "2026" or "january to march".',
         )
     start, end = (to_ms(datetime.combine(day, time(), tz)) for day in bounds)
     return Period(max(start, 0), end)

@@ -262,8 +262,8 @@ def check_trust(name: str, text: str) -> None:
             original = re.search(rf"(?:(?<!\w){_TO})?{re.escape(words)}", text, re.IGNORECASE)
             if original is None:
                 raise UsageError(
-                    _('"{words}" may say who can have it.', words=words),
-                    _('Say it like this: "first for people I trust", or put a name in quotes.'),
+                    _('"{words}" might limit who the offer is for.', words=words),
+                    _('Write "first for people I trust", or put the title in quotes.'),
                 )
             words = original[0]
             is_only = re.fullmatch(_BARE_AUDIENCE, part, re.IGNORECASE) or re.search(
@@ -272,5 +272,8 @@ def check_trust(name: str, text: str) -> None:
             raise AmbiguousInput(
                 words,
                 (f"{'only' if is_only else 'first'} for people I trust", f'"{words}"'),
-                _('"{words}" may say who can have it, or be part of the name', words=words),
+                _(
+                    '"{words}" could limit who the offer is for, or be part of the title',
+                    words=words,
+                ),
             )

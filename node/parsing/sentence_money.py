@@ -192,8 +192,8 @@ def take_price(
         # otherwise a price per yard would become the price of the whole lot
         if unknown is not None:
             raise UsageError(
-                _('What does "{words}" mean here? Say it in other words.', words=unknown[1]),
-                _("Say how many there are, and what each costs."),
+                _('What does "{words}" mean here? Try rephrasing it.', words=unknown[1]),
+                _("Enter the quantity and the price per item."),
             )
         is_each = price.per == ONE and _EACH_WORD.search(text[start:end]) is not None
         return Priced(price, cut(text, start, end), is_for_all, money[0], is_each)
@@ -589,8 +589,8 @@ def falling_price(price: TypedPrice | None, falling: Falling, now_ms: int) -> Ty
     """
     if price is None or not price.minor:
         raise UsageError(
-            _("From what price does it fall?"),
-            _('Say it like this: "a tree for 20 euro, 5 euro less every day".'),
+            _("A falling price needs a starting price."),
+            _('Try something like "a tree for 20 euro, 5 euro less every day".'),
         )
     percent = _PERCENT.match(falling.by)
     step = (
@@ -600,7 +600,7 @@ def falling_price(price: TypedPrice | None, falling: Falling, now_ms: int) -> Ty
     )
     minimum = parse_price(falling.least, price.currency).minor
     if not 0 < step <= price.minor or minimum >= price.minor:
-        raise UsageError(_("A price cannot fall so far."), _("Say a smaller step."))
+        raise UsageError(_("The price can't fall that far."), _("Use a smaller price reduction."))
     start_ms = now_ms + _FALL_DELAY_MS
     end_ms = start_ms + (price.minor - minimum) * falling.every_ms // step
     return price._replace(knots=((start_ms, price.minor), (end_ms, minimum)))

@@ -180,8 +180,8 @@ def price_said(price: TypedPrice | Price, amount: TypedAmount) -> str:
         is_several = is_several and (
             amount.unit in (Unit.PIECE, Unit.SEAT) or not has_explicit_unit
         )
-        return _("{price} for all", price=total_text) if is_several else total_text
-    return _("{price}, {total} for all", price=unit_price, total=show_money(total, price.currency))
+        return _("{price} in total", price=total_text) if is_several else total_text
+    return _("{price}, {total} in total", price=unit_price, total=show_money(total, price.currency))
 
 
 def window_said(window: Span, zone: tzinfo, *, is_moment: bool) -> str:
@@ -215,7 +215,7 @@ def trusted_said(until_ms: int, zone: tzinfo, *, is_only: bool) -> str:
     if is_only:
         return _("only for people you trust")
     return _(
-        "first for people you trust, for all from {day} {time}",
+        "for people you trust first, open to all from {day} {time}",
         day=day_said(from_ms(until_ms, zone)),
         time=show_moment(until_ms, zone),
     )

@@ -194,7 +194,7 @@ def _is_limit(amount: TypedAmount, rest: str, price: TypedPrice | None, phrase: 
     raise AmbiguousInput(
         phrase,
         (as_limit, f'"{phrase}"'),
-        _('"{words}" may be for each person, or the size of each thing', words=phrase),
+        _('"{words}" could be a limit per person or the size of each item', words=phrase),
     )
 
 
@@ -212,11 +212,11 @@ def in_unit_of(amount: TypedAmount, person: TypedAmount) -> TypedAmount:
         return TypedAmount(person.value, amount.unit)
     raise UsageError(
         _(
-            "{share} a person cannot be counted in {amount}.",
+            "The limit of {share} per person uses a different unit than the total of {amount}.",
             share=show_amount(person),
             amount=show_amount(amount),
         ),
-        _('Say both in one unit, like this: "10 kg of apples, 2 kg a person".'),
+        _('Use the same unit for both, for example "10 kg of apples, 2 kg a person".'),
     )
 
 

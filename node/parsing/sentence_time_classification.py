@@ -140,8 +140,9 @@ def _with_total_rent(sentence: Sentence, lent_s: int | None) -> tuple[Sentence, 
     amount = ONE if sentence.amount == price.per else sentence.amount
     total = price._replace(minor=price.minor * periods, per="all")
     note = _(
-        "A loan has one length and one price, so this is for {span}. Neighbours can ask for longer "
-        'and offer more; or say how long: "5 euro a day, for 3 days".',
+        "A loan has a fixed duration and price, so this one is for {span}. Neighbours can"
+        ' offer more for a longer loan. To set the duration yourself, write "5 euro a day,'
+        ' for 3 days".',
         span=show_span(period_s * 1000),
     )
     return sentence._replace(
@@ -195,14 +196,15 @@ def hours_said(amount: TypedAmount) -> str:
     """Return a translated note that tells the user which bookable amount was guessed."""
     if amount.unit is Unit.PIECE:
         return _(
-            "How often it can be booked was not said: up to {number} times.", number=amount.value
+            "You didn't say how often it can be booked, so the limit is {number} times.",
+            number=amount.value,
         )
     if amount.value >= TIMES * _DAY:
         return _(
-            "How many days there are was not said: up to {number} can be booked.",
+            "You didn't say how many days are available, so up to {number} can be booked.",
             number=amount.value // _DAY,
         )
     return _(
-        "How many hours there are was not said: up to {amount} can be booked.",
+        "You didn't say how many hours are available, so up to {amount} can be booked.",
         amount=show_amount(amount),
     )

@@ -51,11 +51,13 @@ def lot_name(said: Sentence, amount: TypedAmount) -> str:
     if not 1 <= len(name) <= NAME_MAX:
         raise UsageError(
             _(
-                "A name has 1 to {most} characters, this one {length}.",
+                "The title must be 1 to {most} characters long, but has {length}.",
                 most=NAME_MAX,
                 length=len(name),
             ),
-            "Say the rest with --text." if name else "Say what it is in a few words.",
+            "Put the rest in the description with --text."
+            if name
+            else "Describe the item in a few words.",
         )
     return name
 
@@ -226,8 +228,8 @@ def loan_notes(side: str, said: Sentence) -> tuple[str, ...]:
         return ()
     return (
         _(
-            "It is lent for {span} from when it is fetched, so it may come back after its last day "
-            "or hour on offer.",
+            "The loan runs for {span} from pickup, so the item may be returned after the"
+            " listing ends.",
             span=show_span(lent_s * 1000),
         ),
     )

@@ -188,7 +188,7 @@ def parse_future_best_before(text: str, now: Now) -> int:
     if at_ms <= now.ms:
         raise UsageError(
             _(
-                '"{text}" is over: it is {now} now',
+                '"{text}" is in the past (it is now {now})',
                 text=shown(text),
                 now=show_moment(now.ms, now.tz),
             ),

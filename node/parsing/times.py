@@ -92,7 +92,7 @@ def parse_moment(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None
     except (OverflowError, ValueError):  # outside the range of `datetime`
         at_ms = None
     if at_ms is None or at_ms < 0:
-        raise UsageError(_('"{text}" is not a time', text=shown(text)), _TIME_HINT)
+        raise UsageError(_('"{text}" is not a valid date or time', text=shown(text)), _TIME_HINT)
     return at_ms
 
 
@@ -101,8 +101,12 @@ def parse_until(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None 
     until_ms = parse_moment(text, now_ms, tz, month_first=month_first)
     if until_ms <= now_ms:
         raise UsageError(
-            _('"{text}" is over: it is {now} now', text=shown(text), now=show_moment(now_ms, tz)),
-            _("give a time to come; {soon}", soon=_TIME_HINT),
+            _(
+                '"{text}" is in the past (it is now {now})',
+                text=shown(text),
+                now=show_moment(now_ms, tz),
+            ),
+            _("enter a time in the future; {soon}", soon=_TIME_HINT),
         )
     return until_ms
 
@@ -124,11 +128,15 @@ def parse_window(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None
     except (OverflowError, ValueError):
         span = None
     if span is None or span.from_ms < 0 or span.until_ms < span.from_ms:
-        raise UsageError(_('"{text}" is not a span of time', text=shown(text)), _RANGE_HINT)
+        raise UsageError(_('"{text}" is not a valid time range', text=shown(text)), _RANGE_HINT)
     if span.until_ms <= now_ms:
         raise UsageError(
-            _('"{text}" is over: it is {now} now', text=shown(text), now=show_moment(now_ms, tz)),
-            _("give a span to come; {span}", span=_RANGE_HINT),
+            _(
+                '"{text}" is in the past (it is now {now})',
+                text=shown(text),
+                now=show_moment(now_ms, tz),
+            ),
+            _("enter a time range in the future; {span}", span=_RANGE_HINT),
         )
     return _window(span.from_ms, span.until_ms)
 

@@ -50,11 +50,11 @@ def unit_price(
     if not is_convertible(per, amount.unit):
         raise UsageError(
             _(
-                "the price is per {per}, the amount is {amount}",
+                "the units don't match: the price is per {per}, but the amount is {amount}",
                 per=show_amount(per),
                 amount=show_amount(amount),
             ),
-            "give the price for an amount of the same kind, or for all of it: 4EUR in all",
+            "enter the price in a matching unit, or as a total, such as: 4EUR in all",
         )
     # A listing in whole metres at 1.00 per 40 cm costs 5.00 per 2 m.
     per_mm = per.exact if isinstance(per, Measured) else Fraction(per.value)
@@ -63,7 +63,7 @@ def unit_price(
     try:
         return Price(terms.minor * times, metres, terms.currency, knots)
     except ValueError as error:
-        raise UsageError(_("This price does not fit: {error}.", error=error)) from None
+        raise UsageError(_("This price is invalid: {error}.", error=error)) from None
 
 
 def show_in_sold_unit(amount: int, unit: Unit, price: Price) -> str:

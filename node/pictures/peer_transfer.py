@@ -457,6 +457,6 @@ def _parse_resized(resized: bytes) -> Photo:
         check_jpeg(photo.large, PictureSize.LARGE)
     except RemoteError:
         raise UsageError(
-            "This photo cannot be read.", "Photos are JPEG, PNG, WebP, GIF or AVIF."
+            "This photo cannot be read.", "Use a JPEG, PNG, WebP, GIF or AVIF file."
         ) from None
     return photo

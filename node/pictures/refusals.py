@@ -29,7 +29,7 @@ _UNSUPPORTED: Final = {
 def too_many_bytes() -> UsageError:
     """Return the error for a file of more than `PHOTO_MAX` bytes."""
     return UsageError(
-        _("A photo may have {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller one."
+        _("Photos can be at most {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller photo."
     )
 
 
@@ -62,7 +62,7 @@ def refusal(photo: bytes, report: bytes | None) -> UsageError:
     message = _("This photo cannot be read.")
     if name := _format_of(photo, _UNSUPPORTED):
         message = _("This photo cannot be read: {format} is not supported.", format=name)
-    return UsageError(message, _("Photos are JPEG, PNG, WebP, GIF or AVIF."))
+    return UsageError(message, _("Use a JPEG, PNG, WebP, GIF or AVIF file."))
 
 
 def _format_of(photo: bytes, signatures: dict[str, bytes]) -> str:

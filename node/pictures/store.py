@@ -168,10 +168,10 @@ class PictureStore:
         if free < needed_bytes:
             if is_own:
                 raise RefusedError(
-                    "The photos of your offers leave no room for another.",
-                    "Those of offers that have ended go by themselves after 30 days.",
+                    "The storage for your listings' photos is full.",
+                    "Photos are deleted automatically 30 days after their listing ends.",
                 )
-            raise RefusedError("There is no room for others' photos.")
+            raise RefusedError("There is no storage space left for other people's photos.")
         return victims
 
     def keep_until(self, picture: bytes, until_ms: int) -> None:

@@ -119,8 +119,9 @@ class Upgrade:
         self._finish()
         if not self.before.exists():
             raise RefusedError(
-                "Nothing is kept from before an upgrade.",
-                "It is kept for two weeks. `passby backup` has everything at any time.",
+                "There is no pre-upgrade copy of your data.",
+                "The copy is only kept for two weeks. You can make a full backup at any"
+                " time with `passby device backup`.",
             )
 
         def save_own_entries(name: str, _path: Path) -> None:
@@ -171,12 +172,12 @@ class Upgrade:
                 copy.chmod(0o600)
                 row_counts = rows_held(copy)
                 if row_counts != rows_held(source / name):
-                    raise DamagedError(_("The copy of {name} is not whole.", name=name))
+                    raise DamagedError(_("The copy of {name} is incomplete.", name=name))
                 still_here()
                 change(name, copy)
                 put_into_one_file(copy)
                 if rows_held(copy) != row_counts:
-                    raise DamagedError(_("Rows of {name} were lost.", name=name))
+                    raise DamagedError(_("Some rows in {name} were lost.", name=name))
                 _sync(copy)
             for name in names:
                 if (self._home / name).exists():
@@ -202,8 +203,9 @@ class Upgrade:
             shutil.rmtree(self._work_dir)
         except OSError as error:
             raise LocalError(
-                _("An upgrade cannot be finished: {why}.", why=error.strerror),
-                "See that the home folder belongs to you and its disk has room, and start again.",
+                _("Could not finish the upgrade: {why}.", why=error.strerror),
+                "Check that you own the data directory and that the disk has free space,"
+                " then start the node again.",
                 Exit.IO,
             ) from error
 
@@ -236,7 +238,7 @@ class Upgrade:
         if free < required:
             raise LocalError(
                 _(
-                    "it takes {wanted} MB of free disk, and there are {free}.",
+                    "it needs {wanted} MB of free disk space, but only {free} MB is available.",
                     wanted=-(-required // 1_000_000),
                     free=free // 1_000_000,
                 ),
@@ -321,7 +323,7 @@ def _sync(path: Path) -> None:
 
 def _failed(reason: str) -> LocalError:
     return LocalError(
-        _("Your home could not be brought to the form of this version: {why}", why=reason),
-        "It is as it was: the version before still runs on it.",
+        _("Could not migrate your data directory to this version: {why}", why=reason),
+        "Your data is unchanged and still works with the previous version.",
         Exit.IO,
     )

@@ -201,8 +201,9 @@ def choose(
     """
     if not policy.witnesses:
         raise RefusedError(
-            "Nothing may be pruned: no witnesses vouch for what would be deleted.",
-            "Name witnesses that you trust in policy.txt; `passby policy show` says where it is.",
+            "Can't prune: no witnesses are configured to cosign the entries that would be deleted.",
+            "Add witnesses you trust to policy.txt. Run `passby ledger policy show` to"
+            " find the file.",
         )
     retention = Retention(reader, before_ms, now_ms)
     for author, _ in list(reader.heads()):
@@ -279,8 +280,8 @@ def checked_keep_ms(keep_ms: int) -> int:
     """
     if keep_ms <= 0:
         raise UsageError(
-            "All history is kept here: retention_days is 0.",
-            "Say how old entries must be to be pruned: --older-than 365d",
+            "This node keeps its full history because retention_days is 0.",
+            "Specify the minimum age of the entries to prune, for example: --older-than 365d",
         )
     return keep_ms
 

@@ -173,8 +173,8 @@ def mend(path: Path) -> Mended:
             os.close(folder)
     except OSError as error:
         raise LocalError(
-            _("The damaged ledger cannot be set aside: {why}.", why=error.strerror),
-            "See that the home folder belongs to you, and try again.",
+            _("Could not move the damaged ledger aside: {why}.", why=error.strerror),
+            "Check that you own the data directory, then try again.",
             Exit.IO,
         ) from error
     return Mended(salvaged, damaged_path)

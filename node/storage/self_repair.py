@@ -122,8 +122,8 @@ class SelfRepair:
         ):
             return None
         return RestoredError(
-            _("Part of this device's own records is damaged, so nothing can be published."),
-            _("Connect to a neighbour. Your node then fetches the lost entries and continues."),
+            _("Some of this device's own entries are damaged, so nothing can be published."),
+            _("Connect to a neighbour. Your node will then fetch the lost entries and resume."),
         )
 
     def scan_now(self) -> None:
@@ -318,7 +318,7 @@ class SelfRepair:
                     await self._chains.repair(author, seqs)
                 except LocalError:
                     # Differs from the scan's result, so that the next check tries again.
-                    text = _("the repair could not be written")
+                    text = _("the repair could not be saved")
                     self._remember(author, [Problem(LedgerState.DAMAGED, text, author)])
                     raise
                 if part.problems:

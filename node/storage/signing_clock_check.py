@@ -122,7 +122,7 @@ class ClockGuard:
         reason = self.doubt(head_ms)
         if reason is not None:
             raise RefusedError(
-                _("Nothing is signed now: {doubt}.", doubt=reason),
+                _("Signing is suspended: {doubt}.", doubt=reason),
                 clock_hint(),
             )
 

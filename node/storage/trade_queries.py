@@ -192,7 +192,9 @@ def _proposal_and_offers(chains: Chains, trade_id: bytes) -> tuple[Entry, list[E
     """Return a trade's propose entry and those of its offers that are stored."""
     record = chains.reader.record(trade_id)
     if record is None or record.entry.body.type != EntryType.PROPOSE:
-        raise RefusedError("No trade with this id is known.", "`passby trade list` shows yours.")
+        raise RefusedError(
+            "No trade with this ID was found.", "Run `passby trade list` to see your trades."
+        )
     records = (chains.reader.record(lot) for lot in record.entry.body.refs)
     offers = [
         lot.entry for lot in records if lot is not None and lot.entry.body.type == EntryType.OFFER
@@ -211,14 +213,18 @@ def offer_of(record: Record) -> Offer:
         RefusedError: the record is not an offer, or its payload is missing or malformed.
     """
     if record.entry.body.type != EntryType.OFFER:
-        raise RefusedError("This is not an offer.", "`passby book` lists offers.")
+        raise RefusedError(
+            "This is not an offer.", "Run `passby search` to see the current offers."
+        )
     if record.payload is None:
-        raise RefusedError("What this offer says is not held here (erased, or not arrived).")
+        raise RefusedError(
+            "This offer's details are unavailable. They were erased or haven't arrived yet."
+        )
     try:
         return decode_payload(record.payload, Offer)
     except RemoteError as error:
         raise RefusedError(
-            _("What this offer says cannot be read: {detail}.", detail=error.detail)
+            _("Could not read this offer's details: {detail}.", detail=error.detail)
         ) from None
 
 

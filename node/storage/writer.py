@@ -119,7 +119,7 @@ class OwnAppends:
         entry = entry_or_none(rows[0][1]) if rows else None
         if entry is None or head != Head(entry.seq, entry.id, entry.at_ms):
             raise RestoredError(
-                _("Part of this device's own records is damaged, so nothing can be published."),
+                _("Some of this device's own entries are damaged, so nothing can be published."),
                 _("Repair it with `passby doctor --repair`."),
             )
         self._intact_head = head
@@ -179,11 +179,12 @@ class OwnAppends:
         if stored_head != head:
             raise RefusedError(
                 _(
-                    "Your own chain ends at entry {held} here, not {head}.",
+                    "The local copy of your chain ends at entry {held}, but should end at"
+                    " entry {head}.",
                     held=_seq(stored_head),
                     head=_seq(head),
                 ),
-                "Let the node fetch the missing entries from its neighbours first.",
+                "Wait until your node has fetched the missing entries from its neighbours.",
             )
         self._guard.renew(stored_head)
         self.refusal = None

@@ -389,7 +389,10 @@ class ReadOnlyMode:
         """
         refusal = self._refusal()
         if refusal is None:
-            raise RefusedError("This device can write already.", "`passby status` shows how it is.")
+            raise RefusedError(
+                "This device can already write to its chain.",
+                "Run `passby status` to check its state.",
+            )
         if not isinstance(refusal, CopiedError):
             raise refusal
         await self._own_head.certain()

@@ -110,7 +110,7 @@ class DeviceStatements:
         """
         if not await self._store(statement):
             raise RefusedError(
-                "This is no device of yours that is known here, or it was healed before.",
+                "This isn't one of your known devices, or its fork has already been resolved.",
                 "`passby device list` shows your devices.",
             )
 

@@ -140,7 +140,7 @@ def read_rules(path: Path) -> RulesText:
         if len(raw) > RULES_FILE_MAX:
             raise ConfigError(
                 _(
-                    "{path} has over {rules_file_max} bytes.",
+                    "{path} is larger than {rules_file_max} bytes.",
                     path=path,
                     rules_file_max=RULES_FILE_MAX,
                 ),
@@ -149,11 +149,13 @@ def read_rules(path: Path) -> RulesText:
         return parse_rules(in_utf_8(raw).decode(), str(path))
     except FileNotFoundError as error:
         if path.is_symlink():  # e.g. to a disk that is not mounted
-            raise ConfigError(_("{path} leads nowhere.", path=path), "Repair it.") from error
+            raise ConfigError(
+                _("{path} is a broken symbolic link.", path=path), "Fix the link."
+            ) from error
         return RulesText()
     except (OSError, UnicodeDecodeError) as error:
         raise ConfigError(
-            _("{path} cannot be read: {error}.", path=path, error=error), "Repair or remove it."
+            _("{path} cannot be read: {error}.", path=path, error=error), "Fix or remove the file."
         ) from None
 
 

@@ -212,16 +212,14 @@ class FailedTrades:
             return None
         author_name, title = self._names.shown(entry.author), self._trade_title(trade)
         if why == "called-off":
-            text = _("{who} called off the hand-over of {thing}.", who=author_name, thing=title)
+            text = _("{who} cancelled the pickup of {thing}.", who=author_name, thing=title)
         elif trade.taker != self._chains.author:
             buyer_name = self._names.shown(trade.taker)
-            text = _("{who} no longer asks for {thing}.", who=buyer_name, thing=title)
+            text = _("{who} withdrew their request for {thing}.", who=buyer_name, thing=title)
         elif why == "declined":
-            text = _("{who} said no to your request for {thing}.", who=author_name, thing=title)
+            text = _("{who} declined your request for {thing}.", who=author_name, thing=title)
         else:
-            text = _(
-                "{who} took back the yes to your request for {thing}.", who=author_name, thing=title
-            )
+            text = _("{who} cancelled your reservation of {thing}.", who=author_name, thing=title)
         return TradeFailure(trade.id, trade.legs[0].lot, entry.author, why, text, entry.at_ms)
 
     def _lapsed(self, trade: Trade) -> TradeFailure | None:
@@ -242,19 +240,19 @@ class FailedTrades:
         silent_name = self._names.shown(silent_party)
         if silent_party == me:
             text = _(
-                "The answer to your request for {thing} was yes, but your node did not confirm"
-                " it in time. Ask again.",
+                "Your request for {thing} was accepted, but your node didn't confirm it in"
+                " time. Please request it again.",
                 thing=title,
             )
         elif trade.taker == me:
             text = _(
-                "No answer from {who} to your request for {thing} came in time.",
+                "{who} didn't respond in time to your request for {thing}.",
                 who=silent_name,
                 thing=title,
             )
         else:
             text = _(
-                "Nothing more came from {who} in time: {thing} is free again.",
+                "{who} didn't respond in time, so {thing} is available again.",
                 who=silent_name,
                 thing=title,
             )
@@ -338,12 +336,15 @@ class FailedTrades:
         last_record = self._chains.reader.record_at(leg.lister or b"", stock.last_seq)
         kind = None if last_record is None else last_record.entry.body.type
         if last_record is not None and kind == EntryType.ADJUST and paused_by(last_record):
-            return _("{thing} is not on offer for now.", thing=title)
+            return _("{thing} is temporarily unavailable.", thing=title)
         if stock.remaining:
-            return _("{thing} is on offer still, but less of it than you asked for.", thing=title)
+            return _(
+                "{thing} is still available, but there is less left than you requested.",
+                thing=title,
+            )
         if stock.reserved or kind == EntryType.HANDOVER:
             return _("{thing} has gone to somebody else.", thing=title)
-        return _("{thing} is no longer on offer.", thing=title)
+        return _("{thing} is no longer available.", thing=title)
 
 
 def _is_cleanup_cancel(trade: Trade, cancel: Entry) -> bool:

@@ -100,12 +100,16 @@ class LowestPrices:
         """
         record = self._chains.reader.record(lot)
         if record is None or record.entry.author != self._chains.author:
-            raise RefusedError("This is not an offer of yours.", "`passby book --own` lists them.")
+            raise RefusedError(
+                "This isn't one of your offers.", "Run `passby listing list` to see your listings."
+            )
         if not 0 <= minor <= AMOUNT_MAX or not 1 <= per_amount <= AMOUNT_MAX:
             raise UsageError("The lowest price is not a valid price.")
         price = offer_of(record).price
         if minor * price.per_amount > price.minor * per_amount:
-            raise UsageError("The lowest price is above the price.", "Give a lower one.")
+            raise UsageError(
+                "The lowest price is higher than the asking price.", "Enter a lower value."
+            )
         others = [
             lowest
             for lowest in self._file.read()
@@ -113,7 +117,10 @@ class LowestPrices:
         ]
         if len(others) >= HAGGLED_MAX:
             raise RefusedError(
-                _("{haggled_max} offers have a lowest price already.", haggled_max=HAGGLED_MAX)
+                _(
+                    "You can set a lowest price on at most {haggled_max} offers.",
+                    haggled_max=HAGGLED_MAX,
+                )
             )
         self._file.write((*others, LowestPrice(lot, minor, per_amount)))
 

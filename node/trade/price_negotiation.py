@@ -92,28 +92,34 @@ class Quotes:
         me = self._chains.author
         stock = self._chains.reader.lot(lot.entry.id)
         if lot.entry.author != me or stock is None:
-            raise RefusedError("This is not an offer of yours.", "`passby book --own` lists them.")
+            raise RefusedError(
+                "This isn't one of your offers.", "Run `passby listing list` to see your listings."
+            )
         if self._has_ended(lot.entry.id):
-            raise RefusedError("This offer has ended.", "`passby book --own` lists them.")
+            raise RefusedError(
+                "This offer has ended.", "Run `passby listing list` to see your listings."
+            )
         offer, max_amount = offer_of(lot), stock.remaining
         if to is None:
             to = about.entry.author
             request = said_in(about)
             if to == me or not isinstance(request, Request):
                 raise RefusedError(
-                    "This is not a request of somebody else.",
-                    "`passby book --wanted` lists what others want.",
+                    "You can only respond to someone else's request.",
+                    "Run `passby search --wanted` to see other people's requests.",
                 )
             wanted = covering_amount(request.amount, request.unit, offer.unit)
             if wanted is None:
-                raise RefusedError("The request and the offer are counted in different units.")
+                raise RefusedError("The request and the offer use different units.")
             max_amount = min(wanted, max_amount)
         quoted_amount = share_of(offer, max_amount) if amount is None else amount
         check_amount(offer, quoted_amount, stock.remaining)
         if not 0 <= total_minor <= AMOUNT_MAX:
-            raise UsageError("This price is more than can be counted.")
+            raise UsageError("This price is out of range.")
         if valid_until_ms <= self._clock():
-            raise UsageError("That price would be over already.", "Give a later --valid.")
+            raise UsageError(
+                "That quote would already have expired.", "Set --valid to a later time."
+            )
         body = Quote(
             lot.entry.id,
             quoted_amount,
@@ -150,8 +156,8 @@ class Quotes:
         stock = self._chains.reader.lot(lot.entry.id)
         if stock is None or lot.entry.author == self._chains.author:
             raise RefusedError(
-                "This is your own offer, or it is not known here.",
-                "`passby book` lists what others offer.",
+                "This offer is your own, or it could not be found.",
+                "Run `passby search` to see other people's offers.",
             )
         offer = offer_of(lot)
         bid_amount = share_of(offer, stock.remaining) if amount is None else amount
@@ -159,7 +165,7 @@ class Quotes:
         if currency not in (None, offer.price.currency):
             raise UsageError(
                 _(
-                    "This offer is in {currency}, not in {typed}.",
+                    "This offer is priced in {currency}, not {typed}.",
                     currency=offer.price.currency,
                     typed=currency,
                 )
@@ -167,7 +173,7 @@ class Quotes:
         if total_minor is None:
             total_minor = offer.price.total_minor(bid_amount, self._clock())
         if not 0 <= total_minor <= AMOUNT_MAX:
-            raise UsageError("This price is more than can be counted.")
+            raise UsageError("This price is out of range.")
         body = Bid(
             bid_amount, total_minor, offer.price.currency, plain_text(text) if text else None
         )
@@ -200,7 +206,7 @@ class Quotes:
                 amount = trade.legs[0].amount
                 total = offer.price.total_minor(amount, now_ms)
                 until_ms = now_ms + QUOTE_FOR_S * 1000
-                note = _("This offer has changed since you asked for it.")
+                note = _("This offer has changed since you requested it.")
                 self.quote(record, lot, amount, total, until_ms, note, to=trade.taker)
             except LocalError as error:
                 log.info("%s hears of no change: %s", trade.taker.hex()[:8], error)

@@ -132,7 +132,7 @@ def parts_of(
     for source, amount, to, until_ms in zip(lots, amounts, receivers, deadlines_ms, strict=True):
         check_amount(source.offer, amount, source.left)
         if source.offer.price.total_minor(amount, now_ms) > AMOUNT_MAX:
-            raise RefusedError("This costs more than can be counted.", "Ask for less of it.")
+            raise RefusedError("The total price is too large.", "Request a smaller amount.")
         parts.append(ProposalPart(source.lot, source.lister, source.offer, amount, to, until_ms))
     return parts
 
@@ -187,26 +187,28 @@ def proposal_entry(
 def _check_shape(goods: ProposedLots, carriers: Carriers, given: ProposedLots) -> None:
     lots = [lot for lot, _ in (*goods, *carriers, *given)]
     if len({*lots}) != len(lots):
-        raise UsageError("One thing is named twice.", "Name it once, with the whole amount.")
+        raise UsageError(
+            "The same offer is included twice.", "Include it once, with the total amount."
+        )
     if len(lots) > LOTS_PER_PROPOSE_MAX:
         raise UsageError(
             _(
-                "At most {things} things go into one trade, and at most "
-                "{carriers} carriers take part in it.",
+                "A trade can include at most {things} items and {carriers} carriers.",
                 things=LOTS_PER_PROPOSE_MAX,
                 carriers=LOTS_PER_PROPOSE_MAX - 1,
             ),
-            "Ask for the others by themselves.",
+            "Request the remaining items separately.",
         )
     if given and (carriers or len(goods) > 1 or len(given) > 1):
-        raise UsageError("A swap is of one thing for another, and nobody carries it.")
+        raise UsageError("A swap must be one item for another, without a carrier.")
 
 
 def _check_carriers(sources: Sequence[_Source], carrier_sources: Sequence[_Source]) -> None:
     carriers = [carrier.lister for carrier in carrier_sources]
     if len({*carriers}) != len(carriers) or {*carriers} & {source.lister for source in sources}:
         raise RefusedError(
-            "One of them would carry to itself.", "A carrier takes part with one offer, its room."
+            "A carrier can't appear twice in a trade or also be one of its sellers.",
+            "Include only one offer from each carrier: their cargo space.",
         )
 
 
@@ -235,16 +237,19 @@ def _load_offer(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> 
     """Load another person's offer, or raise `RefusedError` if it cannot be proposed."""
     record, lot = chains.reader.record(lot_id), chains.reader.lot(lot_id)
     if record is None or lot is None:
-        raise RefusedError("This offer is not known here.", "`passby book` lists what is.")
+        raise RefusedError(
+            "This offer could not be found.", "Run `passby search` to see the current listings."
+        )
     lister = record.entry.author
     if lister == chains.author:
         raise RefusedError(
-            "This is your own offer.", "`passby book` says by whom each is; take another's."
+            "This is your own offer.",
+            "Choose someone else's offer. `passby search` shows the seller of each one.",
         )
     if chains.is_frozen(lister):
-        raise RefusedError("Whoever offers this was caught with two histories, and is not trusted.")
+        raise RefusedError("This seller signed conflicting records and is no longer trusted.")
     if chains.is_closed(lister):
-        raise RefusedError("Whoever offers this has lost that device, and sealed its chain.")
+        raise RefusedError("The seller has removed the device that published this offer.")
     if chains.is_outdated(lister):
         raise RefusedError(
             _("This offer may have changed: the seller's newest entries haven't arrived yet."),
@@ -252,13 +257,15 @@ def _load_offer(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> 
         )
     until_ms = record.entry.body.facts[1]
     if isinstance(until_ms, int) and until_ms < now_ms:
-        raise RefusedError("This offer has ended.", "`passby book` lists what is still there.")
+        raise RefusedError(
+            "This offer has ended.", "Run `passby search` to see what's still available."
+        )
     offer = offer_of(record)
     if is_restricted_for(chains, chains.author, lister, offer, now_ms):
         raise RefusedError(
-            "This is first for people whom its owner trusts.",
+            "For now, this offer is only for people the seller trusts.",
             _(
-                "It is for all from {show_moment} on.",
+                "It's open to everyone from {show_moment}.",
                 show_moment=moment(offer.trusted_until_ms or 0, local_zone()),
             ),
         )
@@ -270,8 +277,8 @@ def _load_own_offer(chains: Chains, lot_id: bytes) -> _Source:
     record, lot = chains.reader.record(lot_id), chains.reader.lot(lot_id)
     if record is None or lot is None or record.entry.author != chains.author:
         raise RefusedError(
-            "What you give in a swap must be an offer of your own.",
-            "`passby book --own` lists them.",
+            "In a swap, you must give one of your own offers in exchange.",
+            "Run `passby listing list` to see your listings.",
         )
     return _Source(lot_id, chains.author, offer_of(record), lot.remaining)
 
@@ -282,13 +289,13 @@ def _capacity_needed(
     """Return how much of a carrier's capacity to book: `requested`, or what the goods need."""
     if carriage.carriage is None:
         raise RefusedError(
-            _("“{name}” is goods, and no room on somebody's way.", name=carriage.name),
-            "`passby book --category carriage` lists who carries.",
+            _("“{name}” is an item, not an offer of transport.", name=carriage.name),
+            "Run `passby search --category carriage` to find a carrier.",
         )
     if len({offer.unit for offer in goods}) > 1:
         raise UsageError(
-            "Goods that are counted differently are carried one by one.",
-            "Ask for each of them with its carrier.",
+            "Items measured in different units must be transported separately.",
+            "Request each item and its carrier in a separate trade.",
         )
     if requested is not None:
         return requested
@@ -301,11 +308,11 @@ def _capacity_needed(
     symbol = SYMBOL[carriage.unit]
     raise UsageError(
         _(
-            "The goods are counted in {unit}, the room in {room_unit}.",
+            "The items are measured in {unit}, but the cargo space in {room_unit}.",
             unit=SYMBOL[unit],
             room_unit=symbol,
         ),
-        _("Say with --room how many {symbol} they take.", symbol=symbol),
+        _("Use --room to specify how much space they need, in {symbol}.", symbol=symbol),
     )
 
 
@@ -329,13 +336,18 @@ def _handover_deadlines(
         deadlines_ms[index] = min(default_ms, deadlines_ms[receivers[index] - 1])
         if offer.window is not None and offer.window.from_ms > deadlines_ms[index]:
             raise RefusedError(
-                _("“{name}” can be fetched only after its carrier is on the way.", name=offer.name),
-                "Look for one who goes later: `passby book --category carriage`.",
+                _(
+                    "“{name}” isn't ready for pickup until after the carrier has left.",
+                    name=offer.name,
+                ),
+                "Find a carrier who leaves later: `passby search --category carriage`.",
             )
     if min(deadlines_ms) <= now_ms:
-        raise UsageError("The hand-over would have to be in the past.")
+        raise UsageError("The pickup deadline is in the past.")
     if max(deadlines_ms) > latest_ms(now_ms):
-        raise UsageError("A hand-over is at most a year ahead.", "Give an earlier --by.")
+        raise UsageError(
+            "The pickup can be at most a year from now.", "Set --by to an earlier time."
+        )
     return deadlines_ms
 
 

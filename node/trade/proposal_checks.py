@@ -52,7 +52,7 @@ Reserved stock is not released automatically before that deadline.
 """
 
 _DAY_MS: Final = 24 * 3_600_000
-_DECLINE_HINT: Final = "Decline with `passby cancel`."
+_DECLINE_HINT: Final = "Decline with `passby trade cancel`."
 
 
 # --- amounts -----------------------------------------------------------------------------
@@ -68,40 +68,42 @@ def check_amount(offer: Offer, amount: int, remaining: int) -> None:
             does not fit the offer's step size.
     """
     if remaining < 1:
-        raise RefusedError("Nothing is left of this.", "`passby book` lists what is still there.")
+        raise RefusedError(
+            "There is none of this item left.", "Run `passby search` to see what's still available."
+        )
     if amount > remaining:
         raise RefusedError(
             _(
-                "Only {left} is left, not {asked}.",
+                "Only {left} left, but the request is for {asked}.",
                 left=_format_amount(remaining, offer),
                 asked=_format_amount(amount, offer),
             ),
-            "Take less, or all that is left.",
+            "Choose a smaller amount, or all that's left.",
         )
     exact, minimum = _exact(amount, offer), _exact(offer.minimum, offer)
     if (amount < min(offer.minimum, remaining) and exact < minimum) or amount < 1:
         raise RefusedError(
-            _("At least {shown} must be taken.", shown=_format_amount(offer.minimum, offer)),
-            "Take more.",
+            _("The minimum amount is {shown}.", shown=_format_amount(offer.minimum, offer)),
+            "Choose a larger amount.",
         )
     personal_limit = min(offer.per_person or amount, offer.per_day or amount)
     if exact > _exact(personal_limit, offer):
         raise RefusedError(
             _(
-                "One person gets at most {shown} of this.",
+                "The limit is {shown} per person.",
                 shown=_format_amount(personal_limit, offer),
             ),
-            "Take less.",
+            "Choose a smaller amount.",
         )
     is_off_step = (amount - offer.minimum) % offer.step
     if is_off_step and (exact - minimum) % _exact(offer.step, offer) and amount != remaining:
         raise RefusedError(
             _(
-                "This is handed out from {least} on in steps of {step}.",
+                "This item is available in steps of {step}, starting at {least}.",
                 least=_format_amount(offer.minimum, offer),
                 step=_format_amount(offer.step, offer),
             ),
-            "Take an amount that fits, or all that is left.",
+            "Choose one of those amounts, or all that's left.",
         )
 
 
@@ -147,7 +149,7 @@ def check_terms(
     _check_times_and_parties(chains, trade, now_ms)
     terms = terms_in(chains, trade)
     if terms is None:
-        raise RefusedError("What they ask for has not arrived, or is not theirs.")
+        raise RefusedError("The terms of this request haven't arrived yet, or are invalid.")
     promised = quoted or {}
     available = free or partial(_remaining_stock, chains)
     offers = [
@@ -166,8 +168,8 @@ def check_terms(
     )
     if not any(_terms_match(trade, chains.author, terms, expected) for expected in acceptable):
         raise RefusedError(
-            "The terms differ from what the offer says.",
-            "Decline with `passby cancel`, and offer anew if the price has changed.",
+            "The requested terms don't match the offer.",
+            "Decline with `passby trade cancel`. If the price has changed, list the item again.",
         )
 
 
@@ -186,18 +188,18 @@ def check_left(chains: Chains, trade: Trade, free: Callable[[bytes], int]) -> No
 def _check_times_and_parties(chains: Chains, trade: Trade, now_ms: int) -> None:
     if trade.propose.at_ms > now_ms + PROPOSE_SKEW_MAX_S * 1000:
         raise RefusedError(
-            "This was asked for in the future: one of your clocks is wrong.",
-            "`passby doctor` checks the clock of this machine.",
+            "This request is dated in the future. Either your clock or the buyer's is wrong.",
+            "Run `passby doctor` to check this computer's clock.",
         )
     if any(map(chains.is_frozen, trade.parties() - {chains.author})):
         raise RefusedError(
-            "Somebody in this trade was caught with two histories, or breaking a rule.",
+            "Someone in this trade has signed conflicting records or broken a protocol rule.",
             _DECLINE_HINT,
         )
     if any(leg.handover_until_ms > latest_ms(now_ms) for leg in trade.legs):
         raise RefusedError(
-            "The hand-over would be more than a year ahead. Until then nothing would free what is"
-            " set aside.",
+            "The pickup would be more than a year away, and the item would stay reserved"
+            " until then.",
             _DECLINE_HINT,
         )
 
@@ -217,7 +219,9 @@ def _checked_offer(
     """Load an offer in a trade (`leg`), raising `RefusedError` if the trade breaks its terms."""
     record = chains.reader.record(leg.lot)
     if record is None:
-        raise RefusedError("An offer of this trade has not arrived yet.", "Try again.")
+        raise RefusedError(
+            "Your node hasn't received one of the offers in this trade yet.", "Try again."
+        )
     offer = offer_of(record)
     is_own = leg.lister == chains.author
     if is_own:
@@ -225,7 +229,7 @@ def _checked_offer(
     if offer.carriage is None and brought_to(trade, leg):
         raise RefusedError(
             _(
-                "This trade would send goods by way of “{name}”, which offers no carriage.",
+                "This trade uses “{name}” for delivery, but that isn't an offer of transport.",
                 name=offer.name,
             ),
             _DECLINE_HINT,
@@ -237,8 +241,12 @@ def _checked_offer(
         and leg.lot not in {*promised, *swapped_lots}
     ):
         raise RefusedError(
-            _("“{name}” is offered for a swap, and nothing is given for it.", name=offer.name),
-            "Decline with `passby cancel`; to give it away to somebody, offer them the price 0.",
+            _(
+                "“{name}” is listed as a swap, but the request offers nothing in exchange.",
+                name=offer.name,
+            ),
+            "Decline with `passby trade cancel`. To give the item away instead, quote a"
+            " price of 0.",
         )
     return offer
 
@@ -282,8 +290,11 @@ def check_stranger(trade: Trade, others: Iterable[Trade], lister: bytes) -> None
     requested_legs = [leg for leg in trade.legs if leg.lister == lister]
     if len(reserved_legs) + len(requested_legs) > 1:
         raise RefusedError(
-            "Nobody you trust knows this person, who may have one thing set aside at a time.",
-            _("If you know who it is: passby vouch {taker}", taker=trade.taker.hex()[:12]),
+            "Nobody you trust knows this person, so they can only reserve one item at a time.",
+            _(
+                "If you know them, vouch for them: passby neighbour vouch {taker}",
+                taker=trade.taker.hex()[:12],
+            ),
         )
 
 
@@ -310,12 +321,13 @@ def check_shares(chains: Chains, trade: Trade, now_ms: int) -> None:
             if limit is not None and total > _exact(limit, offer):
                 raise RefusedError(
                     _(
-                        "At most {most} of this goes {to_whom}; with this it would be {taken}.",
+                        "At most {most} can go {to_whom}. This request would bring the"
+                        " total to {taken}.",
                         most=_format_amount(limit, offer),
                         to_whom=scope_text,
                         taken=_format_amount(round(total), offer),
                     ),
-                    "Decline with `passby cancel`; others may still take it.",
+                    "Decline with `passby trade cancel`. The offer stays available to others.",
                 )
 
 
@@ -430,5 +442,6 @@ def in_time(at_ms: int, by_ms: int) -> None:
     """
     if at_ms > by_ms:
         raise RefusedError(
-            "The time for this step is over.", "`passby trade show` says what can be done now."
+            "The deadline for this step has passed.",
+            "Run `passby trade show` to see what you can do next.",
         )

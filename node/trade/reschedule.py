@@ -70,12 +70,17 @@ class Rescheduler:
         """
         if not self.is_to_come(trade) or self._me not in trade.parties():
             raise RefusedError(
-                "Nothing of this trade waits to be handed over.",
-                _("Say what you mean: `passby say {id} TEXT`", id=trade.id.hex()[:8]),
+                "This trade has no upcoming pickup.",
+                _(
+                    "To send a message instead: `passby message send {id} TEXT`",
+                    id=trade.id.hex()[:8],
+                ),
             )
         now_ms = self._clock()
         if not now_ms < until_ms <= latest_ms(now_ms):
-            raise UsageError("The new time is to be within a year from now.", "Give another one.")
+            raise UsageError(
+                "The new time must be within the next year.", "Choose a different time."
+            )
         for party in sorted(trade.parties() - {self._me}):
             self._messenger.send(party, MessageKind.SAY, trade.id, MessageText(text, until_ms))
 

@@ -102,7 +102,7 @@ def check_seen(
         for text in _describe_changes(displayed, current, is_given=number >= first_given)
     ]
     if seen and len(seen) != len(compared):
-        changes.append(_("Other things belong to it now."))
+        changes.append(_("The items in this trade have changed."))
     if changes:
         raise ChangedError(" ".join(changes), "Nothing was sent.", msgspec.to_builtins(now))
 
@@ -143,7 +143,9 @@ def as_seen(seen: Sequence[DisplayedTerms] | None, *, given: int = 0) -> TermsCh
         ]
         if seen is None:
             raise ChangedError(
-                "Nothing is asked for yet.", "Nothing was sent.", msgspec.to_builtins(current)
+                "You haven't confirmed the terms of this request yet.",
+                "Nothing was sent.",
+                msgspec.to_builtins(current),
             )
         context.run(lambda: check_seen(seen, current, given=given))
 
@@ -180,13 +182,17 @@ def _describe_changes(
     """
     name = current.name or seen.name or "?"
     if seen.lot and current.lot and not current.lot.startswith(seen.lot):
-        yield _("It would be another offer now: {name}.", name=name)
+        yield _("This now refers to a different offer: {name}.", name=name)
     elif seen.name and current.name and seen.name != current.name:
-        yield _("It is called “{name}” now, not “{before}”.", name=name, before=seen.name)
+        yield _("“{before}” has been renamed to “{name}”.", name=name, before=seen.name)
     if UNSET not in (seen.text, current.text) and seen.text != current.text:
-        yield _("Of “{name}” it is said now: {text}", name=name, text=current.text or "-")
+        yield _(
+            "The description of “{name}” has changed to: {text}",
+            name=name,
+            text=current.text or "-",
+        )
     if seen.state and current.state and seen.state != current.state:
-        yield _("This trade has moved on since you saw it.")
+        yield _("The status of this trade has changed since you last saw it.")
     yield from _amount_and_price_changes(seen, current, name, is_given=is_given)
     yield from _time_changes(seen, current, name)
     yield from _place_changes(seen, current, name)
@@ -206,7 +212,7 @@ def _amount_and_price_changes(
         unit,
     ):
         yield _(
-            "It is about {now} of “{name}” now, not {before}.",
+            "The amount of “{name}” has changed from {before} to {now}.",
             now=show_amount(TypedAmount(current.amount or 0, unit)),
             name=name,
             before=show_amount(TypedAmount(seen.amount or 0, seen_unit)),
@@ -219,7 +225,7 @@ def _amount_and_price_changes(
     is_worse = current_minor < seen_minor if is_given else current_minor > seen_minor
     if is_worse or (current_minor and seen_currency != currency):
         yield _(
-            "“{name}” costs {now} now, not {before}.",
+            "The price of “{name}” has changed from {before} to {now}.",
             name=name,
             now=show_money(current_minor, currency),
             before=show_money(seen_minor, seen_currency),
@@ -234,19 +240,19 @@ def _time_changes(seen: DisplayedTerms, current: DisplayedTerms, name: str) -> I
         and not _is_window_covered(seen.window, current.window)
     ):
         span = show_window(Window(current.window.from_ms, current.window.until_ms), local_zone())
-        yield _("“{name}” is to be fetched at another time now: {span}.", name=name, span=span)
+        yield _("The pickup time for “{name}” has changed to {span}.", name=name, span=span)
     if UNSET not in (seen.lent_s, current.lent_s) and seen.lent_s != current.lent_s:
         if not current.lent_s:
-            yield _("“{name}” is not lent any more.", name=name)
+            yield _("“{name}” is no longer offered as a loan.", name=name)
         elif not seen.lent_s or current.lent_s < seen.lent_s:
             span = show_span(current.lent_s * 1000)
-            yield _("“{name}” is only lent now, for {span}.", name=name, span=span)
+            yield _("“{name}” can now only be borrowed for {span}.", name=name, span=span)
     if UNSET not in (seen.until_ms, current.until_ms) and seen.until_ms != current.until_ms:
         if current.until_ms:
             day = show_until(current.until_ms, local_zone())
-            yield _("Another day is asked for now: {day}.", day=day)
+            yield _("A new date has been proposed: {day}.", day=day)
         else:
-            yield _("Nobody asks for another day any more.")
+            yield _("The request for a new date has been withdrawn.")
 
 
 def _is_window_covered(seen: ListingWindow | None, current: ListingWindow) -> bool:
@@ -260,7 +266,7 @@ def _place_changes(seen: DisplayedTerms, current: DisplayedTerms, name: str) -> 
     if seen.cell and current.cell and seen.cell != current.cell:
         cell = parse_cell(current.cell)
         yield _(
-            "“{name}” is at another place now: in {place}, {metres} m from where it was.",
+            "The pickup location for “{name}” has moved by {metres} m and is now in {place}.",
             name=name,
             place=place_near(cell) or current.cell,
             metres=distance_m(parse_cell(seen.cell), cell),
@@ -268,4 +274,4 @@ def _place_changes(seen: DisplayedTerms, current: DisplayedTerms, name: str) -> 
     if UNSET not in (seen.carry_to, current.carry_to) and seen.carry_to != current.carry_to:
         destination = current.carry_to or current.cell or ""
         place = place_near(parse_cell(destination)) if destination else "?"
-        yield _("“{name}” goes somewhere else now: {place}.", name=name, place=place)
+        yield _("The destination of “{name}” has changed to {place}.", name=name, place=place)

@@ -317,10 +317,11 @@ class TradeService:
             if part.lot not in totals and is_swapped_only(part.offer.price, part.offer.swap):
                 raise RefusedError(
                     _(
-                        "“{name}” is no gift: its owner wants something for it.",
+                        "“{name}” isn't free. The owner wants something in exchange.",
                         name=part.offer.name,
                     ),
-                    "`passby propose LOT --give YOURS` swaps it; `passby bid LOT` asks for it.",
+                    "Offer a swap with `passby trade propose LOT --give YOURS`, or suggest a"
+                    " price with `passby trade bid LOT`.",
                 )
         if given and (is_even or wanted_of(parts[0].offer, parts[-1].offer, parts[-1].amount)):
             totals = even((lot_id, parts[-1].lot))
@@ -534,8 +535,10 @@ class TradeService:
             raise self._handovers.out_of_turn(trade, EntryType.CANCEL)
         if self._may_hold_goods(trade, steps):
             raise RefusedError(
-                "The giver may have handed the goods to you already; its entry may be on its way.",
-                "Your room is free again once the giver lets go, or 72 h after its time.",
+                "You can't cancel yet: the items may already have been handed to you, and"
+                " the record of that may still be on its way.",
+                "Your cargo space is released when the sender cancels, or 72 hours after"
+                " the pickup deadline.",
             )
         await self._write_exit(trade, steps, REASON_CHANGED_MIND, text, causes)
 

@@ -64,13 +64,16 @@ class WaitingList:
             leg.lister == me for leg in trade.legs
         ):
             raise RefusedError(
-                "This does not wait for your answer.", "`passby trade list` shows what does."
+                "This request isn't waiting for your reply.",
+                "Run `passby trade list` to see the open requests.",
             )
         queued = self._file.read()
         if trade.id in queued:
             return
         if len(queued) >= BACKUPS_MAX:
-            raise RefusedError("Too many wait already.", "Decline some with `passby cancel`.")
+            raise RefusedError(
+                "The waiting list is full.", "Decline some requests with `passby trade cancel`."
+            )
         self._file.write((*queued, trade.id))
 
     def has(self, trade_id: bytes) -> bool:

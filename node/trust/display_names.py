@@ -99,7 +99,8 @@ class Names:
         if len(name_records) > NAME_CHANGES_MAX:
             raise RefusedError(
                 _(
-                    "This device has had {name_changes_max} other names; others look no further.",
+                    "This device has already been renamed {name_changes_max} times. Other"
+                    " nodes would ignore further changes.",
                     name_changes_max=NAME_CHANGES_MAX,
                 )
             )
@@ -143,8 +144,8 @@ class Names:
             return matches[0]
         if not matches:
             raise RefusedError(
-                _("No author known here is called “{text}”, by name or by key.", text=text[:20]),
-                "`passby ledger heads` lists them.",
+                _("Could not find anyone with the name or key “{text}”.", text=text[:20]),
+                "Run `passby ledger heads` to list the chains.",
             )
         # Limit the list: anyone can create any number of similar keys and names.
         prefixes = ", ".join(
@@ -152,11 +153,11 @@ class Names:
         )
         raise RefusedError(
             _(
-                "{number} authors have “{text}” as their name, or as the start of their key.",
+                "“{text}” matches the name or key of {number} people.",
                 number=len(matches),
                 text=text[:20],
             ),
-            _("Give more digits of the key of the one you mean: {shown}", shown=prefixes)
+            _("Enter more digits of the person's key: {shown}", shown=prefixes)
             + (" and more." if len(matches) > SAME_NAME_SHOWN else "."),
         )
 

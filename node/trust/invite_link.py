@@ -97,7 +97,7 @@ class Invite:
 
 def _unreadable() -> UsageError:
     return UsageError(
-        "This invite cannot be read.", "Copy the whole link, from passby:// to its end."
+        "This invite link is incomplete or invalid.", "Copy the whole link, starting with passby://"
     )
 
 
@@ -128,6 +128,6 @@ def shown_seal(text: str) -> Revocation:
         if isinstance(statement, Revocation):
             return statement
     raise UsageError(
-        _("This blocks no device."),
-        _("Copy the whole link, from {scheme} to its end.", scheme=SEAL_SCHEME),
+        _("This isn't a valid link for removing a device."),
+        _("Copy the whole link, starting with {scheme}", scheme=SEAL_SCHEME),
     )

@@ -255,9 +255,11 @@ class Joining:
             if prove and is_connected and "/p2p-circuit/" not in address:
                 await self._network.probe(address)
         if not invite.addresses:
-            raise UsageError("This invite names no address.")
+            raise UsageError("This invite doesn't contain an address.")
         if Invite.is_link(address) and self._network.peer_id in map(peer_of, invite.addresses):
-            raise UsageError("This is your own invite.", "Send it to a neighbour, who joins you.")
+            raise UsageError(
+                "This is your own invite.", "Send it to a neighbour so that they can join you."
+            )
         if prove and invite.community and invite.community.peer_id in self._network.peers():
             # The link replaces the saved one, and may come from an outdated poster.
             await probe_any(self._network, invite.addresses)

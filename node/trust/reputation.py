@@ -119,8 +119,8 @@ async def rate(chains: Chains, trade: Trade, stars: int, text: str | None) -> No
     draft = rating_draft(chains, trade, stars, text)
     if not is_fulfilled(trade):
         raise RefusedError(
-            "A trade can be rated once it is finished.",
-            _("`passby trade show {id}` tells whose turn it is.", id=trade.id.hex()[:8]),
+            "You can rate a trade once it's complete.",
+            _("Run `passby trade show {id}` to see whose turn it is.", id=trade.id.hex()[:8]),
         )
     await chains.append(lambda _at_ms: [draft])
 
@@ -131,11 +131,13 @@ def rating_draft(chains: Chains, trade: Trade, stars: int, text: str | None) -> 
     Raises the same errors as `rate`, except that the trade need not be fulfilled yet.
     """
     if chains.author not in trade.parties():
-        raise RefusedError("You are no party to this trade.")
+        raise RefusedError("You are not involved in this trade.")
     if chains.reader.noted(EntryType.RATING, trade.id, chains.author):
-        raise RefusedError("You have rated this trade already; the first word counts.")
+        raise RefusedError("You've already rated this trade, and ratings can't be changed.")
     if not 1 <= stars <= STARS_MAX:
-        raise UsageError(_("A rating has 1 to {stars_max} stars.", stars_max=STARS_MAX))
+        raise UsageError(
+            _("A rating must be between 1 and {stars_max} stars.", stars_max=STARS_MAX)
+        )
     payload = encode_payload(Note(plain_text(text))) if text else None
     return Draft(EntryType.RATING, (trade.id,), (stars,), payload)
 

@@ -70,7 +70,8 @@ class WitnessGuard:
             self.seed = _rotate_key(home, self._guard, self._cosigned_total)
             self._public = SigningKey(self.seed).public
             log.warning(
-                "this node has a new witness key; `passby witness key` shows it to those who"
+                "this node has a new witness key; `passby community witness key` shows it"
+                " to those who"
                 " trust you as a witness: %s",
                 error.message,
             )

@@ -63,5 +63,5 @@ def read_policy(path: Path) -> bytes:
 def _unreadable(path: Path, error: OSError) -> ConfigError:
     return ConfigError(
         _("{path} cannot be read: {why}.", path=path, why=error.strerror),
-        "See that it belongs to you.",
+        "Check that you own the file.",
     )

@@ -75,7 +75,8 @@ class NoQuorumError(LocalError):
         total = len(cover.cosigned) + len(cover.lacking)
         super().__init__(
             f"No quorum: {len(cover.cosigned)} of {total} witnesses have cosigned{missing}{why}.",
-            "Do not pay in advance. Try again when they can be reached; `passby policy check` tells"
+            "Do not pay in advance. Try again when they can be reached;"
+            " `passby ledger policy check` tells"
             " who can.",
         )
 

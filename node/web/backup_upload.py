@@ -65,7 +65,7 @@ def typed_words(text: str) -> str:
         if word not in wordlist:
             raise UsageError(
                 _("Word {number} cannot be “{word}”.", number=number, word=word[:40]),
-                _("Look at the words again, and compare."),
+                _("Check what you wrote down against your recovery phrase."),
             )
     return " ".join(words)
 

@@ -220,7 +220,7 @@ def facts_of(lot: LotJson, now_ms: int, zone: tzinfo) -> Iterator[Fact]:
         yield Fact("calendar-clock", _("Good {until}", until=end))
     if lot["per_person"]:
         amount_text = formatting.amount(lot["per_person"], lot["unit"])
-        yield Fact("hand", _("{amount} a person", amount=amount_text))
+        yield Fact("hand", _("{amount} per person", amount=amount_text))
     if lot["trusted_until_ms"] and lot["trusted_until_ms"] > now_ms:
         yield Fact("lock", _("For now, only people whom its owner trusts can have it."))
     if lot["swap"]:

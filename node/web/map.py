@@ -110,7 +110,7 @@ class MapView(NamedTuple):
 
 
 def _count_label(number: int) -> str:
-    return gettext_plural(number, "{number} thing", "{number} things")
+    return gettext_plural(number, "{number} item", "{number} items")
 
 
 async def map_view(

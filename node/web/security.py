@@ -130,8 +130,8 @@ def sign_in_interstitial(request: Request) -> Response | None:
     """Return an interim response if a request should not redeem a sign-in link yet, else None.
 
     HEAD requests and the link previews of chat apps get an empty page. A navigation from another
-    origin, such as the page with which `passby open` starts the browser, arrives without cookies.
-    It is sent to the same URL again from this origin, so that the browser includes them.
+    origin, such as the page with which `passby node open` starts the browser, arrives without
+    cookies. It is sent to the same URL again from this origin, so that the browser includes them.
     """
     headers = request.headers
     if request.method == "HEAD" or _PREVIEW_AGENT.search(headers.get("user-agent", "")):

@@ -35,7 +35,7 @@ async def lane(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[
 
 
 def block(who: Household, whom: Household) -> Block:
-    """Block a whole person, as `passby block NAME` does."""
+    """Block a whole person, as `passby neighbour block NAME` does."""
     made = Block("person", whom.root.public.hex(), 1, whom.name)
     assert who.network.gate.blocked.add(made)
     return made

@@ -68,7 +68,7 @@ def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[L
                 },
             )
             # Of two the newer stays; without words of the node's, those of the page.
-            wanted = "Something waits for you" + ("!" if data else "")
+            wanted = "You have a new notification" + ("!" if data else "")
             wait_for("the notice", lambda wanted=wanted: page.evaluate(SHOWN) == [wanted])
         page.get_by_role("button", name="No more").click()
         expect(page.get_by_role("button", name="Tell me here")).to_be_visible()

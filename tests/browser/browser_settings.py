@@ -153,7 +153,7 @@ def saved_copy(page: Page, folder: Path) -> Path:
 
 def bring_back(page: Page, file: Path, words: str) -> None:
     page.get_by_label("The file of your copy").set_input_files(file)
-    page.get_by_label("Your 24 words").fill(words)
+    page.get_by_label("Your recovery phrase").fill(words)
     page.get_by_role("button", name="Bring it back").click()
 
 

@@ -108,7 +108,7 @@ def _offered(giver: Phone, words: str) -> str:
     giver.page.get_by_role("navigation").get_by_role("link", name="Offer").click()
     giver.write("What is it?", words)
     giver.tap("Offer it")
-    giver.sees("It is up.")
+    giver.sees("Expected up.")
     return giver.page.url.partition("?")[0].rpartition("/")[2]
 
 
@@ -259,7 +259,7 @@ def test_a_loan(both: list[Phone]) -> None:
     bo.write("Bringing it back?", _words(anna))
     bo.tap("Bring it back")
     anna.tap("Put it back on the shelf")
-    anna.sees("It is back.")
+    anna.sees("Expected back.")
     _found(bo, lot)
     bo.sees("Ask for it")
 

@@ -56,7 +56,7 @@ def neighbours(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
 
 @contextmanager
 def browsing(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page]:
-    """Open the pages of a home, as `passby open` does; nothing may leave the machine."""
+    """Open the pages of a home, as `passby node open` does; nothing may leave the machine."""
     context: BrowserContext = browser.new_context(**{"locale": "en-GB", **options})
     context.set_default_timeout(PATIENCE_MS)
     asked: list[str] = []

@@ -103,7 +103,7 @@ def test_without_a_key_a_node_says_which_file_it_needs_and_what_helps(
             assert not node.is_up()
             error = json.loads(node.said().splitlines()[-1])["error"]
         assert name in error["message"]
-        assert "passby restore" in error["hint"]
+        assert "passby device restore" in error["hint"]
 
 
 @pytest.mark.e2e

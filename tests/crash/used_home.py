@@ -153,7 +153,7 @@ async def _live(folder: Path, since_ms: int, dice: random.Random) -> None:
                     on_disk=name == "ann",
                     tasks=lambda node: (
                         node.daily_backup.run,
-                        node.tasks["what neighbours look for"],
+                        node.tasks["search statistics reported by neighbours"],
                     ),
                 )
                 for name in ("ann", "ben", "cem")

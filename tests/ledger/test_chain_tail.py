@@ -69,7 +69,7 @@ def test_the_genesis_and_the_newest_entries_are_stored(store: SqliteStore) -> No
     assert (report.exit_code, report.verified) == (AuditExit.CLEAN, 10)
     (note,) = report.findings
     assert note.severity is Severity.NOTED
-    assert f"passby vouch {ada.public.hex()[:12]}" in note.text
+    assert f"passby neighbour vouch {ada.public.hex()[:12]}" in note.text
 
 
 def test_the_byte_limit_includes_the_genesis(store: SqliteStore) -> None:

@@ -128,7 +128,7 @@ def test_a_lot_is_not_closed_under_a_reserve_nor_used_after(chain: Chain) -> Non
     with pytest.raises(RefusedError, match="4 of it is set aside"):
         chain.say(chain.step(EntryType.CLOSE, Close(2)))
     chain.say(chain.release(3, 4), chain.step(EntryType.CLOSE, Close(2)))
-    with pytest.raises(RefusedError, match="This has ended"):
+    with pytest.raises(RefusedError, match="This listing has ended"):
         chain.say(chain.reserve(1))
 
 

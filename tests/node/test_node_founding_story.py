@@ -112,7 +112,7 @@ def _list_half_of_the_bottle(sam: Terminal) -> None:
 
 
 def _notify_the_driver_once(dana: Terminal) -> str:
-    """Return the output of `passby news` that has the notification."""
+    """Return the output of `passby notifications` that has the notification."""
     news = dana.until("news", "On your way")
     assert re.search(r"“DOT 5.1 brake fluid.*”, 6.00 EUR, \d min detour, .* at about \d", news)
     first = notifications(dana.node, "brake fluid")

@@ -192,7 +192,7 @@ async def test_a_lister_can_decline(lane: Street) -> None:
     lot, trade = await proposed(ann, ben)
     await ann.participant.desk.cancel(trade, "Sorry, it leaks.")
     await ben.sees(trade, TradeState.DECLINED)
-    with pytest.raises(RefusedError, match="ended: the answer was no"):
+    with pytest.raises(RefusedError, match="ended: the request was declined"):
         await ann.participant.desk.accept(trade)
     assert ann.remaining(lot) == 946
 
@@ -287,7 +287,7 @@ async def test_an_accept_after_the_time_to_answer_is_refused(lane: Street) -> No
     ann, ben = await lane.settle("ann", "ben")
     lot, trade = await proposed(ann, ben)
     lane.pass_time(RESPOND_WITHIN_S * 1000 + MINUTE_MS, ann, ben)
-    with pytest.raises(RefusedError, match="ended: no answer came in time"):
+    with pytest.raises(RefusedError, match="ended: there was no reply in time"):
         await ann.participant.desk.accept(trade)
     assert ann.remaining(lot) == 946
 
@@ -322,7 +322,7 @@ async def test_a_step_out_of_turn_says_whose_turn_it_is(lane: Street) -> None:
         ann.participant.desk.handover(trade, "a b c d", None),
         ann.participant.desk.paid(trade, None),
     ):
-        with pytest.raises(RefusedError, match="your own turn: say yes or no"):
+        with pytest.raises(RefusedError, match="your own turn: accept or decline"):
             await step
     await ann.participant.desk.accept(trade)
     await ben.sees(trade, TradeState.CONFIRMED)

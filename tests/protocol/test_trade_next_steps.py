@@ -17,25 +17,25 @@ from passby.protocol.trade_next_steps import cancel_names, why_not
 def test_a_step_out_of_turn_is_told_whose_turn_it_is(deal: Deal) -> None:
     lister = deal.party(1)
     words = why_not(deal.fold(T0), deal.taker.public, EntryType.HANDOVER, T0, UTC)
-    assert words == ("It is the turn of whoever gives it: say yes or no by 2023-11-14 22:15.")
+    assert words == ("Waiting for the seller to accept or decline by 2023-11-14 22:15.")
     words = why_not(deal.fold(T0), lister.public, EntryType.HANDOVER, T0, UTC)
-    assert words == "It is your own turn: say yes or no by 2023-11-14 22:15."
+    assert words == "It's your turn to accept or decline by 2023-11-14 22:15."
     assert why_not(deal.fold(T0), lister.public, EntryType.RESERVE, T0, UTC) == ""
 
 
 def test_a_stranger_is_told_so(deal: Deal) -> None:
     words = why_not(deal.fold(T0), Party("m").public, EntryType.RESERVE, T0, UTC)
-    assert words == "You are no party to this trade."
+    assert words == "You are not involved in this trade."
 
 
 def test_a_step_in_an_ended_trade_is_told_how_it_ended(deal: Deal) -> None:
     deal.reserve(1)
     deal.cancel()
     assert why_not(deal.fold(T0), deal.taker.public, EntryType.CONFIRM, T0, UTC) == (
-        "This trade has ended: it was called off."
+        "This trade has ended: it was cancelled."
     )
     assert why_not(deal.fold(T0), deal.party(1).public, EntryType.COMMIT, T0, UTC) == (
-        "This trade has ended: it was called off. You may still free what is set aside."
+        "This trade has ended: it was cancelled. You may still release the reservation."
     )
 
 

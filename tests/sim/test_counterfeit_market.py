@@ -1,4 +1,4 @@
-"""A market day with four cheats; `passby simulate market` plays it with forty homes."""
+"""A market day with four cheats; `passby dev simulate market` plays it with forty homes."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """People who trade at random on virtual time, each with all that a node runs: they always agree.
 
-`passby simulate people --seeds 1000` plays as many as you have time for.
+`passby dev simulate people --seeds 1000` plays as many as you have time for.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ play = cache(live)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_people_who_trade_at_random_agree_after_each_pause(seed: int) -> None:
     found = [one.what for one in play(seed).found]
-    assert not found, f"`passby simulate people --seed {seed}` tells the shortest way there"
+    assert not found, f"`passby dev simulate people --seed {seed}` tells the shortest way there"
     assert play(seed).moves
 
 

@@ -1,4 +1,4 @@
-"""A recall among homes in several towns; `passby simulate recall` plays it with 200 of them."""
+"""A recall among homes in several towns; `passby dev simulate recall` plays it with 200 of them."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Villages of twenty nodes, each with faults of its own, and none breaks a promise.
 
-`passby simulate village --seeds 2000` plays as many as you have time for.
+`passby dev simulate village --seeds 2000` plays as many as you have time for.
 """
 
 from __future__ import annotations

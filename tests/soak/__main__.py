@@ -1,7 +1,7 @@
 """python -m tests.soak --seconds 3600: people live at random on five real nodes.
 
 After each pause all must agree. What does not fit is printed with the moves that led there; the
-homes stay for a look, and `passby simulate people` tries the same people on virtual time.
+homes stay for a look, and `passby dev simulate people` tries the same people on virtual time.
 """
 
 from __future__ import annotations

@@ -103,7 +103,7 @@ class AuditFeature(NodeFeature):
             _("Several connected peers match “{text}”.", text=text[:60])
             if matches
             else _("No connected peer matches “{text}”.", text=text[:60]),
-            "Use a name or peer id from `passby peers`.",
+            "Use a name or peer id from `passby neighbour list`.",
         )
 
 

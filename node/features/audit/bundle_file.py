@@ -33,7 +33,7 @@ def read_bundle(path: Path) -> VerifiedBundle:
     except RemoteError as error:
         # Exit code 2, which in an audit means corrupt data.
         raise LocalError(
-            _("{path} proves nothing: {detail}.", path=path, detail=error.detail),
-            "The file is damaged or was changed. Ask for it again.",
+            _("{path} is not a valid proof: {detail}.", path=path, detail=error.detail),
+            "The file is damaged or has been modified. Ask for a new copy.",
             Exit.USAGE,
         ) from error

@@ -59,29 +59,34 @@ __all__ = ["audit_command", "proof_command"]
     "passby audit trade.proof",
 )
 @click.argument("path", required=False, type=LEDGER_PATH)
-@click.option("--author", metavar="NAME|KEY", help="Only this person's chain.")
-@click.option("--lot", metavar="LOT", help="Only the chain that holds this offer.")
+@click.option("--author", metavar="NAME|KEY", help="Audit only this person's chain.")
+@click.option("--lot", metavar="LOT", help="Audit only the chain that contains this offer.")
 @click.option(
-    "--trade", metavar="TRADE", help="Only this trade, and the chains of all who wrote in it."
+    "--trade", metavar="TRADE", help="Audit only this trade and the chains of its participants."
 )
 @click.option(
-    "--item", metavar="ITEM", help="Only the entries that name this item, and their chains."
+    "--item",
+    metavar="ITEM",
+    help="Audit only the entries that refer to this item, and their chains.",
 )
 @click.option(
-    "--all", "everything", is_flag=True, help="All that your node holds, as without options."
+    "--all",
+    "everything",
+    is_flag=True,
+    help="Audit everything your node stores. This is the default.",
 )
 @click.option(
     "--bundle",
     type=FILE,
     metavar="FILE",
-    help="Only this file, which `passby proof` wrote. You need no home for it.",
+    help="Audit a proof bundle created by `passby ledger proof`. No data directory is needed.",
 )
 @click.option(
     "--policy",
     "policy_file",
     type=FILE,
     metavar="FILE",
-    help="Whose cosignatures you trust for deleted history; without it, those in policy.txt.",
+    help="Policy naming the witnesses you trust for pruned history. The default is policy.txt.",
 )
 @click.option("--signatures", is_flag=True, help="Verify every signature. This is the default.")
 @click.option(
@@ -94,10 +99,12 @@ __all__ = ["audit_command", "proof_command"]
     "page",
     type=FILE,
     metavar="FILE",
-    help="Also write a page for your browser, with a drawing of the chains.",
+    help="Also write an HTML report with a diagram of the chains.",
 )
-@click.option("--force", is_flag=True, help="Replace the page if there is one.")
-@click.option("--quiet", is_flag=True, help="Print nothing; see the exit code.")
+@click.option("--force", is_flag=True, help="Overwrite the HTML report if it exists.")
+@click.option(
+    "--quiet", is_flag=True, help="Print nothing and report the result only through the exit code."
+)
 def audit_command(
     session: Session,
     *,
@@ -138,7 +145,7 @@ def audit_command(
     if page is not None and page.exists() and not force:
         # Fail before the audit, which can take minutes.
         raise click.UsageError(
-            _("{page} exists already. Choose another name, or add --force.", page=page)
+            _("{page} already exists. Choose another name, or add --force.", page=page)
         )
     refuse_overwriting(path or bundle or session.path, page, Exit.AUDIT_USAGE)
     if bundle is not None:
@@ -208,7 +215,7 @@ def _audit_ledger(
         _start_repair(session, path, is_damaged=is_corrupt, quiet=quiet)
     if page is not None and selection is not None:
         kind, subject = findings_text.scope_of(scope)
-        description = _("everything held") if subject is None else f"{kind} {subject.hex()[:8]}"
+        description = _("all stored data") if subject is None else f"{kind} {subject.hex()[:8]}"
         _write_page(page, report, selection, description, formatting.now_ms())
     return report.exit_code
 
@@ -222,7 +229,9 @@ def _start_repair(session: Session, path: Path | None, *, is_damaged: bool, quie
         return
     state = LedgerState.DAMAGED if is_damaged else LedgerState.INCOMPLETE
     if report_to_node(session, state) and not quiet:
-        session.note(_("Your node has started a repair. Follow it with `passby health`."))
+        session.note(
+            _("Your node has started a repair. Check its progress with `passby node health`.")
+        )
 
 
 def _count_skipped_as_missing(report: Report, reader: SqliteReader) -> None:
@@ -294,7 +303,7 @@ def finding_context(session: Session, source: LedgerSource) -> FindingContext:
     from passby.node.features.audit.ledger_source import REPAIR_COMMAND, command_on
     from passby.node.features.audit.offline_queries import names_in
 
-    home, prove = source.home, f"proof {SUBJECT_PLACEHOLDER} --out evidence.proof"
+    home, prove = source.home, f"ledger proof {SUBJECT_PLACEHOLDER} --out evidence.proof"
     if home == session.path:
         repair, prove = session.line(REPAIR_COMMAND), session.line(prove)
     else:
@@ -346,7 +355,7 @@ def _load_policy(path: Path, *, must_exist: bool) -> Policy | None:
         if not must_exist:
             return None
         raise LocalError(
-            _("There is no file {path}.", path=path),
+            _("File not found: {path}.", path=path),
             "Check the name of the policy file.",
             Exit.IO,
         ) from None
@@ -381,7 +390,7 @@ def _audit_bundle(session: Session, path: Path, page: Path | None, *, quiet: boo
 
         bundle = checked.bundle
         description = _(
-            "a bundle about {name} {subject}",
+            "a proof bundle for {name} {subject}",
             name=bundle.about.name.lower(),
             subject=bundle.subject.hex()[:8],
         )
@@ -496,12 +505,13 @@ def find_scope(session: Session, reader: SqliteReader, kind: str, text: str) -> 
         if kind == "lot":
             if entry.body.type != EntryType.OFFER:
                 raise RefusedError(
-                    _("{text} is no offer.", text=text), "`passby book` shows the ids of offers."
+                    _("{text} is not an offer.", text=text), "Run `passby search` to see offer ids."
                 )
             return audit.LotScope(entry.id)
         if entry.body.type not in TRADE_TYPES:
             raise RefusedError(
-                _("{text} is no trade.", text=text), "`passby ledger trades` shows their ids."
+                _("{text} is not a trade.", text=text),
+                "Run `passby ledger trades` to see trade ids.",
             )
         is_propose = entry.body.type == EntryType.PROPOSE
         return audit.TradeScope(entry.id if is_propose else entry.body.refs[0])
@@ -516,7 +526,7 @@ def _item_id(prefix: str, record: Record | None) -> bytes:
     if len(prefix) != 64:  # a full id in hex
         raise RefusedError(
             _("The ledger has no entry {prefix}.", prefix=prefix),
-            "Give the whole id of the item.",
+            "Give the item's full id.",
         )
     return bytes.fromhex(prefix)
 
@@ -540,9 +550,9 @@ def resolve_author(reader: SqliteReader, text: str) -> bytes:
     if keys:
         candidates = ", ".join(formatting.short(key.hex()) for key in keys[:8])
         raise RefusedError(
-            _("{number} chains answer to {text}.", number=len(keys), text=text),
-            _("Give the key: {several}.", several=candidates),
+            _("{number} chains match {text}.", number=len(keys), text=text),
+            _("Use one of these keys instead: {several}.", several=candidates),
         )
     raise RefusedError(
-        _("No chain answers to {text}.", text=text), "`passby ledger heads` lists them."
+        _("No chain matches {text}.", text=text), "Run `passby ledger heads` to list the chains."
     )

@@ -103,7 +103,10 @@ def _compare_files(ours: LedgerSource, theirs: LedgerSource) -> list[ComparedCha
     for source in (ours, theirs):
         if source.kind == "bundle":
             raise UsageError(
-                _("{path} is a proof bundle, which has no whole chains.", path=source.path),
+                _(
+                    "{path} is a proof bundle, which doesn't contain complete chains.",
+                    path=source.path,
+                ),
                 "Compare with a ledger database, a data directory or an export.",
             )
         source.reader.begin_snapshot()
@@ -241,12 +244,12 @@ def _length_note(chain: dict[str, Any], copies: dict[str, str]) -> str:
     shorter, longer = sorted(copies, key=chain.__getitem__)
     copy, first, last = copies[shorter], chain[shorter] + 1, chain[longer]
     if first == 1:
-        return _("{copy} lacks the whole chain", copy=copy)
+        return _("{copy} is missing the whole chain", copy=copy)
     if (chain["damaged"], chain["seq"]) == (longer, last):
         # A damaged head does not show that the author wrote the entries up to it.
         return _("{copy} ends at #{seq}", copy=copy, seq=first - 1)
     entries = f"#{first}" if first == last else f"#{first}-{last}"
-    return _("{copy} lacks {entries}", copy=copy, entries=entries)
+    return _("{copy} is missing {entries}", copy=copy, entries=entries)
 
 
 def _notes(chain: dict[str, Any], copies: dict[str, str]) -> list[str]:
@@ -270,7 +273,9 @@ def _notes(chain: dict[str, Any], copies: dict[str, str]) -> list[str]:
             notes.append(_("{copy} has a gap at #{seq}", copy=copy, seq=gap))
         if seqs := chain[f"payloads_missing_{side}"]:
             entries = " ".join(f"#{missing}" for missing in seqs[:_SEQS_SHOWN])
-            notes.append(_("{copy} lacks the payload of {entries}", copy=copy, entries=entries))
+            notes.append(
+                _("{copy} is missing the payload of {entries}", copy=copy, entries=entries)
+            )
     if chain["status_differs"]:
         notes.append(_("the copies disagree on a revocation or proof of misbehaviour"))
     return notes

@@ -14,7 +14,7 @@ from passby.node.parsing.display_formatting import integer
 from passby.protocol.i18n import gettext as _
 
 VERDICT: Final = {
-    0: "Clean: nothing is altered, oversold or out of order.",
+    0: "Clean: nothing was altered, oversold or recorded out of order.",
     1: "Misbehaviour is proven: the entries above are signed evidence that anyone can verify.",
     2: "Damaged: the stored data was altered or corrupted after it was written.",
     3: "Incomplete: some entries or signatures are missing from this copy.",
@@ -219,7 +219,7 @@ def counted(report: Report) -> list[str]:
     separate_text = ", ".join(
         f"{integer(number)} {label}" for label, number in separate_counts.items() if number
     )
-    return [*lines, _("Of note: {shown}.", shown=separate_text)] if separate_text else lines
+    return [*lines, _("Also noted: {shown}.", shown=separate_text)] if separate_text else lines
 
 
 def sealed_and_healed(report: Report) -> list[tuple[bytes, str]]:

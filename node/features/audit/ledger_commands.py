@@ -35,7 +35,7 @@ _DISPLAYED_TIME_MAX_MS: Final = 2**47
 """Latest timestamp that is also shown as a date, in the year 6429. Later ones may overflow."""
 
 ledger_command = CommandGroup(
-    "ledger", help="Inspect, export and compare your ledger or a copy of another."
+    "ledger", help="Inspect, export and compare your ledger or a copy of someone else's."
 )
 ledger_command.examples = ("passby ledger log --limit 5", "passby ledger heads")
 ledger_command.add_command(compare_command)
@@ -96,11 +96,14 @@ def _offline_log(
 @click.option(
     "--author",
     metavar="AUTHOR|NAME",
-    help="Whose entries. The default is yours, or everyone's with --from.",
+    help="Show this author's entries. The default is yours, or everyone's with --from.",
 )
 @limit_option(20, most=10_000)
 @click.option(
-    "--before", type=click.IntRange(0), metavar="SEQ", help="Only entries before this number."
+    "--before",
+    type=click.IntRange(0),
+    metavar="SEQ",
+    help="Show only entries before this sequence number.",
 )
 @source_option
 def ledger_log(
@@ -111,7 +114,7 @@ def ledger_log(
     before: int | None,
     source: Path | None = None,
 ) -> None:
-    """List the entries of one person's chain, the newest first."""
+    """List the entries in one person's chain, newest first."""
     if _is_online(session, source):
         entries = admin_endpoints.list_entries(session, author=author, limit=limit, before=before)[
             "entries"
@@ -151,7 +154,7 @@ def _entry_summary(entry: EntryJson) -> str:
 @ledger_command.add("heads", "passby ledger heads")
 @source_option
 def ledger_heads(session: Session, *, source: Path | None = None) -> None:
-    """List all chains here, and the last entry of each."""
+    """List all stored chains and the latest entry of each."""
     if _is_online(session, source):
         heads = admin_endpoints.list_heads(session)["heads"]
     else:
@@ -215,7 +218,7 @@ def _trade_row(trade: ListedTrade) -> list[str]:
 @click.argument("entry")
 @source_option
 def ledger_show(session: Session, *, entry: str, source: Path | None = None) -> None:
-    """Show all of one entry."""
+    """Show one entry in full."""
     details: Mapping[str, Any]  # printed field by field, whichever fields it has
     if _is_online(session, source):
         details = admin_endpoints.get_entry(session, session.identity(entry))
@@ -303,13 +306,13 @@ def _format_value(key: str, value: Any) -> str:
     "target",
     type=FILE,
     metavar="FILE",
-    help="Write into FILE, which appears when it is complete.",
+    help="Write to FILE. The file is created only once the export is complete.",
 )
 @source_option
 def ledger_export(session: Session, *, target: Path | None, source: Path | None = None) -> None:
-    """Write all entries, each as a line of JSON.
+    """Export all entries as JSON, one per line.
 
-    A line has the signed record and its decoded fields. Anyone can verify the file with
+    Each line contains the signed record and its decoded fields. Anyone can verify the file with
     `passby audit FILE`.
     """
     refuse_overwriting(source or session.path, target)
@@ -346,15 +349,17 @@ def ledger_export(session: Session, *, target: Path | None, source: Path | None 
     "prune", "passby ledger prune --dry-run", "passby ledger prune --older-than 90d"
 )
 @click.option(
-    "--older-than", metavar="DAYS", help="Like 90d; without it, `retention_days` of your settings."
+    "--older-than",
+    metavar="DAYS",
+    help="Minimum age, such as 90d. The default is the `retention_days` setting.",
 )
 @click.option("--dry-run", is_flag=True, help="Only show what would be deleted.")
 def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> None:
-    """Delete old entries of others, to save space.
+    """Delete other people's old entries to free up disk space.
 
-    Only what witnesses have cosigned is deleted, and you can get it again from its author. Your
-    own entries stay, and those of people you follow; so do open offers and trades, disputes and
-    proofs.
+    Only entries that witnesses have cosigned are deleted, and you can fetch them again from
+    their author. Your own entries and those of people you follow are kept, as are open offers,
+    open trades, disputes and proofs.
     """
     keep_days = _parse_days(older_than)
     if session.home.daemon_pid() is None:
@@ -379,9 +384,16 @@ def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> 
         entries = formatting.count(response["entries"], "entry", "entries")
         if not rows:
             return [
-                _("There is nothing to delete: all is too new, or too few witnesses cosigned it.")
+                _(
+                    "Nothing to delete: all entries are too recent or were cosigned by too"
+                    " few witnesses."
+                )
             ]
-        outcome = _("would be deleted") if dry_run else _("deleted; new entries use the space")
+        outcome = (
+            _("would be deleted")
+            if dry_run
+            else _("deleted; the space will be reused for new entries")
+        )
         return [
             *formatting.table([_("chain of"), ">entries", ">bytes"], rows, squeeze=0),
             _(
@@ -415,9 +427,7 @@ def _parse_days(text: str | None) -> int | None:
         return None
     parsed = re.fullmatch(r"\s*([1-9][0-9]{0,4})\s*(?:d|days?)?\s*", text)
     if parsed is None:
-        raise UsageError(
-            _("{typed!r} is not a number of days.", typed=text), "Write it like this: 90d"
-        )
+        raise UsageError(_("{typed!r} is not a number of days.", typed=text), "Example: 90d")
     return int(parsed[1])
 
 
@@ -461,20 +471,24 @@ def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -
 # The `witness` and `policy` commands: cosigning for others, and requiring cosignatures.
 
 witness_command = CommandGroup(
-    "witness", help="Cosign your neighbours' chains, so that nobody can change the past."
+    "witness", help="Cosign your neighbours' chains so that nobody can rewrite history."
 )
-witness_command.examples = ("passby witness key", "passby witness list", "passby witness off")
+witness_command.examples = (
+    "passby community witness key",
+    "passby community witness list",
+    "passby community witness off",
+)
 
 
-@witness_command.add("on", "passby witness on")
+@witness_command.add("on", "passby community witness on")
 def witness_on(session: Session) -> None:
-    """Cosign the checkpoints of your neighbours' chains, from now on."""
+    """Start cosigning the checkpoints of your neighbours' chains."""
     _set_witnessing(session, on=True)
 
 
-@witness_command.add("off", "passby witness off")
+@witness_command.add("off", "passby community witness off")
 def witness_off(session: Session) -> None:
-    """Cosign no longer. Your node remembers what it has cosigned."""
+    """Stop cosigning. Your node keeps a record of its past cosignatures."""
     _set_witnessing(session, on=False)
 
 
@@ -487,16 +501,16 @@ def _set_witnessing(session: Session, *, on: bool) -> None:
         lambda: [
             _("Your node cosigns its neighbours' checkpoints.")
             if on
-            else _("Your node cosigns nobody's checkpoints.")
+            else _("Your node doesn't cosign checkpoints.")
         ],
     )
 
 
-@witness_command.add("key", "passby witness key")
+@witness_command.add("key", "passby community witness key")
 def witness_key(session: Session) -> None:
-    """Show the line that makes your node a witness for others.
+    """Show the line that others need to use your node as a witness.
 
-    They put it into their policy.txt.
+    They add this line to their policy.txt.
     """
     from passby.ledger.checkpoint import WitnessKey
     from passby.node.trust.witness_key import witness_seed
@@ -514,11 +528,11 @@ def _policy_name(name: str) -> str:
     return word if word and word != "none" else "neighbour"
 
 
-@witness_command.add("list", "passby witness list")
+@witness_command.add("list", "passby community witness list")
 def witness_list(session: Session) -> None:
-    """List what your node has cosigned, and who else is a witness."""
+    """List the checkpoints your node has cosigned, and other witnesses."""
     response = admin_endpoints.list_witnesses(session)
-    enable_command = session.line("witness on")
+    enable_command = session.line("community witness on")
 
     def lines() -> list[str]:
         rows = [
@@ -533,11 +547,14 @@ def witness_list(session: Session) -> None:
         output = (
             formatting.table([_("chain of"), "key", ">entries", "last"], rows, squeeze=0)
             if rows
-            else [_("Your node has cosigned nothing yet.")]
+            else [_("Your node hasn't cosigned anything yet.")]
         )
         if not response["on"]:
             output.append(
-                _("It cosigns nobody's checkpoints now. To change that: {on}", on=enable_command)
+                _(
+                    "Your node is not cosigning checkpoints. To turn this on: {on}",
+                    on=enable_command,
+                )
             )
         witnesses = [
             [clean(witness["policy_name"] or "-"), clean(witness["peer"]), clean(witness["vkey"])]
@@ -554,16 +571,16 @@ def witness_list(session: Session) -> None:
 
 
 policy_command = CommandGroup(
-    "policy", help="See which witnesses must cosign before you trade: the file policy.txt."
+    "policy", help="View which witnesses must cosign before you trade (policy.txt)."
 )
-policy_command.examples = ("passby policy show", "passby policy check")
+policy_command.examples = ("passby ledger policy show", "passby ledger policy check")
 
 
-@policy_command.add("show", "passby policy show")
+@policy_command.add("show", "passby ledger policy show")
 def policy_show(session: Session) -> None:
-    """Show whose cosignatures your trades need.
+    """Show which witnesses must cosign your trades.
 
-    You also see in which file you can change that.
+    The output also names the file in which you can change this.
     """
     path = session.home.policy_path
     policy = _load_policy(path, missing=True)
@@ -573,16 +590,22 @@ def policy_show(session: Session) -> None:
             _policy_lines(policy)
             if policy.witnesses
             else [
-                _("Your trades need nobody's cosignature."),
-                _("To change that, write a line for each witness into {path},", path=path),
-                _("and then who of them must cosign: quorum NAME"),
-                _("A witness gets the line from `passby witness key`, on their own computer."),
+                _("Your trades don't require a witness's cosignature."),
+                _("To require one, add a line for each witness to {path},", path=path),
+                _("followed by a line that says who must cosign: quorum NAME"),
+                _(
+                    "Each witness gets their line by running"
+                    " `passby community witness key` on their"
+                    " own computer."
+                ),
             ]
         ),
     )
 
 
-@policy_command.add("check", "passby policy check", "passby policy check new-policy.txt")
+@policy_command.add(
+    "check", "passby ledger policy check", "passby ledger policy check new-policy.txt"
+)
 @click.argument("file", required=False, type=click.Path(path_type=Path, dir_okay=False))
 def policy_check(session: Session, *, file: Path | None) -> None:
     """Check a policy, and show which witnesses are connected."""
@@ -608,9 +631,12 @@ def policy_check(session: Session, *, file: Path | None) -> None:
     }
 
     def lines() -> list[str]:
-        output = [_("{path} is in order.", path=path), *_policy_lines(policy)]
+        output = [_("{path} is valid.", path=path), *_policy_lines(policy)]
         if not running:
-            return [*output, _("Your node is not running, so it does not know who is connected.")]
+            return [
+                *output,
+                _("Your node is not running, so the witnesses' connection status is unknown."),
+            ]
         rows = [
             [clean(name), clean(peer or _("not connected"))] for name, peer in reachable.items()
         ]
@@ -629,8 +655,8 @@ def _load_policy(path: Path, *, missing: bool) -> Policy:
         if missing:
             return NO_POLICY
         raise ConfigError(
-            _("There is no file {path}.", path=path),
-            "`passby policy show` says how to write yours.",
+            _("File not found: {path}.", path=path),
+            "Run `passby ledger policy show` to see how to write a policy.",
         ) from None
 
 
@@ -671,15 +697,15 @@ def _policy_lines(policy: Policy) -> list[str]:
 # The `erase` command: permanently delete an entry's payload from this node.
 
 
-@command("erase", "passby erase 7d21e09b", "passby erase 7d21e09b --yes --json")
+@command("erase", "passby ledger erase 7d21e09b", "passby ledger erase 7d21e09b --yes --json")
 @click.argument("entry")
-@click.option("--yes", is_flag=True, help="Do not ask. You cannot undo this.")
+@click.option("--yes", is_flag=True, help="Skip the confirmation. This cannot be undone.")
 def erase_command(session: Session, *, entry: str, yes: bool) -> int:
-    """Delete what an entry says, from this computer and for good.
+    """Permanently erase an entry's content from this computer.
 
-    ENTRY may be yours or somebody else's. Its text is overwritten, and your node neither takes it
-    from others again nor gives it to them. Its place in the chain stays, so the ledger can still be
-    checked. You cannot delete copies that others hold.
+    ENTRY can be yours or someone else's. Its content is overwritten, and your node no longer
+    downloads it or shares it with others. The entry keeps its place in the chain, so the ledger
+    can still be verified. You cannot erase copies that others hold.
     """
     details = admin_endpoints.get_entry(session, session.identity(entry))
     if not yes and not _is_confirmed(session, details):
@@ -689,10 +715,14 @@ def erase_command(session: Session, *, entry: str, yes: bool) -> int:
         response,
         lambda: [
             _(
-                "The text of entry {id} is deleted here, for good.",
+                "Permanently deleted the text of entry {id} from this node.",
                 id=formatting.short(response["id"]),
             ),
-            *([_("Others who got it before may still have it.")] if response["own"] else []),
+            *(
+                [_("Peers that already received it may still have a copy.")]
+                if response["own"]
+                else []
+            ),
         ],
     )
     return Exit.DONE
@@ -702,7 +732,7 @@ def _is_confirmed(session: Session, entry: EntryJson) -> bool:
     label = f"{clean(entry['type_name'])} #{entry['seq']}"
     if not session.can_ask:
         raise UsageError(
-            _("This would delete what {what} says. You cannot undo that.", what=label),
-            "If you are sure, add --yes",
+            _("This would erase the content of {what}. It cannot be undone.", what=label),
+            "To confirm, add --yes",
         )
-    return click.confirm(_("Delete what {what} says, for good?", what=label))
+    return click.confirm(_("Permanently erase the content of {what}?", what=label))

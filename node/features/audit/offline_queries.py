@@ -63,7 +63,7 @@ def entry(reader: SqliteReader, prefix: str) -> EntryWithBytes:
     """Return the entry whose id starts with `prefix`, or raise `RefusedError`."""
     record = reader.find(prefix)
     if record is None:
-        raise RefusedError(_("No entry has an id that starts with {prefix}.", prefix=prefix))
+        raise RefusedError(_("No entry ID starts with {prefix}.", prefix=prefix))
     fields = entry_json(reader, record, held_name(reader, record.entry.author))
     return {**fields, "raw": record.entry.raw.hex()}
 

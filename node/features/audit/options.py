@@ -30,7 +30,7 @@ def refuse_overwriting(source: Path, target: Path | None, exit_code: Exit = Exit
     ledger = source / DATABASE_NAME if source.is_dir() else source
     if target is not None and target.exists() and ledger.exists() and target.samefile(ledger):
         raise UsageError(
-            _("{path} is the ledger that is being read.", path=target),
+            _("Cannot overwrite {path}: it is the ledger being read.", path=target),
             "Choose another name for the output.",
             exit_code,
         )

@@ -140,8 +140,8 @@ def encode_bundle(bundle: Bundle) -> bytes:
     content = b"".join(parts)
     if len(content) + HASH_BYTES > BUNDLE_MAX:
         raise RefusedError(
-            _("A bundle of {number} bytes is more than anybody reads.", number=len(content)),
-            "Prove a single trade, or an entry.",
+            _("The proof bundle is too large ({number} bytes).", number=len(content)),
+            "Create a proof for a single trade or entry instead.",
         )
     return content + hashlib.sha256(content).digest()
 
@@ -425,7 +425,9 @@ def gather(reader: SqliteReader, about: BundleSubject, subject: bytes) -> Bundle
             proof for proof in map(prove_evidence, reader.evidence(author)) if proof is not None
         ]
     if about is BundleSubject.AUTHOR and not proofs:
-        raise RefusedError("Nothing is proven against this author.", "passby audit looks for more.")
+        raise RefusedError(
+            "There is no proof of misbehaviour by this author.", "passby audit looks for more."
+        )
     runs = [
         run for author in sorted(wanted) for run in _signed_runs(reader, author, wanted[author])
     ]
@@ -440,7 +442,8 @@ def _require_entry(reader: SqliteReader, entry_id: bytes) -> Entry:
     record = reader.record(entry_id)
     if record is None:
         raise RefusedError(
-            _("No entry {entry_id} is held here.", entry_id=entry_id.hex()[:8]), "Check the id."
+            _("Entry {entry_id} is not in this ledger.", entry_id=entry_id.hex()[:8]),
+            "Check the id.",
         )
     return record.entry
 
@@ -450,19 +453,20 @@ def _lot_entries(reader: SqliteReader, offer_id: bytes) -> Iterator[Entry]:
     offer, lot = _require_entry(reader, offer_id), reader.lot(offer_id)
     if lot is None:
         raise RefusedError(
-            _("{offer_id} is no offer.", offer_id=offer_id.hex()[:8]), "Give the id of an offer."
+            _("{offer_id} is not an offer.", offer_id=offer_id.hex()[:8]), "Specify an offer ID."
         )
     seq = lot.last_seq
     while seq > offer.seq:
         record = reader.record_at(offer.author, seq)
         if record is None and block_of(seq) in reader.pruned(offer.author).blocks:
             raise RefusedError(
-                "Some entries about this offer were deleted here to save room.",
-                "Their author holds them all.",
+                "Some of this offer's entries were pruned to save disk space.",
+                "The offer's author still has all of them.",
             )
         if record is None or not carries_stock(record.entry) or record.entry.body.stock[1] >= seq:
             raise DamagedError(
-                "Not all entries about this offer are here.", "`passby audit` locates the damage."
+                "Some of this offer's entries are missing.",
+                "Run `passby audit` to locate the damage.",
             )
         yield record.entry
         seq = record.entry.body.stock[1]
@@ -473,8 +477,8 @@ def _trade_entries(reader: SqliteReader, propose_id: bytes) -> Iterator[Entry]:
     propose = _require_entry(reader, propose_id)
     if propose.body.type != EntryType.PROPOSE:
         raise RefusedError(
-            _("{propose_id} is no trade.", propose_id=propose_id.hex()[:8]),
-            "Give the id of a trade.",
+            _("{propose_id} is not a trade.", propose_id=propose_id.hex()[:8]),
+            "Specify a trade ID.",
         )
     entries = [record.entry for record in reader.trade(propose_id)]
     yield propose
@@ -531,7 +535,7 @@ def _signed_runs(
             if not run:
                 raise DamagedError(
                     "An entry is missing, or no stored signature covers it.",
-                    "`passby audit` locates the damage.",
+                    "Run `passby audit` to locate the damage.",
                 )
             yield _strip_inner_signatures(run)
             covered_seq = run[-1].entry.seq

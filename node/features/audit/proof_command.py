@@ -26,8 +26,8 @@ __all__ = ["lines", "plain", "proof_command", "read_bundle"]
 
 @command(
     "proof",
-    "passby proof 5c77aa01 --out trade.proof",
-    "passby proof 4be1f0 --out liar.proof",
+    "passby ledger proof 5c77aa01 --out trade.proof",
+    "passby ledger proof 4be1f0 --out liar.proof",
 )
 @click.argument("identity", metavar="ID")
 @click.option(
@@ -41,7 +41,7 @@ __all__ = ["lines", "plain", "proof_command", "read_bundle"]
 @click.option(
     "--entry", "alone", is_flag=True, help="Prove only this entry, not its offer or trade."
 )
-@click.option("--force", is_flag=True, help="Replace the file if there is one.")
+@click.option("--force", is_flag=True, help="Overwrite the file if it exists.")
 @source_option
 def proof_command(
     session: Session,
@@ -52,10 +52,10 @@ def proof_command(
     force: bool,
     source: Path | None = None,
 ) -> None:
-    """Write a file with which anybody can check a trade, an offer or an entry.
+    """Export a proof of a trade, offer or entry that anyone can verify.
 
-    ID is the id of one of these, or the key of somebody who has broken a rule. To check the file
-    on any computer: `passby audit --bundle FILE`
+    ID is the id of a trade, offer or entry, or the key of someone who has broken a protocol
+    rule. To verify the file on any computer, run `passby audit --bundle FILE`.
     """
     from passby.node.features.audit.ledger_source import open_source
     from passby.node.features.audit.proof_bundle import check_bundle, encode_bundle, gather
@@ -75,14 +75,15 @@ def proof_command(
                     "The stored entries fail verification, so no proof was written: {detail}.",
                     detail=error.detail,
                 ),
-                "`passby audit` locates the damage.",
+                "Run `passby audit` to locate the damage.",
             ) from error
     try:
         with path.open("wb" if force else "xb") as file:
             file.write(data)
     except FileExistsError:
         raise RefusedError(
-            _("{path} exists already.", path=path), "Choose another name, or add --force."
+            _("{path} already exists.", path=path),
+            "Choose another name, or use --force to overwrite it.",
         ) from None
     entries = sum(len(run) for run in bundle.runs)
     result = {
@@ -100,7 +101,7 @@ def _summary_lines(result: dict[str, Any]) -> list[str]:
     entries = formatting.count(result["entries"], "entry", "entries")
     # Mention proofs only if there are any. Most bundles involve no misbehaviour.
     proofs = _(
-        ", {count} of a broken rule", count=formatting.count(result["proofs"], "proof")
+        ", {count} of misbehaviour", count=formatting.count(result["proofs"], "proof")
     ) * bool(result["proofs"])
     subject = f"{_(result['about'])} {formatting.short(result['subject'])}"
     return [
@@ -112,7 +113,10 @@ def _summary_lines(result: dict[str, Any]) -> list[str]:
             proofs=proofs,
             bytes=result["bytes"],
         ),
-        _("Anybody can check it: passby audit --bundle {file}", file=shell_path(result["file"])),
+        _(
+            "Anyone can verify it with: passby audit --bundle {file}",
+            file=shell_path(result["file"]),
+        ),
     ]
 
 
@@ -127,13 +131,14 @@ def _resolve_subject(
     record = reader.find(prefix)
     if len(keys) + (record is not None) > 1:
         raise RefusedError(
-            _("Several ids begin with {text}.", text=text), "Give more digits of it."
+            _("More than one ID starts with {text}.", text=text), "Enter more characters of the ID."
         )
     if keys:
         return BundleSubject.AUTHOR, keys[0]
     if record is None:
         raise RefusedError(
-            _("No id here begins with {text}.", text=text), "`passby ledger log` lists ids."
+            _("No ID in this ledger starts with {text}.", text=text),
+            "Run `passby ledger log` to list the IDs.",
         )
     kind = record.entry.body.type
     if alone or kind not in (EntryType.OFFER, EntryType.PROPOSE):
@@ -193,7 +198,7 @@ def lines(checked: VerifiedBundle) -> list[str]:
     state = f", {clean(str(checked.state))}" if checked.state else ""
     return [
         _(
-            "A bundle about {about} {subject}{state}.",
+            "Proof bundle for {about} {subject}{state}.",
             about=about,
             subject=formatting.short(checked.bundle.subject.hex()),
             state=state,
@@ -201,7 +206,7 @@ def lines(checked: VerifiedBundle) -> list[str]:
         *formatting.facts(trade_facts(trade, with_keys=True) if trade else []),
         *(
             _(
-                "Lot {lot_id}: {remaining:,} left, {reserved:,} set aside",
+                "Listing {lot_id}: {remaining:,} left, {reserved:,} reserved",
                 lot_id=formatting.short(lot.lot_id.hex()),
                 remaining=lot.remaining,
                 reserved=lot.reserved,

@@ -94,7 +94,8 @@ class InspectionReader(SqliteReader):
         if version <= 0:
             raise ConfigError(
                 _(
-                    "The ledger {path} was never finished, or its log is lost or damaged.",
+                    "The ledger {path} was never fully created, or its write-ahead log is"
+                    " missing or damaged.",
                     path=shown_path,
                 ),
                 "If this is a copy, copy passby.db-wal too. Otherwise, start the node.",

@@ -38,21 +38,22 @@ MANAGER_WITHIN_S: Final = 30
 
 @command(
     "autostart",
-    "passby autostart on",
-    "passby autostart",
-    "passby autostart print > passby.service",
-    "passby autostart on --system",
+    "passby node autostart on",
+    "passby node autostart",
+    "passby node autostart print > passby.service",
+    "passby node autostart on --system",
 )
 @click.argument("what", type=click.Choice(["show", "on", "off", "print"]), default="show")
 @click.option(
     "--system",
     is_flag=True,
-    help="For a node that is the machine's own, with its home in /var/lib/passby. As root.",
+    help="Use a system-wide service with its data directory in /var/lib/passby. Requires root.",
 )
 def autostart_command(session: Session, *, what: str, system: bool) -> None:
-    """Start your node with this computer, and again if it fails.
+    """Start your node with this computer, and restart it if it fails.
 
-    systemd does this, or launchd on a Mac. `print` shows the unit, for you to install.
+    This uses systemd, or launchd on macOS. `print` prints the unit so that you can install it
+    yourself.
     """
     if system:
         _manage_system_unit(session, what)
@@ -133,7 +134,7 @@ def _manage_launchd(session: Session, action: str) -> None:
         "enabled": is_installed,
         "active": active,
     }
-    facts = [("unit", str(agent.path)), ("its log", str(home.log_path))]
+    facts = [("unit", str(agent.path)), ("view the log", str(home.log_path))]
     session.out(
         result, lambda: _status_lines(session, facts, "", enabled=is_installed, active=active)
     )
@@ -141,7 +142,7 @@ def _manage_launchd(session: Session, action: str) -> None:
 
 def _already_running_error(session: Session) -> LocalError:
     return LocalError(
-        "Your node is running already: you started it by hand.",
+        "Your node is already running because you started it manually.",
         _("Stop it first: {command}", command=session.line("down")),
     )
 
@@ -159,18 +160,21 @@ def _manage_system_unit(session: Session, action: str) -> None:
     if action == "on":
         if os.geteuid() != 0:
             raise RefusedError(
-                "Only root can start a node with the machine.",
-                "Type it with sudo; or leave out --system, and your own systemd does it.",
+                "Only root can set up a node to start at boot.",
+                "Run the command with sudo, or omit --system to use a systemd user service.",
             )
         if not (SYSTEM_HOME / "config.toml").exists():
             raise RefusedError(
-                _("There is no passby home in {path}.", path=SYSTEM_HOME),
-                _("Make one: sudo passby init --home {path}", path=SYSTEM_HOME),
+                _("There is no passby data directory at {path}.", path=SYSTEM_HOME),
+                _("Create one with: sudo passby init --home {path}", path=SYSTEM_HOME),
             )
         if re.match(r"/(home|root|run/user)/", sys.executable):
             raise RefusedError(
-                _("No other user can run the Python of this passby, {path}.", path=sys.executable),
-                "Install passby for the whole machine, by its Debian package or below /opt.",
+                _(
+                    "Other users can't run the Python interpreter that passby uses ({path}).",
+                    path=sys.executable,
+                ),
+                "Install passby system-wide, from the Debian package or under /opt.",
             )
     _manage_unit(session, action, Path("/etc/systemd/system/passby.service"), text, ())
 
@@ -216,8 +220,8 @@ def _manage_unit(
     result = {"unit": str(path), "there": path.exists(), "enabled": enabled, "active": active}
     facts = [
         ("unit", str(path)),
-        ("its log", " ".join(("journalctl", *scope_flags, "-u", path.name))),
-        *([("start before you log in", "loginctl enable-linger")] if scope_flags else []),
+        ("view the log", " ".join(("journalctl", *scope_flags, "-u", path.name))),
+        *([("to start before login", "loginctl enable-linger")] if scope_flags else []),
     ]
     system_flag = "" if scope_flags else " --system"
     session.out(
@@ -230,16 +234,20 @@ def _status_lines(
 ) -> list[str]:
     if not enabled:
         return [
-            _("Your node does not start by itself."),
-            *formatting.facts([("change that", session.line(f"autostart on{system_flag}"))]),
+            _("Your node doesn't start automatically."),
+            *formatting.facts(
+                [("to change this", session.line(f"node autostart on{system_flag}"))]
+            ),
         ]
     return [
         _(
-            "Your node starts with this computer."
+            "Your node starts automatically with this computer."
             if active
-            else "Your node starts with this computer, but does not run now."
+            else "Your node starts automatically with this computer, but isn't running right now."
         ),
-        *formatting.facts([*facts, ("change that", session.line(f"autostart off{system_flag}"))]),
+        *formatting.facts(
+            [*facts, ("to change this", session.line(f"node autostart off{system_flag}"))]
+        ),
     ]
 
 
@@ -260,7 +268,7 @@ def _run_systemctl(session: Session, scope_flags: tuple[str, ...], *args: str) -
         error_lines = process.stderr.strip().splitlines()
         if args == ("show-environment",):
             raise _no_systemd_error(
-                session, error_lines[-1] if error_lines else _("it does not answer")
+                session, error_lines[-1] if error_lines else _("no response from systemd")
             )
         reason = error_lines[-1] if error_lines else process.returncode
         raise LocalError(
@@ -270,7 +278,7 @@ def _run_systemctl(session: Session, scope_flags: tuple[str, ...], *args: str) -
                 why=reason,
             ),
             _(
-                "Its log says more: {command}",
+                "See the log for details: {command}",
                 command=" ".join(("journalctl", *scope_flags, "-n 50")),
             ),
         )
@@ -305,10 +313,11 @@ def _systemctl(*args: str) -> subprocess.CompletedProcess[str]:
 
 def _no_systemd_error(session: Session, reason: str) -> LocalError:
     return LocalError(
-        _("You have no systemd of your own here: {why}.", why=reason),
+        _("No systemd user instance is available: {why}.", why=reason),
         _(
-            "`{show}` shows a unit that you can install. Or start your node by hand: {start}",
-            show=session.line("autostart print"),
+            "Run `{show}` to print a unit file that you can install, or start your node"
+            " manually: {start}",
+            show=session.line("node autostart print"),
             start=session.line("up"),
         ),
     )

@@ -214,7 +214,7 @@ def _run_launchctl(*args: str) -> None:
     if error is not None:
         raise LocalError(
             _("`launchctl {words}` failed: {why}.", words=" ".join(args), why=error),
-            "Log in at this Mac’s own screen, and try again.",
+            "Log in to this Mac’s desktop and try again.",
         )
 
 

@@ -269,20 +269,23 @@ class OfferReportsFeature(NodeFeature):
         takedown = self._taken_down.get(original_id)
         if why:
             if entry.author in self._node.circle.own | {self._node.chains.author}:
-                raise RefusedError("This is your own.", "`passby close` takes it off.")
+                raise RefusedError(
+                    "This is your own listing.", "To close the offer, run `passby listing remove`."
+                )
             listing, now_ms = said_in(record), self._node.clock()
             name = listing.name if listing else ""
             self._taken_down.add(
                 TakenDownOffer(original_id.hex(), entry.id.hex(), name, why, now_ms)
             )
-            text = _("I no longer show “{name}” on my node: {why}", name=name, why=why)
+            text = _("I've taken down “{name}” on my node: {why}", name=name, why=why)
         elif takedown is None:
             raise RefusedError(
-                "You have not taken this down.", "`passby report` lists what you have."
+                "You haven't taken this offer down.",
+                "Run `passby listing report` to see the offers that you took down.",
             )
         else:
             self._taken_down.put_back(takedown)
-            text = _("I show “{name}” on my node again.", name=takedown.name)
+            text = _("I've restored “{name}” on my node.", name=takedown.name)
         note = ""
         try:
             await self._service.threads.ask(entry.id.hex(), text)

@@ -24,21 +24,24 @@ from passby.protocol.text_folding import folded
 if TYPE_CHECKING:
     from passby.node.features.community_node.responses import CommunityServices, ReportedOffers
 
-street_command = CommandGroup("street", help="Let your node serve the people of your street.")
+street_command = CommandGroup(
+    "street", help="Run your node as a community node for your neighbours."
+)
 street_command.examples = (
-    "passby street on",
-    "passby street open market.example.org",
-    "passby street status",
-    "passby street off",
+    "passby community on",
+    "passby community open market.example.org",
+    "passby community status",
+    "passby community off",
 )
 
 
-@street_command.add("on", "passby street on")
+@street_command.add("on", "passby community on")
 def street_on(session: Session) -> None:
-    """Serve your street from now on, with a machine that is always on.
+    """Run a community node on a computer that is always on.
 
-    Your node starts with the computer. It keeps messages and backups for neighbours who are away,
-    lets those be reached whose router lets nobody in, and witnesses their chains.
+    Your node starts with the computer. It stores messages and backups for neighbours who are
+    offline, relays connections to those who can't be reached directly, and acts as a witness
+    for their chains.
     """
     response = session.call(CommunityNodeFeature.turn, on=True)
     has_autostart = start_with_computer(session)
@@ -46,7 +49,7 @@ def street_on(session: Session) -> None:
     def lines() -> list[str]:
         reach = response["reach"]
         output = [
-            _("Your node serves your street."),
+            _("Your node is now a community node."),
             *formatting.facts([("reach", clean(reach["text"]))]),
         ]
         if reach["mend"]:
@@ -56,7 +59,7 @@ def street_on(session: Session) -> None:
                 _(
                     "Could not enable autostart, so the node won't start with this computer."
                     " To see why: {command}",
-                    command=session.line("autostart on"),
+                    command=session.line("node autostart on"),
                 )
             )
         return [*output, *_usage_lines(response)]
@@ -66,8 +69,8 @@ def street_on(session: Session) -> None:
 
 @street_command.add(
     "open",
-    "passby street open market.example.org",
-    "passby street open market.example.org https://market.example.org",
+    "passby community open market.example.org",
+    "passby community open market.example.org https://market.example.org",
 )
 @click.argument("addresses", nargs=-1, metavar="[ADDRESS]...")
 def _street_open(session: Session, *, addresses: tuple[str, ...]) -> None:
@@ -81,7 +84,9 @@ def _street_open(session: Session, *, addresses: tuple[str, ...]) -> None:
     _print_link(session, session.call(CommunityLinkFeature.show, check=True))
 
 
-@street_command.add("link", "passby street link", "passby street link --check --save link.svg")
+@street_command.add(
+    "link", "passby community link", "passby community link --check --save link.svg"
+)
 @click.option("--check", is_flag=True, help="Test each address in the link from this computer.")
 @click.option(
     "--qr/--no-qr", default=None, help="Draw the QR code. By default, only on a terminal."
@@ -93,19 +98,21 @@ def _street_link(session: Session, *, check: bool, qr: bool | None, save: Path |
     Anyone can join with it, any number of times. Unlike an invite, it creates no vouch.
     """
     if qr and session.as_json:
-        raise UsageError("--qr does not go with --no-qr or --json.", "Leave one of them out.")
-    check_picture(save, session.line("street link --save link.svg"))
+        raise UsageError(
+            "--qr does not go with --no-qr or --json.", "Use only one of these options."
+        )
+    check_picture(save, session.line("community link --save link.svg"))
     community = session.call(CommunityLinkFeature.show, check=check)
     _print_link(session, community, qr=qr)
     if save is not None and community["link"] is not None:
         save_qr(community["link"], save)
-        session.note(_("  The QR code is in {picture}.", picture=save))
+        session.note(_("  Saved the QR code to {picture}.", picture=save))
 
 
 def _print_link(session: Session, community: OwnCommunityLink, *, qr: bool | None = None) -> None:
     """Print the link on stdout and its problems on stderr. Raises `RefusedError` without a link."""
     link, problems = community["link"], community["problems"]
-    set_address = _("Set it with: {command}", command=session.line("street open HOST"))
+    set_address = _("Set it with: {command}", command=session.line("community open HOST"))
     if link is None:
         raise RefusedError(problems[0]["text"], set_address)
     session.out(community, lambda: [link])
@@ -116,7 +123,9 @@ def _print_link(session: Session, community: OwnCommunityLink, *, qr: bool | Non
     for problem in problems:
         session.note(f"  {clean(problem['text'])}")
         if problem["kind"] == "closed":
-            session.note("  " + _("Open it with: {command}", command=session.line("street open")))
+            session.note(
+                "  " + _("Open it with: {command}", command=session.line("community open"))
+            )
         elif problem["kind"] in ("local_address", "no_host_name"):
             session.note(f"  {set_address}")
         elif problem["kind"] == "no_trusted_proxy":
@@ -128,7 +137,7 @@ def _print_link(session: Session, community: OwnCommunityLink, *, qr: bool | Non
         )
 
 
-@street_command.add("leave", "passby street leave", "passby street leave Elm Street")
+@street_command.add("leave", "passby community leave", "passby community leave Elm Street")
 @click.argument("words", nargs=-1, metavar="[NAME]")
 def _street_leave(session: Session, *, words: tuple[str, ...]) -> None:
     """Leave a community that you joined by its link."""
@@ -142,7 +151,8 @@ def _street_leave(session: Session, *, words: tuple[str, ...]) -> None:
     ]
     if len(matches) != 1:
         choices = (
-            f"{clean(community['name'])}:\n  {session.line('street leave ' + community['peer_id'])}"
+            f"{clean(community['name'])}:\n "
+            f" {session.line('community leave ' + community['peer_id'])}"
             for community in joined
         )
         raise UsageError(_("Which community do you want to leave?"), "\n".join(choices))
@@ -152,37 +162,38 @@ def _street_leave(session: Session, *, words: tuple[str, ...]) -> None:
         _(
             "Your node won't reconnect to it, but it may still connect to yours."
             " To prevent that: {command}",
-            command=session.line(f"block {left['peer_id']}"),
+            command=session.line(f"neighbour block {left['peer_id']}"),
         )
     )
 
 
-@street_command.add("status", "passby street status", "passby street status --json")
+@street_command.add("status", "passby community status", "passby community status --json")
 def street_status(session: Session) -> None:
-    """Show whom your node serves, and what that costs."""
+    """Show who uses your community node and the resources it needs."""
     response = session.call(CommunityNodeFeature.show)
     session.out(
         response,
         lambda: [
             _(
-                "Your node serves your street since {time}.",
+                "Your node has been a community node since {time}.",
                 time=formatting.moment(response["since_ms"] or 0),
             )
             if response["on"]
             else _(
-                "Your node does not serve your street: {command}", command=session.line("street on")
+                "Your node is not a community node. To make it one: {command}",
+                command=session.line("community on"),
             ),
             *_usage_lines(response),
         ],
     )
 
 
-@street_command.add("off", "passby street off")
+@street_command.add("off", "passby community off")
 def street_off(session: Session) -> None:
-    """Serve nobody any more.
+    """Stop running as a community node.
 
-    The nodes of those you served learn of it at once, or when they come back, and look for others.
-    What you hold for them stays until they have fetched it.
+    The nodes that use yours are notified now, or when they are next online, and will look for
+    another. Data stored for them is kept until they fetch it.
     """
     response = session.call(CommunityNodeFeature.turn, on=False)
 
@@ -190,9 +201,9 @@ def street_off(session: Session) -> None:
         names = [
             person["name"] or formatting.short(person["author"]) for person in response["told"]
         ]
-        output = [_("Your node serves nobody any more.")]
+        output = [_("Your node is no longer a community node.")]
         if names:
-            output.append(_("Told: {names}", names=clean(", ".join(names))))
+            output.append(_("Notified: {names}", names=clean(", ".join(names))))
         return output
 
     session.out(response, lines)
@@ -219,7 +230,7 @@ def _usage_lines(response: CommunityServices) -> list[str]:
             ("relayed", _("{number:.1f} MB", number=response["relayed_bytes"] / 1e6)),
             (
                 "at most",
-                _("{mailbox} mailboxes, {relay} relayed, {witness} witnessed", **limits),
+                _("{mailbox} mailboxes, {relay} relay slots, {witness} witnessed chains", **limits),
             ),
         ]
     )
@@ -232,24 +243,30 @@ def _usage_lines(response: CommunityServices) -> list[str]:
 _REASON_LABELS: Final = {
     "unsafe": lambda: _("unsafe"),
     "forbidden": lambda: _("not allowed"),
-    "fraud": lambda: _("a fraud"),
+    "fraud": lambda: _("fraudulent"),
 }
 
 
 @command(
     "report",
-    "passby report ladder a rung is broken --unsafe",
-    "passby report",
-    'passby report ladder --take-down "A rung is broken."',
-    "passby report ladder --put-back",
+    "passby listing report ladder a rung is broken --unsafe",
+    "passby listing report",
+    'passby listing report ladder --take-down "A rung is broken."',
+    "passby listing report ladder --put-back",
 )
 @click.argument("words", nargs=-1, metavar="[WHICH] [TEXT]")
-@click.option("--unsafe", "why", flag_value="unsafe", help="Somebody could get hurt by it.")
-@click.option("--forbidden", "why", flag_value="forbidden", help="It may not be sold or lent.")
-@click.option("--fraud", "why", flag_value="fraud", help="It is not there, or not what it says.")
-@click.option("--nothing", "why", flag_value="nothing", help="Take back what you have said.")
-@click.option("--take-down", metavar="WHY", help="Show it no more on your node; its owner is told.")
-@click.option("--put-back", is_flag=True, help="Show it again.")
+@click.option("--unsafe", "why", flag_value="unsafe", help="The item is dangerous.")
+@click.option(
+    "--forbidden", "why", flag_value="forbidden", help="The item is not allowed to be sold or lent."
+)
+@click.option(
+    "--fraud", "why", flag_value="fraud", help="The item doesn't exist or is not as described."
+)
+@click.option("--nothing", "why", flag_value="nothing", help="Withdraw your report.")
+@click.option(
+    "--take-down", metavar="WHY", help="Hide the offer on your node and notify the seller."
+)
+@click.option("--put-back", is_flag=True, help="Restore an offer that you took down.")
 def report_command(
     session: Session,
     *,
@@ -258,21 +275,24 @@ def report_command(
     take_down: str | None,
     put_back: bool,
 ) -> None:
-    """Warn your neighbours of an offer, for all to read. Or see what is reported.
+    """Report an offer publicly, or list reported offers.
 
-    It stays on offer: everybody decides alone. Who runs a node for others can take it down there.
+    A reported offer stays listed, and each neighbour decides whether to trust it. The operator
+    of a community node can take it down on that node.
     """
     if sum((why is not None, take_down is not None, put_back)) != (1 if words else 0):
         raise UsageError(
-            "Say which offer, and what is wrong with it.",
-            "passby report ladder a rung is broken --unsafe",
+            "Specify an offer and a reason for reporting it.",
+            "passby listing report ladder a rung is broken --unsafe",
         )
     if not words:
         response = session.call(OfferReportsFeature.show)
-        session.out(response, lambda: _report_lines(response) or [_("Nothing is reported.")])
+        session.out(
+            response, lambda: _report_lines(response) or [_("No offers have been reported.")]
+        )
         if any(not offer["taken_down"] for offer in response["offers"]):
-            command = session.line('report WHICH --take-down "WHY"')
-            session.note(_("Show one no more on your node: {command}", command=command))
+            command = session.line('listing report WHICH --take-down "WHY"')
+            session.note(_("To take an offer down on your node: {command}", command=command))
         return
     note = ""
     if why is not None:
@@ -284,7 +304,9 @@ def report_command(
         response, note = takedown, takedown["note"]
     session.out(
         response,
-        lambda: _report_lines(response, note) or [_("You say nothing against it any more.")],
+        lambda: (
+            _report_lines(response, note) or [_("This offer is no longer reported or taken down.")]
+        ),
     )
 
 
@@ -303,8 +325,8 @@ def _taken_down(session: Session, words: tuple[str, ...]) -> str:
     ]
     if len(matches) != 1:
         raise RefusedError(
-            _("{number} offers that you took down are called so.", number=len(matches)),
-            "`passby report` lists them.",
+            _("That name matches {number} of the offers that you took down.", number=len(matches)),
+            "Run `passby listing report` to list them.",
         )
     return matches[0]
 
@@ -316,7 +338,7 @@ def _report_lines(response: ReportedOffers, note: str = "") -> list[str]:
         if not offer["flags"] and not offer["taken_down"]:
             continue
         lines.append(
-            _("{thing} of {whose}", thing=clean(offer["name"] or "?"), whose=owner)
+            _("{thing}, offered by {whose}", thing=clean(offer["name"] or "?"), whose=owner)
             + f"  {formatting.short(offer['id'])}"
         )
         if offer["taken_down"]:
@@ -328,5 +350,5 @@ def _report_lines(response: ReportedOffers, note: str = "") -> list[str]:
             line = f"  {reporter}: {_REASON_LABELS[flag['why']]()}"
             lines.append(f"{line}: {clean(flag['text'])}" if flag["text"] else line)
     if note:
-        lines.append(_("Its owner could not be told: {why}", why=clean(note)))
+        lines.append(_("Could not notify the seller: {why}", why=clean(note)))
     return lines

@@ -115,13 +115,15 @@ async def flag(node: Participant, offer: Record, why: FlagReason, text: str) -> 
     """
     entry = offer.entry
     if entry.body.type != EntryType.OFFER:
-        raise RefusedError("Only an offer can be reported.", "`passby book` lists them.")
+        raise RefusedError("Only offers can be reported.", "Run `passby search` to list them.")
     if entry.author in node.circle.own or entry.author == node.chains.author:
-        raise RefusedError("This is your own.", "`passby close` takes it off.")
+        raise RefusedError(
+            "This is your own listing.", "To close the offer, run `passby listing remove`."
+        )
     lot = first_of(offer) or entry.id
     own_flags = node.chains.reader.noted(EntryType.FLAG, lot, node.chains.author)
     if len(own_flags) >= _FLAGS_COUNTED_MAX:
-        raise RefusedError("You have changed your mind about this too often.")
+        raise RefusedError("You have changed your report on this offer too many times.")
     payload = encode_payload(Note(text)) if text else None
     await node.append_drafts([Draft(EntryType.FLAG, (lot,), (int(why),), payload)])
 
@@ -264,11 +266,11 @@ def notify_flag(
     }
     match flag.why:
         case FlagReason.UNSAFE:
-            text = _("{who} says that an offer of {whose} is unsafe: {text}", **values)
+            text = _("{who} reported an offer by {whose} as unsafe: {text}", **values)
         case FlagReason.FRAUD:
-            text = _("{who} says that an offer of {whose} is a fraud: {text}", **values)
+            text = _("{who} reported an offer by {whose} as fraudulent: {text}", **values)
         case _:
-            text = _("{who} says that an offer of {whose} is not allowed: {text}", **values)
+            text = _("{who} reported an offer by {whose} as not allowed: {text}", **values)
     notification_id = notice_id("flag", record.entry.id)
     author = flag.author.hex()
     book.add(

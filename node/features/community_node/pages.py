@@ -38,7 +38,7 @@ async def step(visit: RequestContext) -> Response:
             body = {"lot": form.get("lot", ""), "why": reason if action == "take-down" else ""}
             await visit.do(visit.node.feature(OfferReportsFeature).take_down, **body)
         case _:
-            raise UsageError(_("There is no such page here."))
+            raise UsageError(_("Page not found."))
     return (
         await _render_page(visit, reach=reach)
         if reach and reach["mend"]

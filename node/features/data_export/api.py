@@ -29,7 +29,7 @@ class ExportLine(TypedDict):
 
 
 class DataExportFeature(NodeFeature):
-    """Provides the user's data for `passby export everything`."""
+    """Provides the user's data for `passby listing export everything`."""
 
     def __init__(self, node: Service) -> None:
         self._node = node

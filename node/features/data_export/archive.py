@@ -56,8 +56,8 @@ Small enough to scroll on a phone and to search in a browser.
 """
 _TEXT_COLUMNS: Final = frozenset({"thing", "brand"})
 LEFT_OUT: Final = (
-    "Nothing secret is in this copy: not your 24 words, no keys, and no hand-over codes. It does"
-    " hold your messages and your address, if you told them: keep it as you keep letters."
+    "This export doesn't include your recovery phrase, keys or pickup codes. It does include"
+    " your messages, and your address if you shared it, so keep it private."
 )
 
 
@@ -77,8 +77,8 @@ def write_everything(session: Session, target: Path | None) -> None:
     is_zip = path.suffix.lower() == ".zip"
     if path.exists() and (is_zip or not path.is_dir() or any(path.iterdir())):
         raise UsageError(
-            _("{path} is there already.", path=path),
-            "Name a new folder, or a new file that ends in .zip.",
+            _("{path} already exists.", path=path),
+            "Specify a new folder or a new .zip file.",
         )
     user_name = admin_endpoints.get_identity(session)["name"]
     describe_event = next(command_hooks("everything"), lambda event, _unit: str(event["kind"]))
@@ -94,7 +94,7 @@ def write_everything(session: Session, target: Path | None) -> None:
         else:
             folder.replace(path)
     result: dict[str, Any] = {"path": str(path), "counts": dict(files.counts)}
-    start_hint = _("Begin with index.html in {path}", path=path)
+    start_hint = _("To view the export, open index.html in {path}", path=path)
     session.out(result, lambda: [start_hint, _(LEFT_OUT)])
 
 
@@ -120,9 +120,11 @@ def _export_path(session: Session, target: Path | None) -> Path:
         )
     if target.is_dir() and target.resolve() == Path.cwd() and target.resolve() != session.path:
         path_in_cwd = Path.cwd() / name
-        question = _("Write it into the folder where you are, as {path}?", path=path_in_cwd)
+        question = _("Save the export in the current folder as {path}?", path=path_in_cwd)
         if not session.can_ask:
-            raise UsageError(question, session.line(f"export everything {shell_path(path_in_cwd)}"))
+            raise UsageError(
+                question, session.line(f"listing export everything {shell_path(path_in_cwd)}")
+            )
         click.confirm(question, abort=True)
         return path_in_cwd
     return target
@@ -165,7 +167,7 @@ class ExportWriter:
         self._formatter = words
         self._now_ms = now_ms
         self._intro = _(
-            "Everything that {name} has on passby, as of {time}. Times are those of {zone}.",
+            "All passby data for {name}, as of {time}. Time zone: {zone}.",
             name=whose,
             time=words.moment(now_ms),
             zone=words.zone,

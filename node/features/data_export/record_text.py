@@ -169,7 +169,7 @@ class ExportFormatter:
             line += f": {self.money(leg['total_minor'], leg['currency'])}"
         if leg["received_amount"] is not None:
             received = self.amount(leg["received_amount"], leg["goods_unit"])
-            line += _("; {amount} came", amount=received)
+            line += _("; {amount} received", amount=received)
         if leg["paid_minor"] and leg["currency"]:
             line += _("; {money} paid", money=self.money(leg["paid_minor"], leg["currency"]))
         return line

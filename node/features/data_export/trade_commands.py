@@ -23,12 +23,12 @@ from passby.protocol.i18n import gettext as _
     required=True,
     type=FILE,
     metavar="FILE",
-    help="The page to write. You can print it from a browser.",
+    help="HTML file to write. You can print it from a browser.",
 )
 def trade_receipt(session: Session, *, trade: tuple[str, ...], path: Path) -> None:
-    """Write a receipt to print.
+    """Create a printable receipt.
 
-    It shows what was agreed, given and paid, and the signed entries.
+    It shows what was agreed, handed over and paid, along with the signed entries.
     """
     write_receipt(session, which(session, "trade", trade), path)
 
@@ -43,9 +43,11 @@ def write_receipt(session: Session, trade: str, path: Path) -> None:
         path.write_text(html, encoding="utf-8")
     result = {"id": trade_json["id"], "state": trade_json["state"], "file": str(path)}
     note = (
-        "" if trade_json["fulfilled"] else _(" The trade is not finished, so it is no receipt yet.")
+        ""
+        if trade_json["fulfilled"]
+        else _(" The trade isn't complete, so this isn't a receipt yet.")
     )
-    session.out(result, lambda: [_("Written: {path}.{note}", path=path, note=note)])
+    session.out(result, lambda: [_("Saved to {path}.{note}", path=path, note=note)])
 
 
 COMMANDS: Final[tuple[Command, ...]] = (trade_receipt,)

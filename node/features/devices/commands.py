@@ -31,13 +31,13 @@ if TYPE_CHECKING:
     from passby.protocol.entry import Entry, Record
     from passby.protocol.keys import Certificate
 
-device_command = CommandGroup("device", help="Add a device of yours, or block one that you lost.")
-device_command.examples = ("passby device list", "passby device seal 4be1f09c")
+device_command = CommandGroup("device", help="Add a device, or remove one that you have lost.")
+device_command.examples = ("passby device list", "passby device remove 4be1f09c")
 
 
 @device_command.add("list", "passby device list", "passby device list --json")
 def device_list(session: Session) -> None:
-    """List your devices, as far as your node knows them."""
+    """List all of your devices that this node knows about."""
     certificate = own_certificate(session)
     with open_ledger(session) as reader:
         devices = [
@@ -73,29 +73,27 @@ def _device_json(reader: SqliteReader, device: Device) -> dict[str, Any]:
 
 def _device_state(device: dict[str, Any]) -> str:
     if device["sealed_at"] is not None:
-        return _("blocked behind entry {sealed_at}", sealed_at=device["sealed_at"])
+        return _("removed after entry {sealed_at}", sealed_at=device["sealed_at"])
     if device["frozen_from"] is not None:
         return _("forked at entry {frozen_from}", frozen_from=device["frozen_from"])
-    return (
-        _("this one")
-        if device["here"]
-        else ""
-        if device["entries"]
-        else _("has written nothing yet")
-    )
+    return _("this device") if device["here"] else "" if device["entries"] else _("no entries yet")
 
 
 @device_command.add(
     "add", "passby device add 4be1f09c...", "passby device add 4be1f09c... --words-file words.txt"
 )
 @click.argument("key")
-@click.option("--trip", is_flag=True, help="It was made with `init --trip`: tell nobody of it.")
+@click.option(
+    "--trip",
+    is_flag=True,
+    help="Don't announce the device publicly. Use this if it was set up with `init --trip`.",
+)
 @words_option
 def device_add(session: Session, *, key: str, trip: bool, words_file: Path | None) -> None:
-    """Add a new device of yours, with your 24 words.
+    """Add a new device, using your recovery phrase.
 
-    On the new device, `passby init --for ROOT` shows its KEY. This command prints a certificate.
-    Take it to the new device: passby device accept CERTIFICATE
+    Run `passby init --for ROOT` on the new device to get its KEY. This command then prints a
+    certificate. Enter it on the new device with `passby device accept CERTIFICATE`.
     """
     device = _parse_device_key(key)
     root = own_root_key(session, own_certificate(session), words_file)
@@ -114,13 +112,13 @@ def device_add(session: Session, *, key: str, trip: bool, words_file: Path | Non
         result,
         lambda: [
             _(
-                "Device {device} is yours as soon as it has this certificate:",
+                "To finish adding device {device}, give it this certificate:",
                 device=formatting.short(device.hex()),
             ),
             "",
             certificate.raw.hex(),
             "",
-            _("Type on that device: passby device accept CERTIFICATE"),
+            _("On that device, run: passby device accept CERTIFICATE"),
         ],
     )
 
@@ -134,7 +132,7 @@ def _parse_device_key(text: str) -> bytes:
         key = b""
     if not is_point(key):
         raise UsageError(
-            _("{text!r} is no device's key.", text=text),
+            _("{text!r} is not a valid device key.", text=text),
             "Copy all 64 characters that `passby init --for` showed.",
         )
     return key
@@ -143,9 +141,9 @@ def _parse_device_key(text: str) -> bytes:
 @device_command.add("accept", "passby device accept 7f03ab...")
 @click.argument("certificate")
 def device_accept(session: Session, *, certificate: str) -> None:
-    """Make this device yours.
+    """Link this device to your identity.
 
-    On your other device, `passby device add` prints the CERTIFICATE.
+    To get the CERTIFICATE, run `passby device add` on your other device.
     """
     from passby.node.home.initialize import accept_certificate
     from passby.protocol.keys import Certificate
@@ -154,14 +152,14 @@ def device_accept(session: Session, *, certificate: str) -> None:
         parsed = Certificate.parse(bytes.fromhex("".join(certificate.split())))
     except (ValueError, RemoteError):
         raise UsageError(
-            "This is no certificate.",
+            "This is not a valid certificate.",
             "Copy all the characters that `passby device add` printed.",
         ) from None
     accept_certificate(session.home, parsed)
     session.out(
         {"device": parsed.device.hex(), "root": parsed.root.hex()},
         lambda: [
-            _("This device is yours now."),
+            _("This device is now linked to your identity."),
             _("Next: {command}", command=session.line("up")),
         ],
     )
@@ -169,25 +167,26 @@ def device_accept(session: Session, *, certificate: str) -> None:
 
 @device_command.add(
     "seal",
-    "passby device seal 4be1f09c",
-    "passby device seal 4be1f09c --at 118 --words-file words.txt",
+    "passby device remove 4be1f09c",
+    "passby device remove 4be1f09c --at 118 --words-file words.txt",
 )
 @click.argument("device", nargs=-1, required=True, metavar="DEVICE|LINK")
 @click.option(
     "--at",
     type=click.IntRange(1),
     metavar="SEQ",
-    help="The last entry that you wrote on it; without it, the last one held here.",
+    help="The last entry that you wrote on the device. Default: the last one stored on this node.",
 )
 @words_option
 def device_seal(
     session: Session, *, device: tuple[str, ...], at: int | None, words_file: Path | None
 ) -> None:
-    """Block a lost DEVICE for good.
+    """Permanently remove a lost DEVICE by revoking its key.
 
-    For yours you need your 24 words, for a neighbour's the LINK that its person shows. Nothing
-    that the device writes afterwards counts. What was agreed before stays binding. If it was made
-    with `init --trip`, everybody can see now whose it was.
+    For your own device, you need your recovery phrase. For a neighbour's, you need the LINK
+    that they give you. Anything the device signs afterwards is invalid, but earlier agreements
+    remain binding. If the device was set up with `init --trip`, this publicly reveals its
+    owner.
     """
     certificate, device_name = own_certificate(session), " ".join(device)
     if "passby://" in device_name:
@@ -206,8 +205,8 @@ def device_seal(
         statements = reader.statements(key)
     if head is None or last_record is None:
         raise RefusedError(
-            _("Entry {seq} of that device is not held here.", seq=seq),
-            "Wait until your neighbours have sent its entries, or choose a lower --at.",
+            _("Your node doesn't have entry {seq} of that device.", seq=seq),
+            "Wait until its entries have synced from your neighbours, or use a lower --at value.",
         )
     root = own_root_key(session, certificate, words_file)
     from passby.node.home.initialize import opening_of
@@ -220,8 +219,8 @@ def device_seal(
         opening = opening_of(root, trip_genesis, certificates)
         if opening is None:
             raise RefusedError(
-                "That chain does not show whose it is, and your words do not open it.",
-                _("See your devices: {command}", command=session.line("device list")),
+                "That chain is anonymous, and it doesn't match your recovery phrase.",
+                _("To list your devices: {command}", command=session.line("device list")),
             )
     revocation = Revocation.issue(
         root, key, seq, last_record.entry.id, formatting.now_ms(), opening
@@ -238,11 +237,11 @@ def device_seal(
         result,
         lambda: [
             _(
-                "Device {key} is blocked behind entry {seq}.",
+                "Removed device {key}. Its last valid entry is {seq}.",
                 key=formatting.short(key.hex()),
                 seq=seq,
             ),
-            _("Nothing that it writes after that counts as yours."),
+            _("Any later entries from it won't count as yours."),
         ],
     )
 
@@ -261,7 +260,7 @@ def _revoke_from_link(session: Session, link: str) -> None:
         "entry": publish_statement(session, revocation.raw, must=True),
     }
     line = _(
-        "Device {key} is blocked behind entry {seq}.",
+        "Removed device {key}. Its last valid entry is {seq}.",
         key=formatting.short(key),
         seq=revocation.seq,
     )
@@ -290,15 +289,16 @@ def _trip_genesis(session: Session, reader: SqliteReader, device: str) -> Entry 
     "passby device take-over 4be1f09c --yes --words-file words.txt",
 )
 @click.argument("device", nargs=-1, required=True)
-@click.option("--yes", is_flag=True, help="Do not ask whether the list is right.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation of the list.")
 @words_option
 def device_take_over(
     session: Session, *, device: tuple[str, ...], yes: bool, words_file: Path | None
 ) -> None:
-    """Go on here with what a lost DEVICE has left.
+    """Take over the offers and trades of a lost DEVICE.
 
-    You see what it still offers and has agreed. With your 24 words it is blocked for good, as by
-    `device seal`. Then this device lists the same again, and asks the others to agree again.
+    You first see its open offers and agreed trades. The device is then permanently removed with
+    your recovery phrase, as with `device remove`. This device relists the offers and asks the
+    other parties to confirm the trades again.
     """
     take_over_from(session, " ".join(device), words_file, yes=yes)
 
@@ -306,10 +306,10 @@ def device_take_over(
 @device_command.add("unlock", "passby device unlock", "passby device unlock --words-file words.txt")
 @words_option
 def device_unlock(session: Session, *, words_file: Path | None) -> None:
-    """Write again here, after the home was copied.
+    """Unlock this device after its data directory was copied.
 
-    With your 24 words you say that no other copy of this home is in use, or ever will be. Two
-    copies that write would end this device for good.
+    With your recovery phrase, you confirm that no other copy of this data directory is in use
+    or ever will be. If two copies write entries, this device becomes permanently unusable.
     """
     from passby.protocol.keys import Certificate
 
@@ -320,17 +320,21 @@ def device_unlock(session: Session, *, words_file: Path | None) -> None:
     session.out(
         response,
         lambda: [
-            _("This device writes again, behind its entry {seq}.", seq=response["head"]["seq"]),
-            _("Make sure that no other copy of its home is ever started."),
+            _(
+                "This device can write entries again, continuing after entry {seq}.",
+                seq=response["head"]["seq"],
+            ),
+            _("Never start a node from another copy of its data directory."),
         ],
     )
 
 
-@device_command.add("words", "passby device words")
+@device_command.add("words", "passby device phrase")
 def device_words(session: Session) -> None:
-    """Show the 24 words that your home still keeps.
+    """Show your recovery phrase if it is still stored on this device.
 
-    Two of them, typed from paper, show that you have them; then the home forgets them.
+    Write it down, then type two of its words to confirm. The phrase is then deleted from the
+    data directory.
     """
     from passby.node.cli.init import word_rows
     from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
@@ -340,34 +344,37 @@ def device_words(session: Session) -> None:
     session.out({"words": list(words)}, lambda: word_rows(words))
     if not session.can_ask:
         return
-    click.pause(_("Press any key when you have written the words on paper ..."))
+    click.pause(_("Press any key once you have written down the recovery phrase ..."))
     click.clear()
     stored_phrase.confirm(
         [click.prompt(_("Word {number}", number=number)) for number in stored_phrase.asked()]
     )
-    click.echo(_("Your home has forgotten them: they are on your paper alone."))
+    click.echo(
+        _("The recovery phrase was deleted from this device. Your paper copy is now the only one.")
+    )
 
 
 @device_command.add(
     "heal",
-    "passby device heal 4be1f09c",
-    "passby device heal 4be1f09c --keep 77ab02 --words-file words.txt",
+    "passby device repair 4be1f09c",
+    "passby device repair 4be1f09c --keep 77ab02 --words-file words.txt",
 )
 @click.argument("device", nargs=-1, required=True)
 @click.option(
     "--keep",
     metavar="ID",
-    help="The first entry of the branch you keep; without it, the branch held here.",
+    help="The first entry of the branch to keep. Default: the branch stored on this node.",
 )
 @words_option
 def device_heal(
     session: Session, *, device: tuple[str, ...], keep: str | None, words_file: Path | None
 ) -> None:
-    """Repair a DEVICE of yours whose home was copied.
+    """Repair a DEVICE whose data directory was copied.
 
-    Both copies have written, so its chain has two branches: it forked. With your 24 words you say
-    which branch counts, once and in public. Everybody then gives up the other one, so it must hold
-    no step of a trade. First stop the copy, for good.
+    If both copies wrote entries, the device's chain has forked into two branches. Use your
+    recovery phrase to declare which branch is valid. This is public and can be done only once.
+    All nodes then discard the other branch, so it must not contain any trade steps. Stop the
+    copy permanently before you run this.
     """
     certificate = own_certificate(session)
     with open_ledger(session) as reader:
@@ -392,13 +399,16 @@ def device_heal(
     session.out(
         result,
         lambda: [
-            _("Device {key} is repaired.", key=formatting.short(key.hex())),
+            _("Repaired device {key}.", key=formatting.short(key.hex())),
             _(
-                "From entry {seq} on, the branch with {id} counts.",
+                "From entry {seq} on, the valid branch is the one with {id}.",
                 seq=branch_start.seq,
                 id=formatting.short(branch_start.id.hex()),
             ),
-            _("This works only once. Make sure that no copy of its home is ever started."),
+            _(
+                "A device can only be repaired once. Never start a node from a copy of its"
+                " data directory."
+            ),
         ],
     )
 
@@ -427,20 +437,22 @@ def branch_to_keep(
 
     proof = next(iter(reader.evidence(key)), None)
     if proof is None or key not in reader.frozen():
-        raise RefusedError("No fork of that device is known here.", "There is nothing to repair.")
+        raise RefusedError(
+            "No fork was found in that device's chain.", "There is nothing to repair."
+        )
     if any(
         isinstance(statement, ForkResolution) and statement.root == mine.root
         for statement in reader.statements(key)
     ):
         raise RefusedError(
-            "That device was repaired before, and that works only once.",
-            "Go on with another device: `passby device list` shows them.",
+            "That device has already been repaired. A device can only be repaired once.",
+            "Use another of your devices. See `passby device list`.",
         )
     branches = [element for element in proof.elements if element]
     parents = {branch[0].body.prev for branch in branches}
     if proof.proof is not ProofTopic.FORK or len(parents) != 1:
         raise RefusedError(
-            "Your node does not know yet where that chain forked, or something else is wrong.",
+            "Your node hasn't found where that chain forked yet, or the problem isn't a fork.",
             "Connect to a neighbour who has the other branch, and try again.",
         )
     local_record = reader.record_at(key, proof.seq)
@@ -453,7 +465,8 @@ def branch_to_keep(
     if len(chosen) != 1:
         ids = _(" and ").join(branch[0].id.hex()[:12] for branch in branches)
         raise UsageError(
-            _("The branches begin with {ids}.", ids=ids), "Say which one you keep: --keep ID"
+            _("The branches begin with {ids}.", ids=ids),
+            "Choose the branch to keep with --keep ID.",
         )
     branch_start = chosen[0]
     abandoned = [
@@ -463,8 +476,9 @@ def branch_to_keep(
         abandoned += [record.entry for record in _records_from(reader, key, proof.seq)]
     if not may_be_abandoned(entry.body.type for entry in abandoned):
         raise RefusedError(
-            "The other branch holds a step of a trade. That binds others: you cannot give it up.",
-            "Keep that branch, or go on with another device.",
+            "The other branch can't be discarded: it contains a trade step that other"
+            " people rely on.",
+            "Keep that branch, or switch to another device.",
         )
     return branch_start
 

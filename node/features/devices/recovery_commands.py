@@ -44,7 +44,7 @@ def own_certificate(session: Session) -> Certificate:
     except RemoteError as error:
         raise DamagedError(
             _("{path} is damaged: {error}.", path=session.path / "certificate", error=error),
-            "Put it back from a copy of your home.",
+            "Restore it from a copy of your data directory.",
         ) from None
 
 
@@ -76,13 +76,13 @@ def own_device_key(session: Session, reader: SqliteReader, mine: Certificate, te
     ]
     if len(matches) != 1:
         count = (
-            _("{number} of your devices begin", number=len(matches))
+            _("{number} of your device IDs start", number=len(matches))
             if matches
-            else _("None of your devices begins")
+            else _("None of your device IDs starts")
         )
         raise UsageError(
             _("{count} with {prefix}.", count=count, prefix=prefix),
-            _("See your devices: {command}", command=session.line("device list")),
+            _("To list your devices: {command}", command=session.line("device list")),
         )
     return matches[0].key
 
@@ -101,10 +101,10 @@ def _device_named(
     resolution = named_by(telling_words(text), devices)
     if len(resolution.found) == 1 and not resolution.is_guess:
         return bytes.fromhex(resolution.found[0].id)
-    no_match = _("No device of yours is called “{name}”.", name=text)
+    no_match = _("You have no device named “{name}”.", name=text)
     raise UsageError(
         question(resolution.found, text) if resolution.found else no_match,
-        _("See your devices: {command}", command=session.line("device list")),
+        _("To list your devices: {command}", command=session.line("device list")),
     )
 
 
@@ -117,8 +117,8 @@ def own_root_key(session: Session, mine: Certificate, words_file: Path | None) -
     root = root_of_words(session, words_file)
     if root.public != mine.root:
         raise UsageError(
-            "These words are of another person than this device.",
-            "Use the words that `passby init` showed you on your first device.",
+            "This recovery phrase doesn't belong to the owner of this device.",
+            "Use the recovery phrase that `passby init` showed on your first device.",
         )
     return root
 
@@ -136,7 +136,7 @@ def publish_statement(session: Session, statement: bytes, *, must: bool = False)
     except NotRunningError:
         if must:
             raise
-        session.note(_("  Your node is not running; neighbours learn of it from the new device."))
+        session.note(_("  Your node isn't running. Neighbours will be notified by the new device."))
         return None
     return response["entry"]
 
@@ -162,10 +162,10 @@ def take_over_from(session: Session, device: str, words_file: Path | None, *, ye
     unfinished = _await_unfinished(session, key)
     if not yes:
         if not session.can_ask:
-            raise UsageError("This blocks the lost device for good.", "If you are sure, add --yes.")
+            raise UsageError("This permanently removes the lost device.", "To confirm, add --yes.")
         for line in _unfinished_lines(unfinished):
             click.echo(line)
-        if not click.confirm(_("Is this right, and the device lost? It is blocked for good")):
+        if not click.confirm(_("Permanently remove the lost device and take over from it?")):
             return
     if not unfinished["sealed"]:
         _revoke(session, bytes.fromhex(key), words_file)
@@ -188,10 +188,11 @@ def _await_unfinished(session: Session, key: str) -> DeviceActivity:
             return unfinished
         if time.monotonic() > deadline:
             raise RefusedError(
-                "No neighbour has said yet whether it holds later entries of that device.",
+                "No neighbour has confirmed yet whether it has newer entries from that device.",
                 _(
-                    "Join one and try again; or block it as it is known here: {command}",
-                    command=session.line(f"device seal {key[:12]}"),
+                    "Connect to a neighbour and try again, or remove the device based on"
+                    " the entries you have: {command}",
+                    command=session.line(f"device remove {key[:12]}"),
                 ),
             )
         time.sleep(0.2)
@@ -205,7 +206,7 @@ def _revoke(session: Session, key: bytes, words_file: Path | None) -> None:
     with open_ledger(session) as reader:
         head = reader.head(key)
     if head is None:
-        raise RefusedError("That device has written nothing.", "There is nothing to take over.")
+        raise RefusedError("That device has no entries.", "There is nothing to take over.")
     revocation = Revocation.issue(root, key, head.seq, head.id, formatting.now_ms())
     publish_statement(session, revocation.raw, must=True)
 
@@ -213,9 +214,9 @@ def _revoke(session: Session, key: bytes, words_file: Path | None) -> None:
 def _unfinished_lines(unfinished: DeviceActivity) -> list[str]:
     device = formatting.short(unfinished["device"])
     if not unfinished["lots"] and not unfinished["trades"]:
-        return [_("Device {device} has nothing on offer, and nothing agreed.", device=device)]
+        return [_("Device {device} has no open listings or trades.", device=device)]
     return [
-        _("Device {device} has left:", device=device),
+        _("Still open on device {device}:", device=device),
         *(f"  {_describe_listing(lot)}" for lot in unfinished["lots"]),
         *(
             _(
@@ -225,7 +226,7 @@ def _unfinished_lines(unfinished: DeviceActivity) -> list[str]:
             )
             for trade in unfinished["trades"]
         ),
-        _("It may have known of a hand-over that nobody else has seen."),
+        _("The device may have recorded a handover that never reached another node."),
     ]
 
 
@@ -235,7 +236,7 @@ def _describe_listing(lot: DeviceListing) -> str:
         return _("wanted: {name}", name=name)
     paused = _(", paused") if lot["paused"] else ""
     available = (
-        formatting.amount(lot["amount"], lot["unit"]) if lot["amount"] else _("all of it promised")
+        formatting.amount(lot["amount"], lot["unit"]) if lot["amount"] else _("fully reserved")
     )
     return f"{name}, {available}{paused}"
 
@@ -243,26 +244,25 @@ def _describe_listing(lot: DeviceListing) -> str:
 def _takeover_lines(session: Session, response: Takeover) -> list[str]:
     lines = [
         _(
-            "Device {device} is blocked, and this one goes on.",
+            "Removed device {device}. This device has taken over.",
             device=formatting.short(response["device"]),
         )
     ]
     lines += [
-        _("  on offer again: {lot_words}", lot_words=_describe_listing(lot))
-        for lot in response["lots"]
+        _("  relisted: {lot_words}", lot_words=_describe_listing(lot)) for lot in response["lots"]
     ]
     for trade in response["trades"]:
         short_id = formatting.short(trade["id"])
         if trade["asked"]:
-            lines.append(_("  trade {mark}: the other side is asked to agree again", mark=short_id))
+            lines.append(_("  trade {mark}: asked the other party to confirm again", mark=short_id))
         else:
-            chat_command = session.line(f'say {short_id} "..."')
+            chat_command = session.line(f'message send {short_id} "..."')
             lines.append(
                 _(
-                    "  trade {mark}: {why} Tell them: {write}",
+                    "  trade {mark}: {why} Let them know: {write}",
                     mark=short_id,
                     why=clean(trade["why"] or ""),
                     write=chat_command,
                 )
             )
-    return [*lines, _("See what is agreed: {command}", command=session.line("trade list"))]
+    return [*lines, _("To see your trades: {command}", command=session.line("trade list"))]

@@ -18,26 +18,29 @@ from passby.protocol.errors import (
 from passby.protocol.i18n import gettext as _
 
 trip_command = CommandGroup(
-    "trip", help="Get new keys for a device on the road, so that nobody can follow it."
+    "trip", help="Give a travel device new keys so that it can't be tracked."
 )
-trip_command.examples = ("passby trip new",)
+trip_command.examples = ("passby device rotate",)
 
 
-@trip_command.add("new", "passby trip new", "passby trip new --words-file words.txt")
+@trip_command.add("new", "passby device rotate", "passby device rotate --words-file words.txt")
 @click.option(
     "--mine",
     is_flag=True,
-    help="Use your 24 words, so that you can seal it with them if it is lost.",
+    help="Link the device to your recovery phrase, so that you can remove it if it is lost.",
 )
 @click.option(
-    "--leave", is_flag=True, help="Do it even if trades or offers are open, and leave them behind."
+    "--leave",
+    is_flag=True,
+    help="Continue even if you have open trades or offers, and abandon them.",
 )
 @words_option
 def trip_new(session: Session, *, mine: bool, leave: bool, words_file: Path | None) -> None:
-    """Begin again with new keys, a new address and an empty ledger.
+    """Start afresh with new keys, a new address and an empty ledger.
 
-    Your neighbours cannot see that it is the same device. Your old home stays next to the new one;
-    use it with --home. Without --mine you cannot seal this device if you lose it.
+    Your neighbours can't tell that it is the same device. The old data directory is kept next
+    to the new one, and you can use it with --home. Without --mine, you can't remove this device
+    if you lose it.
     """
     from passby.node.home.travel_key_rotation import bindings, finish, renew
 
@@ -48,12 +51,12 @@ def trip_new(session: Session, *, mine: bool, leave: bool, words_file: Path | No
     if (open_trades or open_lots) and not leave:
         raise RefusedError(
             _(
-                "{trades} and {lots} of this device are open, and nobody would look after them.",
+                "This device still has {trades} and {lots} open, which would be abandoned.",
                 trades=formatting.count(open_trades, "trade"),
                 lots=formatting.count(open_lots, "lot"),
             ),
             _(
-                "Finish them first ({command}), or leave them: --leave",
+                "Finish them first ({command}), or use --leave to abandon them.",
                 command=session.line("trade list"),
             ),
         )
@@ -63,9 +66,9 @@ def trip_new(session: Session, *, mine: bool, leave: bool, words_file: Path | No
     session.out(
         result,
         lambda: [
-            _("This device begins again, as {author}.", author=formatting.short(author)),
+            _("This device now has a new identity: {author}.", author=formatting.short(author)),
             _(
-                "Your old home is {former}. Delete it when you no longer need it.",
+                "Your old data directory is now at {former}. Delete it when you no longer need it.",
                 former=old_directory,
             ),
             _("Next: {command}", command=session.line("up")),

@@ -121,8 +121,8 @@ class DiagnosticsFeature(NodeFeature):
         files = ", ".join(f"{fault['name']} ({fault['held']})" for fault in faults)
         return [
             _(
-                "Your node runs without what it cannot read: {files}. What helps:"
-                " `passby repair list`",
+                "Your node is running without these unreadable files: {files}. For fixes,"
+                " run `passby node repair list`.",
                 files=files,
             )
         ]

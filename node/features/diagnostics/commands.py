@@ -16,41 +16,50 @@ if TYPE_CHECKING:
     from passby.node.storage.database_migration import Upgrade
 
 repair_command = CommandGroup(
-    "repair", help="See which files of your home cannot be read, and bring them back."
+    "repair", help="List and restore unreadable files in your data directory."
 )
-repair_command.examples = ("passby repair list", "passby repair back wishes.json.damaged-1")
+repair_command.examples = (
+    "passby node repair list",
+    "passby node repair back wishes.json.damaged-1",
+)
 
 
-@asks(DiagnosticsFeature.show, "list", "passby repair list", within=repair_command)
+@asks(DiagnosticsFeature.show, "list", "passby node repair list", within=repair_command)
 def repair_list(session: Session, answer: HomeFaults) -> list[str]:
     """Say which files cannot be read, and what helps."""
     lines = []
     for fault in answer["faults"]:
         lines.append(_("{file}: {held}", file=clean(fault["file"]), held=clean(fault["held"])))
         lines += [f"  {clean(fault['means'])}", f"  {clean(session.addressed(fault['mend']))}"]
-    return lines or [_("All files of your home can be read.")]
+    return lines or [_("All files in your data directory are readable.")]
 
 
-@repair_command.add("back", "passby repair back wishes.json.damaged-1")
+@repair_command.add("back", "passby node repair back wishes.json.damaged-1")
 @click.argument("file")
 def repair_back(session: Session, *, file: str) -> None:
-    """Bring a mended file back, at the next start of your node.
+    """Restore a repaired file the next time your node starts.
 
-    What stands in its place by then stays in the home, under another name.
+    Any file that it replaces is kept in the data directory under a different name.
     """
     response = session.call(DiagnosticsFeature.decide, file)
     restart_commands = _(
         "{stop}, then {start}", stop=session.line("down"), start=session.line("up")
     )
     session.out(
-        response, lambda: [_("It comes back at the next start: {again}", again=restart_commands)]
+        response,
+        lambda: [
+            _(
+                "The file will be restored when you restart your node: {again}",
+                again=restart_commands,
+            )
+        ],
     )
 
 
-@repair_command.add("leave", "passby repair leave wishes.json.damaged-1")
+@repair_command.add("leave", "passby node repair leave wishes.json.damaged-1")
 @click.argument("file")
 def repair_leave(session: Session, *, file: str) -> None:
-    """Go on without a file, and hear of it no more. It stays in the home, under another name."""
+    """Dismiss a damaged file. It is kept on disk under another name."""
     response = session.call(DiagnosticsFeature.decide, file, leave=True)
     session.out(response, lambda: [_("Notice dismissed. The file stays in the data directory.")])
 
@@ -58,15 +67,17 @@ def repair_leave(session: Session, *, file: str) -> None:
 # The `upgrade` command: shows whether the last upgrade can be undone, and undoes it.
 
 
-@command("upgrade", "passby upgrade", "passby upgrade --undo")
+@command("upgrade", "passby node upgrade", "passby node upgrade --undo")
 @click.option(
-    "--undo", is_flag=True, help="Give your home the form that the version before can read."
+    "--undo",
+    is_flag=True,
+    help="Convert your data directory back to the previous version's format.",
 )
 def upgrade_command(session: Session, *, undo: bool) -> None:
-    """Show how to get a new version, and whether you can go back to the one before.
+    """Show how to upgrade, and whether you can roll back.
 
-    Stop your node, install the new version, and start it again. It changes your home at its first
-    start, and keeps what was there for two weeks.
+    Stop your node, install the new version and start the node again. On its first start, the
+    new version migrates your data directory and keeps the old data for two weeks.
     """
     from passby.node.storage.database_migration import Upgrade
     from passby.node.version import own_version
@@ -78,13 +89,16 @@ def upgrade_command(session: Session, *, undo: bool) -> None:
         if new_entry_count:
             session.note(_read_only_warning(new_entry_count))
             if session.can_ask:
-                click.confirm(_("Go back all the same?"), abort=True)
+                click.confirm(_("Roll back anyway?"), abort=True)
         with home.lock():
             upgrade.go_back(home.ledger_key().public)
         session.out(
             {"undone": True},
             lambda: [
-                _("Your home has the form of the version before. Nothing that you said is lost."),
+                _(
+                    "Your data directory is back in the previous version's format. None of"
+                    " your entries were lost."
+                ),
                 _("Install that version now, before you start your node again."),
             ],
         )
@@ -106,9 +120,9 @@ def _read_only_warning(new_entry_count: int) -> str:
     upgrade.
     """
     return _(
-        "An old version may only read at first: you see all that it knows, and cannot offer, ask or"
-        " answer. That ends once a neighbour's node has given back what yours has signed since the"
-        " upgrade: {count}.",
+        "The older version may be read-only at first: you can browse, but not post, request"
+        " or reply. This lasts until a neighbour's node has sent back what your node signed"
+        " since the upgrade ({count}).",
         count=formatting.count(new_entry_count, "entry", "entries"),
     )
 
@@ -120,22 +134,25 @@ def _upgrade_lines(session: Session, upgrade: Upgrade, new_entry_count: int) -> 
     if until_ms is None:
         return [
             _(
-                "This is passby {version}. There is no version before to go back to.",
+                "This is passby {version}. There is no previous version to roll back to.",
                 version=own_version(),
             ),
             *formatting.facts(
                 [
-                    ("for a new one", session.line("down")),
-                    ("then", _("install it, as you installed this one")),
+                    ("to upgrade", session.line("down")),
+                    ("then", _("install the new version the same way as this one")),
                     ("and", session.line("up")),
                 ]
             ),
         ]
     return [
         _("This is passby {version}.", version=own_version()),
-        _("You can go back to the version before until {time}.", time=formatting.moment(until_ms)),
+        _(
+            "You can roll back to the previous version until {time}.",
+            time=formatting.moment(until_ms),
+        ),
         *formatting.facts(
-            [("first", session.line("down")), ("then", session.line("upgrade --undo"))],
+            [("first", session.line("down")), ("then", session.line("node upgrade --undo"))],
         ),
         *([_read_only_warning(new_entry_count)] if new_entry_count else []),
     ]

@@ -34,7 +34,7 @@ def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFaul
         yield _in_place_fault(
             home.database_path,
             _(_CONTENTS["passby.db"]),
-            _("Some of it cannot be read: {what}", what=wrong_in_ledger[0]),
+            _("Part of the file is unreadable: {what}", what=wrong_in_ledger[0]),
             _("Repair it with `passby doctor --repair`."),
         )
     for path, load, contents, impact in (
@@ -42,19 +42,19 @@ def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFaul
             home.config_path,
             home.chosen,
             _("your settings"),
-            _("Those that worked last count:"),
+            _("Your node is using the last working settings:"),
         ),
         (
             home.policy_path,
             PolicyFile(home.policy_path),
-            _("which witnesses you ask for"),
-            _("No trade is confirmed until it can:"),
+            _("your witness policy"),
+            _("No trades will be confirmed until the file is fixed:"),
         ),
         (
             home.rules_path,
             partial(read_rules, home.rules_path),
             _("your rules"),
-            _("None of them counts:"),
+            _("All rules are disabled until the file is fixed:"),
         ),
     ):
         try:
@@ -66,14 +66,17 @@ def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFaul
         yield {
             "file": file,
             "name": quarantined.name,
-            "held": _(_CONTENTS.get(quarantined.name) or "something of yours"),
-            "means": _(_IMPACTS.get(quarantined.name) or "It begins empty."),
-            "mend": _("To dismiss this notice: `passby repair leave {file}`.", file=file)
+            "held": _(_CONTENTS.get(quarantined.name) or "some of your data"),
+            "means": _(
+                _IMPACTS.get(quarantined.name) or "Your node starts over with an empty file."
+            ),
+            "mend": _("To dismiss this notice: `passby node repair leave {file}`.", file=file)
             if quarantined.name in _NEVER_RESTORE
             else _(
-                "To use the file again after fixing it: `passby repair back {file}`. To continue"
+                "To use the file again after fixing it: `passby node repair back {file}`."
+                " To continue"
                 " without it:"
-                " `passby repair leave {file}`.",
+                " `passby node repair leave {file}`.",
                 file=file,
             ),
             "since_ms": quarantined.at_ms,
@@ -88,15 +91,15 @@ def check_files(home: Home, unreadable: Sequence[str] | None = None) -> tuple[bo
     if unreadable is None:
         unreadable = [str(file.path.relative_to(home.path)) for file in _unresolved_files(home)]
     if unreadable:
-        detail = _("cannot be read: {names}", names=", ".join(unreadable))
-        return False, detail, _("`passby repair list`")
+        detail = _("unreadable: {names}", names=", ".join(unreadable))
+        return False, detail, _("`passby node repair list`")
     if replaced := files_aside(home.database_path):
         detail = _(
-            "all can be read; the ledger was rebuilt, and the damaged file is kept as {name}",
+            "all readable; the ledger was rebuilt, and the damaged file was kept as {name}",
             name=replaced[-1].name,
         )
         return True, detail, ""
-    return True, _("all can be read"), ""
+    return True, _("all readable"), ""
 
 
 def _unresolved_files(home: Home) -> list[FileAside]:

@@ -51,20 +51,20 @@ if TYPE_CHECKING:
     "--mend",
     "mend",
     is_flag=True,
-    help="Check the whole ledger and repair any damage. The node may be running.",
+    help="Check the whole ledger and repair any damage. This works while the node is running.",
 )
 @click.option(
     "--accept-clock",
     is_flag=True,
-    help="Say that this computer's clock is right, whatever others say.",
+    help="Trust this computer's clock even if peers disagree with it.",
 )
 def doctor_command(session: Session, *, mend: bool, accept_clock: bool) -> int:
-    """Check all that your node needs, and say how to fix what is wrong.
+    """Check your node for problems and suggest fixes.
 
     The exit code is 0 if all checks pass, and 1 if one fails.
     """
     if mend and accept_clock:
-        raise UsageError("Use --repair or --accept-clock, not both at once.")
+        raise UsageError("Use either --repair or --accept-clock, not both.")
     if mend:
         return repair_ledger(session)
     if accept_clock:
@@ -100,7 +100,12 @@ def _accept_clock(session: Session) -> int:
     clock = admin_endpoints.accept_clock(session)
     session.out(
         {"clock": clock},
-        lambda: [_("Until its next start the node signs by this clock, whatever others say.")],
+        lambda: [
+            _(
+                "Until it restarts, your node will sign with this computer's time, even if"
+                " peers disagree."
+            )
+        ],
     )
     return Exit.DONE
 
@@ -205,18 +210,18 @@ def _check_keys(home: Home) -> CheckResult:
         return _problem(
             "keys",
             _("{path} is damaged: {error}", path=home.path / "certificate", error=error),
-            _("put it back from a copy of your home"),
+            _("restore it from a copy of your data directory"),
         )
     if certificate.device != public:
         return _problem(
             "keys",
-            _("the certificate is for another key than keys/ledger.key"),
-            _("put both back from the same copy of your home"),
+            _("the certificate doesn't match keys/ledger.key"),
+            _("restore both from the same copy of your data directory"),
         )
     return _passed(
         "keys",
         _(
-            "chain {public}, certified by root {root}",
+            "chain {public}, certified by root key {root}",
             public=public.hex()[:12],
             root=certificate.root.hex()[:12],
         ),
@@ -232,15 +237,18 @@ def _check_policy(home: Home) -> CheckResult:
     except (LocalError, OSError) as error:
         return _problem(
             "policy",
-            _("your node confirms no trade: {fault}", fault=getattr(error, "message", error)),
+            _("your node can't confirm trades: {fault}", fault=getattr(error, "message", error)),
             _(
-                "Correct {policy_path}, then try `passby policy check`.",
+                "Fix {policy_path}, then run `passby ledger policy check`.",
                 policy_path=home.policy_path,
             ),
         )
     return _passed(
         "policy",
-        _("{count} named", count=formatting.count(len(policy.witnesses), "witness", "witnesses")),
+        _(
+            "{count} configured",
+            count=formatting.count(len(policy.witnesses), "witness", "witnesses"),
+        ),
     )
 
 
@@ -253,7 +261,7 @@ def _check_disk(home: Home) -> CheckResult:
     return _problem(
         "disk",
         detail,
-        _("free some space on the disk of {path}: {least}", path=home.path, least=minimum),
+        _("free up space on the disk that holds {path}: {least}", path=home.path, least=minimum),
     )
 
 
@@ -267,19 +275,19 @@ def _check_clock(home: Home) -> CheckResult:
     return _problem(
         "clock",
         _(
-            "this computer says {now}, but files in your home "
-            "were written {hours:.1f} h later than that",
+            "the system time is {now}, but files in your data directory are dated"
+            " {hours:.1f} h later",
             now=time.strftime("%Y-%m-%d %H:%M"),
             hours=ahead_s / 3600,
         ),
-        _("set the clock; `timedatectl set-ntp true` keeps it right"),
+        _("correct the clock; `timedatectl set-ntp true` keeps it in sync"),
     )
 
 
 def _check_database(home: Home) -> tuple[CheckResult, LedgerState | None]:
     """Return the result, and the state of the ledger if it needs a repair."""
     if not home.database_path.exists():
-        return _passed("database", _("none yet; the first `passby up` makes it")), None
+        return _passed("database", _("not created yet; `passby up` will create it")), None
     from passby.ledger.damage_scan import LedgerState, database_bytes, scan_ledger, state_of
     from passby.ledger.reader_sqlite import SqliteReader
     from passby.ledger.schema import open_reader, translate_errors
@@ -303,7 +311,7 @@ def _check_database(home: Home) -> tuple[CheckResult, LedgerState | None]:
         return _problem("database", describe(worst), fix), state
     if loss is not None:
         return _problem("database", loss.text, SENT_BACK), LedgerState.INCOMPLETE
-    return _passed("database", _("in order, SQLite {version}", version=version)), None
+    return _passed("database", _("healthy, SQLite {version}", version=version)), None
 
 
 def _check_files(home: Home) -> CheckResult:
@@ -331,9 +339,11 @@ def _check_items(home: Home) -> CheckResult:
         return _problem(
             "things",
             _("{path} is damaged: {what}", path=home.things_path, what=damage),
-            _("start your node anew: it keeps what can be read, and sets the file aside"),
+            _("restart your node: it recovers the readable data and moves the damaged file aside"),
         )
-    return _passed("things", _("{count} written down", count=formatting.count(item_count, "thing")))
+    return _passed(
+        "things", _("{count} in your inventory", count=formatting.count(item_count, "thing"))
+    )
 
 
 # --- checks of the node --------------------------------------------------------------------
@@ -349,12 +359,12 @@ def _check_daemon(session: Session, home: Home) -> CheckResult:
             return _failed("daemon", error)
         return _problem(
             "daemon",
-            _("the node runs as process {pid}, but does not answer", pid=pid),
-            _("wait a minute; if it still does not answer, end it: kill {pid}", pid=pid),
+            _("the node is running as process {pid}, but isn't responding", pid=pid),
+            _("wait a minute; if it still doesn't respond, stop it with: kill {pid}", pid=pid),
         )
     except LocalError as error:
         return _failed("daemon", error)
-    return _passed("daemon", _("answers, process {pid}", pid=home.daemon_pid() or "?"))
+    return _passed("daemon", _("responding, process {pid}", pid=home.daemon_pid() or "?"))
 
 
 def _check_relays(configured: tuple[str, ...], addresses: list[str]) -> CheckResult:
@@ -366,13 +376,14 @@ def _check_relays(configured: tuple[str, ...], addresses: list[str]) -> CheckRes
         if not any(f"/{peer}/p2p-circuit/" in own_address for own_address in addresses)
     ]
     if not unreachable:
-        return _passed("relay", _("others reach you through {relays}", relays=", ".join(peers)))
+        return _passed("relay", _("others can reach you through {relays}", relays=", ".join(peers)))
     return _problem(
         "relay",
         _("others cannot reach you through {relays}", relays=", ".join(unreachable)),
         _(
-            "Check that it runs, and that its owner has vouched for you; your node asks again by"
-            " itself. If you changed this setting since the start, start your node again."
+            "Check that the relay is running and that its owner has vouched for you. Your"
+            " node retries automatically. If you changed this setting while your node was"
+            " running, restart it."
         ),
     )
 
@@ -384,7 +395,7 @@ def _check_port(session: Session, address: str) -> CheckResult:
     if len(parts) < 5 or parts[1] not in {"ip4", "ip6"} or parts[3] != "tcp":
         return _problem(
             name,
-            _("{address} is no address to listen at", address=address),
+            _("{address} is not a valid listen address", address=address),
             session.line("config set listen /ip4/0.0.0.0/tcp/4411"),
         )
     family = socket.AF_INET6 if parts[1] == "ip6" else socket.AF_INET
@@ -398,7 +409,7 @@ def _check_port(session: Session, address: str) -> CheckResult:
             return _problem(name, message, session.addressed(hint))
         return _problem(
             name,
-            _("your node cannot listen at {address}: {error}", address=address, error=error),
+            _("your node cannot listen on {address}: {error}", address=address, error=error),
             _("stop the program that uses this port, or choose another: ")
             + session.line("config set listen /ip4/0.0.0.0/tcp/N"),
         )

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from passby.node.features.diagnostics.responses import LedgerStatus
     from passby.node.home.data_directory import Home
 
-SENT_BACK: Final = "Let the node run: your neighbours send back what is missing."
+SENT_BACK: Final = "Keep the node running so that it can fetch the missing entries from your peers."
 _POLL_S: Final = 0.2
 _PEERS_WAIT_S: Final = 10
 """Seconds to wait for connected peers to return lost entries before reporting them as missing."""
@@ -58,9 +58,9 @@ def _repair_stopped(session: Session) -> int:
     }
     entries = formatting.count(repair.entries, "entry", "entries")
     chains = formatting.count(repair.chains, "chain")
-    done = [_("Repaired: {entries} of {chains} could be read.", entries=entries, chains=chains)]
+    done = [_("Repair complete: recovered {entries} in {chains}.", entries=entries, chains=chains)]
     if repair.rebuilt is not None:
-        done.append(_("The damaged file is kept as {kept}.", kept=repair.rebuilt.kept))
+        done.append(_("The damaged file was kept as {kept}.", kept=repair.rebuilt.kept))
     session.out(result, lambda: [*done, *map(_missing_line, missing), _(SENT_BACK)])
     is_damaged = any(problem.state is LedgerState.DAMAGED for problem in repair.remaining)
     return Exit.FAILED if is_damaged else Exit.DONE
@@ -141,8 +141,8 @@ def _is_restart(error: LocalError) -> bool:
 def _lines(done: list[str], missing: list[str]) -> list[str]:
     if missing:
         return [*done, *map(_missing_line, missing), _(SENT_BACK)]
-    return done or [_("The ledger is in order; nothing was changed.")]
+    return done or [_("The ledger is healthy. Nothing was changed.")]
 
 
 def _missing_line(text: str) -> str:
-    return _("Only a neighbour can restore this: {problem}.", problem=clean(text))
+    return _("This can only be restored from a neighbour's node: {problem}.", problem=clean(text))

@@ -414,7 +414,7 @@ class Dht:
 
     async def _dial(self, peer: PeerId, addresses: Sequence[str]) -> None:
         if not addresses:
-            raise LocalError(_("No address of {peer} is known.", peer=peer))
+            raise LocalError(_("No known address for {peer}.", peer=peer))
         await connect_first(self._network, addresses, keep=False)
 
     def _group_by_peer(

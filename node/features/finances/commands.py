@@ -36,12 +36,19 @@ _ITEM_LABELS: Final[dict[DealKindName, str]] = {
 _DEAL_KINDS: Final[tuple[DealKindName, ...]] = ("earned", "spent", *_ITEM_LABELS)
 
 
-@command("totals", "passby totals", "passby totals last month", "passby totals march to may")
+@command(
+    "totals",
+    "passby trade totals",
+    "passby trade totals last month",
+    "passby trade totals march to may",
+)
 @click.argument("when", nargs=-1)
-@click.option("--each", is_flag=True, help="List each deal, too.")
-@click.option("--csv", "as_csv", is_flag=True, help="Write each deal as a row of CSV.")
+@click.option("--each", is_flag=True, help="Also list each trade.")
+@click.option("--csv", "as_csv", is_flag=True, help="Output each trade as a CSV row.")
 @click.option(
-    "--only", type=click.Choice(["sales", "purchases"]), help="With --csv: only these deals."
+    "--only",
+    type=click.Choice(["sales", "purchases"]),
+    help="With --csv: include only sales or only purchases.",
 )
 def totals_command(
     session: Session,
@@ -51,14 +58,14 @@ def totals_command(
     as_csv: bool = False,
     only: str | None = None,
 ) -> None:
-    """See what you earned, spent, gave, got, lent, borrowed and saved.
+    """Show what you earned, spent, gave, received, lent, borrowed and saved.
 
-    WHEN is this year, unless you name another time: a year, a month, a day, "last month",
-    "last 30 days", "january to march", or "all".
+    WHEN defaults to this year. It can be a year, a month, a day, "last month", "last 30 days",
+    "january to march" or "all".
 
-    The trades of all your devices count, and each currency stays apart. Money counts from the day
-    on which its receipt was signed. Saved is how much less you paid than was first asked for as
-    much of the same thing.
+    Trades from all your devices are included, and each currency is totalled separately. A
+    payment counts on the day its receipt was signed. Savings are the difference between what
+    you paid and the original asking price for the same amount of the same item.
     """
     from passby.node.parsing.reporting_periods import parse_period
 
@@ -68,7 +75,7 @@ def totals_command(
         _write_deals(session, totals, only)
         return
     if only:
-        raise click.UsageError("Use --only together with --csv.")
+        raise click.UsageError("--only requires --csv.")
     session.out(
         totals,
         lambda: [
@@ -88,7 +95,7 @@ def _write_deals(session: Session, totals: TradingTotalsJson, only: str | None) 
     deals = totals["deals"]
     # The API limits the list of deals but counts all of them.
     if len(deals) < sum(totals["sums"]["counts"][kind] for kind in _DEAL_KINDS):
-        raise UsageError(_("There are too many deals for one export. Choose a shorter period."))
+        raise UsageError(_("There are too many trades for one export. Choose a shorter period."))
     kind = {"sales": "earned", "purchases": "spent"}.get(only or "")
     deals = [deal for deal in deals if kind in (None, deal["kind"])]
     session.out({"deals": deals}, lambda: deals_csv(deals, local_zone()).splitlines())
@@ -105,8 +112,8 @@ def _total_lines(
         span = _("From {first} to {last}", first=first, last=last)
     if not any(sums["counts"].values()):
         return [
-            _("{span}, no trade of yours has come to its end.", span=span),
-            _("See what is under way: {command}", command=session.line("trade list")),
+            _("{span}, you completed no trades.", span=span),
+            _("To see trades in progress: {command}", command=session.line("trade list")),
         ]
     money = {kind: _format_sums(sums[kind]) for kind in _MONEY_KINDS}
     if sums["saved"]:
@@ -120,15 +127,15 @@ def _total_lines(
     if sums["uncompared"]:
         note = gettext_plural(
             sums["uncompared"],
-            "One thing that you got or borrowed never had a price to compare with.",
-            "{number} things that you got or borrowed never had a price to compare with.",
+            "One item that you received or borrowed had no price to compare with.",
+            "{number} items that you received or borrowed had no price to compare with.",
         )
         lines.append(f"  {note}")
     if totals["unread"]:
         note = gettext_plural(
             totals["unread"],
-            "One trade is left out: its terms are not held here.",
-            "{number} trades are left out: their terms are not held here.",
+            "One trade isn't included because your node doesn't have its terms.",
+            "{number} trades aren't included because your node doesn't have their terms.",
         )
         lines.append(f"  {note}")
     people = [
@@ -136,7 +143,7 @@ def _total_lines(
         for person in totals["people"]
     ]
     kinds = [
-        (formatting.category(group["category"]) or _("other things"), group["sums"])
+        (formatting.category(group["category"]) or _("other items"), group["sums"])
         for group in totals["kinds"]
     ]
     lines += ["", *_totals_table("with", people), "", *_totals_table("what", kinds)]
@@ -176,16 +183,16 @@ def _deal_row(deal: DealJson) -> list[str]:
     ]
 
 
-@command("owed", "passby owed")
+@command("owed", "passby trade owed")
 def owed_command(session: Session) -> None:
-    """See what is agreed but not paid yet, and who owes whom."""
+    """Show outstanding payments and who owes whom."""
     owed = session.call(FinancesFeature.owed)
     session.out(owed, lambda: _owed_lines(session, owed))
 
 
 def _owed_lines(session: Session, owed: OwedJson) -> list[str]:
     if not owed["debts"]:
-        return [_("Nobody owes you money, and you owe nobody.")]
+        return [_("Nobody owes you money, and you don't owe anyone.")]
     rows = []
     for debt in owed["debts"]:
         name = formatting.who(debt["author_name"], debt["author"])
@@ -204,21 +211,21 @@ def _owed_lines(session: Session, owed: OwedJson) -> list[str]:
         ["who", _(">how much"), "for", "due", _("to settle it")], rows, squeeze=2
     )
     sums = [
-        ("due to you", _format_sums(owed["to_you"])),
-        ("due by you", _format_sums(owed["by_you"])),
+        ("owed to you", _format_sums(owed["to_you"])),
+        ("you owe", _format_sums(owed["by_you"])),
     ]
     if any(not debt["to_you"] for debt in owed["debts"]):
         lines += [
             "",
-            _("What you owe is settled once the other side says that the money has come."),
+            _("A debt is settled once the seller confirms receiving your payment."),
         ]
     return [*lines, *formatting.facts(sums)]
 
 
 def _due_text(debt: OwedPaymentJson) -> str:
     if debt["said_paid_ms"]:
-        return _("said to be paid")
-    return _("now") if debt["due"] else _("at the hand-over")
+        return _("marked as paid")
+    return _("now") if debt["due"] else _("at pickup")
 
 
 def _format_sums(money: list[MoneySumJson]) -> str:

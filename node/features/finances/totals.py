@@ -81,8 +81,7 @@ class TotalsApi(ApiComponent):
             "until_ms": until_ms,
             "sums": _totals_json(totals(deals)),
             "saved_means": _(
-                "Saved is how much less you paid than was first asked for as much of the same "
-                "thing."
+                "“Saved” is the original asking price for the same quantity, minus what you paid."
             ),
             "unread": missing_terms,
             "people": [
@@ -129,7 +128,7 @@ class TotalsApi(ApiComponent):
         short_id = trade.id.hex()[:8]
         if debt.is_refund and not is_creditor:
             money = show_money(debt.minor, debt.currency)
-            command = f"passby refund {short_id} {shell_text(money)}"
+            command = f"passby trade refund {short_id} {shell_text(money)}"
         elif not is_creditor or debt.is_refund:
             command = f"passby trade show {short_id}"
         elif debt.is_due:

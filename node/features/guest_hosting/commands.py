@@ -1,4 +1,4 @@
-"""Commands for hosting guests, such as `passby host on` and `passby host list`."""
+"""Commands for hosting guests, such as `community host on` and `community host list`."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ if TYPE_CHECKING:
     from passby.node.features.guest_hosting.guest_store import Guests
 
 host_command = CommandGroup(
-    "host", help="Let neighbours who have no machine of their own live on yours."
+    "host", help="Host nodes for neighbours who don't have a computer of their own."
 )
 host_command.examples = (
-    "passby host on --link https://elm-street.example",
-    "passby host add Marta",
-    "passby host list",
+    "passby community host on --link https://elm-street.example",
+    "passby community host add Marta",
+    "passby community host list",
 )
 _LOOPBACK: Final = "127.0.0.1"
 _ALL_INTERFACES: Final = "0.0.0.0"  # noqa: S104 - with a certificate, guests connect remotely
@@ -37,28 +37,33 @@ _POLL_INTERVAL_S: Final = 0.1
 
 
 @host_command.add(
-    "on", "passby host on --link https://elm-street.example", "passby host on --port 4491"
+    "on",
+    "passby community host on --link https://elm-street.example",
+    "passby community host on --port 4491",
 )
 @click.option(
     "--link",
     metavar="ADDRESS",
-    help="What guests open: a web server with a certificate, which leads to this machine.",
+    help="The address that guests open: an HTTPS reverse proxy in front of this computer.",
 )
-@click.option("--port", type=click.IntRange(1, 65535), help="Where this machine answers them.")
+@click.option(
+    "--port", type=click.IntRange(1, 65535), help="The port on which this computer serves guests."
+)
 @click.option(
     "--open/--invited",
     "is_open",
     default=None,
-    help="Whoever opens an offer that somebody shares may come, too; or only whom you invite.",
+    help="Let anyone who opens a shared offer sign up, or only people you invite.",
 )
 def host_on(session: Session, *, link: str | None, port: int | None, is_open: bool | None) -> None:
-    """Take guests on this machine.
+    """Host guests on this computer.
 
-    Their pages need HTTPS, since keys and passes could be read on any other way. Without --link
-    and a certificate in the settings, only browsers of this machine reach them.
+    Guests need HTTPS, because keys and session tokens could otherwise be intercepted. Without
+    --link or a certificate in the settings, only browsers on this computer can reach their web
+    app.
     """
     if sys.platform != "linux":
-        raise RefusedError(_("Only a machine with Linux can take guests."))
+        raise RefusedError(_("Guest hosting requires Linux."))
     config = session.home.config()
     current_port = config.guests.rpartition(":")[2] if config.guests != "off" else _DEFAULT_PORT
     has_proxy = config.guests_link is not None if link is None else True
@@ -73,17 +78,22 @@ def host_on(session: Session, *, link: str | None, port: int | None, is_open: bo
     if config.guests == "off" and has_unit(session):
         session.note(
             _(
-                "  Your node starts with this computer. Give it memory for guests: {command}",
+                "  Your node starts automatically. To raise its memory limit for guests: {command}",
                 command=session.line(
-                    "autostart on --system" if session.home.path == SYSTEM_HOME else "autostart on"
+                    "node autostart on --system"
+                    if session.home.path == SYSTEM_HOME
+                    else "node autostart on"
                 ),
             )
         )
 
 
-@host_command.add("off", "passby host off")
+@host_command.add("off", "passby community host off")
 def host_off(session: Session) -> None:
-    """Take no guests any more. Their homes stay here, and go on after `passby host on`."""
+    """Stop hosting guests.
+
+    Their data is kept, and their nodes resume after `passby community host on`.
+    """
     _apply_settings(session, {"guests": "off"})
     session.out(_status(session), lambda: _status_lines(session))
 
@@ -98,9 +108,9 @@ def _apply_settings(session: Session, settings: dict[str, str]) -> None:
         admin_endpoints.restart(session)
 
 
-@host_command.add("status", "passby host status")
+@host_command.add("status", "passby community host status")
 def host_status(session: Session) -> None:
-    """Show how many guests live here, and what they take."""
+    """Show how many guests you host and the resources they use."""
     session.out(_status(session), lambda: _status_lines(session))
 
 
@@ -139,17 +149,19 @@ def _shared_pids(guests: Guests) -> set[int]:
 def _status_lines(session: Session) -> list[str]:
     state = _status(session)
     if not state["on"]:
-        line = _("You take no guests.")
-        return [line, *formatting.facts([("change that", session.line("host on"))])]
-    headline = _("Neighbours without a machine can live on yours.")
+        line = _("Guest hosting is off.")
+        return [line, *formatting.facts([("to change this", session.line("community host on"))])]
+    headline = _(
+        "Guest hosting is on. Neighbours can use passby on this computer through their browser."
+    )
     if not state["running"]:
         headline = (
-            _("Neighbours can live on your machine once your node is up.")
+            _("Guest hosting will be available once your node is running.")
             if session.home.daemon_pid() is None
-            else _("The pages of your guests open in a moment: your node has just begun anew.")
+            else _("Your node has just restarted. Guests will be able to connect in a moment.")
         )
     link = state["link"] or _(
-        "{address}, for browsers of this machine alone", address=f"http://{state['address']}"
+        "{address} (only from browsers on this computer)", address=f"http://{state['address']}"
     )
     return [
         headline,
@@ -158,36 +170,40 @@ def _status_lines(session: Session) -> list[str]:
                 (
                     "guests",
                     _(
-                        "{count} of {most}, {up} up",
+                        "{count} of {most}, {up} running",
                         count=state["guests"],
                         most=state["guests_max"],
                         up=state["up"],
                     ),
                 ),
-                ("they open", clean(link)),
+                ("guest address", clean(link)),
                 (
                     "memory",
                     _(
-                        "{taken} MB taken, {left} MB left",
+                        "{taken} MB used, {left} MB free",
                         taken=state["memory"] // 10**6,
                         left=state["memory_left"] // 10**6,
                     ),
                 ),
-                ("disk left", _("{left} GB", left=state["disk_left"] // 10**9)),
-                ("bring one in", state["full"] or session.line("host add NAME")),
+                ("free disk space", _("{left} GB", left=state["disk_left"] // 10**9)),
+                ("to add a guest", state["full"] or session.line("community host add NAME")),
             ]
         ),
     ]
 
 
-@host_command.add("add", "passby host add Marta", 'passby host add "Flat 3" --anyway')
+@host_command.add(
+    "add", "passby community host add Marta", 'passby community host add "Flat 3" --anyway'
+)
 @click.argument("name", nargs=-1, required=True)
-@click.option("--anyway", is_flag=True, help="Also while this machine is busy.")
+@click.option(
+    "--anyway", is_flag=True, help="Add the guest even if this computer is under heavy load."
+)
 def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
-    """Bring somebody in by a link that works once.
+    """Invite a guest with a single-use link.
 
-    The link is good for seven days. Of somebody who is here already, it lets another browser in,
-    within ten minutes.
+    The link is valid for seven days. For an existing guest, it signs in another browser and is
+    valid for ten minutes.
     """
     from passby.node.features.guest_hosting.guest_store import normalise_name
     from passby.node.features.guest_hosting.limits import check_load, check_space, room_at
@@ -208,19 +224,26 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
 
         segno.make(link, error="l").terminal(compact=True)
     session.note(
-        _("Whoever opens it can do all that {name} can: let nobody else have it.", name=guest_name)
+        _(
+            "Anyone who opens this link gets full access as {name}. Don't share it with"
+            " anyone else.",
+            name=guest_name,
+        )
     )
     if guests_origin(session.home.config()) is None:
         session.note(
             _(
-                "This link works once, and only in a browser of this machine. For phones, your"
-                " guests need an address with HTTPS: {command}",
-                command=session.line("host on --link https://elm-street.example"),
+                "This link only works once, and only in a browser on this computer. To use"
+                " phones, your guests need an HTTPS address: {command}",
+                command=session.line("community host on --link https://elm-street.example"),
             )
         )
         return
     session.note(
-        _("{name} opens this link on a phone or a computer. It works once.", name=guest_name)
+        _(
+            "Ask {name} to open this link on a phone or computer. It only works once.",
+            name=guest_name,
+        )
     )
 
 
@@ -232,7 +255,9 @@ def _base(session: Session) -> str:
     """
     config = session.home.config()
     if config.guests == "off":
-        raise RefusedError(_("You take no guests yet."), "Do so first: `passby host on`")
+        raise RefusedError(
+            _("Guest hosting isn't turned on yet."), "Turn it on first: `passby community host on`"
+        )
     return guests_origin(config) or f"http://{config.guests}"
 
 
@@ -246,9 +271,9 @@ def _sign_in_path(session: Session, guests: Guests, name: str) -> str:
     return f"/enter/{home.ledger_key().public.hex()[:8]}-{key}"
 
 
-@host_command.add("list", "passby host list", "passby host list --json")
+@host_command.add("list", "passby community host list", "passby community host list --json")
 def host_list(session: Session) -> None:
-    """List your guests, and who has a link but has not come yet."""
+    """List your guests and pending invites."""
     from passby.node.features.guest_hosting.limits import folder_size, memory_of
 
     guests = _guests(session)
@@ -264,7 +289,7 @@ def host_list(session: Session) -> None:
     ]
 
     def lines() -> list[str]:
-        state_labels = {"up": _("up"), "off": _("off"), "invited": _("has a link")}
+        state_labels = {"up": _("up"), "off": _("off"), "invited": _("invite sent")}
         rows = [
             [
                 clean(record["name"]),
@@ -277,12 +302,12 @@ def host_list(session: Session) -> None:
             for record in records
         ]
         if shared_memory := sum(map(memory_of, _shared_pids(guests))):
-            rows.append([_("for all together"), "", f"{shared_memory // 10**6} MB", ""])
+            rows.append([_("shared processes"), "", f"{shared_memory // 10**6} MB", ""])
         if not records:
             return [
                 _(
-                    "You have no guests. Bring one in: {command}",
-                    command=session.line("host add NAME"),
+                    "You have no guests. To add one: {command}",
+                    command=session.line("community host add NAME"),
                 )
             ]
         return formatting.table(["guest", "state", ">memory", ">disk"], rows, squeeze=0)
@@ -290,19 +315,19 @@ def host_list(session: Session) -> None:
     session.out_each(records, lines)
 
 
-@host_command.add("remove", "passby host remove Marta")
+@host_command.add("remove", "passby community host remove Marta")
 @click.argument("name", nargs=-1, required=True)
 def host_remove(session: Session, *, name: tuple[str, ...]) -> None:
-    """End a guest's node, or a link that nobody has used.
+    """Remove a guest's node or an unused invite link.
 
-    The guest's home stays on your disk, in a folder that this prints, until you delete it.
+    The guest's data stays on your disk until you delete it. This command prints its location.
     """
     from passby.node.features.guest_hosting.guest_store import normalise_name
 
     guest_name, guests = normalise_name(" ".join(name)), _guests(session)
     if guest_name not in guests.names() and guests.uninvite(guest_name):
         result = {"name": guest_name, "left": None}
-        session.out(result, lambda: [_("{name}’s link is no longer good.", name=guest_name)])
+        session.out(result, lambda: [_("{name}’s link is no longer valid.", name=guest_name)])
         return
     guests.leave(guest_name)
     guests.wake()
@@ -310,10 +335,10 @@ def host_remove(session: Session, *, name: tuple[str, ...]) -> None:
     while guests.home(guest_name).daemon_pid() is not None:
         if time.monotonic() > deadline_s:
             raise LocalError(
-                _("{name}’s node has not ended yet.", name=guest_name),
+                _("{name}’s node hasn't stopped yet.", name=guest_name),
                 _(
-                    "Try it again: {command}",
-                    command=session.line(f"host remove {shell_word(guest_name)}"),
+                    "Try again: {command}",
+                    command=session.line(f"community host remove {shell_word(guest_name)}"),
                 ),
             )
         time.sleep(_POLL_INTERVAL_S)
@@ -321,8 +346,8 @@ def host_remove(session: Session, *, name: tuple[str, ...]) -> None:
     session.out(
         {"name": guest_name, "left": str(archive_path)},
         lambda: [
-            _("{name} lives here no longer.", name=guest_name),
-            _("Everything that was there is in {folder}.", folder=archive_path),
+            _("Removed guest {name}.", name=guest_name),
+            _("Their data was moved to {folder}.", folder=archive_path),
         ],
     )
 

@@ -157,14 +157,19 @@ class GuestGateway:
         scheme = scope["scheme"] = self._names.scheme(scope, host)
         is_private = scheme == "https" or is_here(scope["server"])
         if not is_private or not is_called(host, self._names.hosts(scope)):
-            hint = _("Ask whoever runs this machine for the address that begins with https.")
+            hint = _("Ask the person who runs this server for its https address.")
             message = _("This connection is not private.")
             return self._page("error", 403, message=message, hint=hint)
         # OwnTracks sends no `Origin` header, and no cookie authorises its requests.
         if _position_recipient(scope) is None and is_foreign(
             scope["method"], headers, None, scheme
         ):
-            return self._page("error", 403, message=_("That came from another page."), hint="")
+            return self._page(
+                "error",
+                403,
+                message=_("This request was blocked because it came from another website."),
+                hint="",
+            )
         return None
 
     async def _route(self, scope: Scope, headers: Headers, receive: Receive, send: Send) -> None:
@@ -222,14 +227,14 @@ class GuestGateway:
             await self._signed_out_page()(scope, receive, send)
             return
         if not self._guest_rate_limits.take(guest.name, now_s):
-            raise _RateLimitError(_("That was too much at once. Try it again in a minute."))
+            raise _RateLimitError(_("Too many requests. Try again in a minute."))
         if path == "/invite":
             await (await self._invite_page(guest, scope))(scope, receive, send)
             return
         if _OPERATOR_ONLY_PATHS.match(path):
             raise RefusedError(
-                _("Only whoever runs this machine can do that."),
-                _("On a machine of your own you can, too."),
+                _("Only the person who runs this server can do that."),
+                _("You can do it if you run passby on your own computer."),
             )
         if scope["method"] == "POST" and _TAKES_ROOM.fullmatch(path):
             await self._disk_quota.check(guest.name)
@@ -241,7 +246,7 @@ class GuestGateway:
 
     def _rate_limit_anonymous(self, scope: Scope, cookie: str = "") -> None:
         if not self._anonymous_rate_limits.may_try(scope, self._sessions.seen(cookie)):
-            raise _RateLimitError(_("That was too much at once. Try it again in a minute."))
+            raise _RateLimitError(_("Too many requests. Try again in a minute."))
 
     async def _forward_position(
         self, cookie: str, scope: Scope, receive: Receive, send: Send
@@ -305,8 +310,8 @@ class GuestGateway:
         target = f"/enter/{key}".encode()
         await self._proxy.answer(guest.name, target, cookie, scope, receive, send_unless_rejected)
         if is_rejected:
-            heading = _("This link is used up, or too old.")
-            text = _("Ask whoever gave it to you for a new one.")
+            heading = _("This link has expired or has already been used.")
+            text = _("Ask the person who sent it for a new one.")
             await self._page("kept", 401, heading=heading, text=text)(scope, receive, send)
 
     async def _show_invitation(
@@ -414,21 +419,21 @@ class GuestGateway:
         return RedirectResponse(path + offer_query, 303)
 
     def _offer_gone_page(self) -> Response:
-        return self._page("scanned_nothing", 404, message=_("This is no longer on offer."))
+        return self._page("scanned_nothing", 404, message=_("This offer is no longer available."))
 
     def _signed_out_page(self) -> Response:
         """Return the 401 page for a browser that has no valid session token.
 
         The page also gives access to a guest's backup, if the browser has stored one.
         """
-        heading = _("Whose browser is this?")
-        text = _("Open the link that you were given, or ask whoever runs this machine.")
+        heading = _("You're not signed in")
+        text = _("Open your sign-in link, or ask the person who runs this server for one.")
         return self._page("kept", 401, heading=heading, text=text)
 
     async def _offline_page(self, __: Request) -> Response:
         """Serve the offline page that a browser caches and shows when the host is unreachable."""
-        heading = _("The machine on which you live does not answer")
-        text = _("This page goes on by itself once it does.")
+        heading = _("Can't reach your passby server")
+        text = _("This page will reload automatically when the connection is back.")
         return self._page("kept", 200, heading=heading, text=text, is_away=True)
 
     def _error_page(self, scope: Scope, error: LocalError) -> Response:
@@ -438,7 +443,7 @@ class GuestGateway:
                 offer_query = _offer_query(QueryParams(scope["query_string"]))
                 path = scope["path"] + offer_query
                 return self._page("moving_in", 503, path=path, note="", street=illustration)
-            return self._page("error", 503, message=error.message, hint=_("Try it again."))
+            return self._page("error", 503, message=error.message, hint=_("Please try again."))
         status = 429 if isinstance(error, _RateLimitError) else 403
         return self._page("error", status, message=error.message, hint=error.hint)
 
@@ -542,6 +547,6 @@ class GuestDiskQuota:
             self._sizes[name] = time.monotonic(), size
         if size > GUEST_DISK_MAX:
             raise RefusedError(
-                _("Your place on this machine is full: {size} MB.", size=size // 10**6),
-                _("Take down things with photos, or move to a machine of your own."),
+                _("Your storage on this server is full ({size} MB).", size=size // 10**6),
+                _("Remove some listings with photos, or move to your own computer."),
             )

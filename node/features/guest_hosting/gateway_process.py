@@ -46,11 +46,11 @@ def listen_for_browsers(address: str) -> socket.socket:
         return socket.create_server((host, int(port)))
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
-            remedy = f"passby host on --port {int(port) + 1}"
+            remedy = f"passby community host on --port {int(port) + 1}"
             raise LocalError(*explain_port_in_use(host, int(port), remedy)) from error
         raise LocalError(
-            _("No browser can reach guests at {address}: {why}.", address=address, why=error),
-            _("Choose another port: {command}", command="passby host on --port 4491"),
+            _("Could not serve guests at {address}: {why}.", address=address, why=error),
+            _("Choose another port: {command}", command="passby community host on --port 4491"),
         ) from error
 
 

@@ -123,14 +123,14 @@ class Guests:
         """
         name = _validate_name(name)
         if is_there(self._config_path(name)):
-            raise RefusedError(_("{name} is a guest here already.", name=name))
+            raise RefusedError(_("There is already a guest named {name}.", name=name))
         other_names = {*self.names(), *(invitation.name for invitation in self.invited(now_ms))} - {
             name
         }
         if len(other_names) >= GUESTS_MAX:
             raise RefusedError(
-                _("{most} guests are the most for one machine.", most=GUESTS_MAX),
-                _("Another neighbour’s machine can take more."),
+                _("One computer can host at most {most} guests.", most=GUESTS_MAX),
+                _("Ask another neighbour to host additional guests."),
             )
         key = secrets.token_urlsafe(24)
         seed = secrets.token_hex(SEED_BYTES)
@@ -202,7 +202,7 @@ class Guests:
         try:
             shutil.rmtree(staging_path, ignore_errors=True)
             if is_there(self._config_path(name)):
-                raise RefusedError(_("{name} is a guest here already.", name=name))
+                raise RefusedError(_("There is already a guest named {name}.", name=name))
             seed = bytes.fromhex(guest.seed)
             new_home = create_home_for(
                 staging_path, config, certificate.root, now_ms=now_ms, seed=seed
@@ -264,8 +264,8 @@ class Guests:
         """
         if name not in self.names():
             raise RefusedError(
-                _("{name} is no guest here.", name=name),
-                "See who is: `passby host list`",
+                _("There is no guest named {name}.", name=name),
+                "To list your guests: `passby community host list`",
             )
         self._make_folders()
         try:
@@ -351,8 +351,8 @@ def _validate_name(name: str) -> str:
     has_valid_characters = all(character.isalnum() or character in " -_.'’" for character in name)
     if not name or len(name) > NAME_MAX or not has_valid_characters or name.startswith("."):
         raise UsageError(
-            _("{name!r} cannot be a guest’s name.", name=name),
-            _("Take up to {most} letters and digits, as in “Marta” or “Flat 3”.", most=NAME_MAX),
+            _("{name!r} is not a valid guest name.", name=name),
+            _("Use up to {most} letters and digits, such as “Marta” or “Flat 3”.", most=NAME_MAX),
         )
     return name
 

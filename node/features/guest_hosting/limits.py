@@ -18,7 +18,7 @@ GUESTS_MAX: Final = 50
 LOAD_MAX: Final = 5.0
 """One-minute load average at which the machine is too busy for a new guest: pages are slow.
 
-Applies to open sign-up, and to `passby host add` without `--anyway`.
+Applies to open sign-up, and to `passby community host add` without `--anyway`.
 """
 MEMORY_LEFT_MIN: Final = 200 * 2**20
 """Minimum free memory in bytes for accepting a new guest: four times what one guest needs."""
@@ -149,8 +149,8 @@ def check_load(room: MachineResources) -> None:
     """
     if room.load >= LOAD_MAX:
         raise RefusedError(
-            _("This machine is too busy for another guest just now."),
-            _("Try it again later, or add --anyway."),
+            _("This server is too busy to host another guest right now."),
+            _("Try again later, or add --anyway."),
         )
 
 
@@ -173,11 +173,11 @@ def check_space(room: MachineResources) -> None:
     Raises:
         RefusedError: memory or disk space is too low.
     """
-    hint = _("Try it again later, or ask another neighbour with a machine.")
+    hint = _("Try again later, or ask another neighbour who hosts guests.")
     if room.memory < MEMORY_LEFT_MIN:
-        raise RefusedError(_("This machine has no memory left for another guest."), hint)
+        raise RefusedError(_("This server doesn't have enough memory for another guest."), hint)
     if room.disk < DISK_LEFT_MIN:
-        raise RefusedError(_("This machine’s disk has no room left for another guest."), hint)
+        raise RefusedError(_("This server doesn't have enough disk space for another guest."), hint)
 
 
 def memory_of(pid: int) -> int:

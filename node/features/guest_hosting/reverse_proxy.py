@@ -89,8 +89,8 @@ class ReverseProxy:
         """
         if self._active_requests.get(guest, 0) >= ANSWERS_AT_ONCE:
             raise RefusedError(
-                _("That was too much at once. Try it again in a minute."),
-                _("Close some of your open pages."),
+                _("Too many requests. Try again in a minute."),
+                _("Close some of your passby tabs."),
             )
         self._active_requests[guest] = self._active_requests.get(guest, 0) + 1
         try:
@@ -153,7 +153,7 @@ class ReverseProxy:
         except _CONNECTION_ERRORS as error:
             log.info("%s's node does not answer: %r", guest, error)
             self._addresses.pop(guest, None)
-            raise NotRunningError(_("Your node is just starting.")) from None
+            raise NotRunningError(_("Your node is still starting.")) from None
 
     async def _address(self, guest: str) -> str:
         """Return the cached "host:port" of a guest's web UI. The port changes on each restart."""
@@ -165,7 +165,7 @@ class ReverseProxy:
             lambda: admin_endpoints.list_browser_sessions(client)
         )
         if response["address"] is None:
-            raise NotRunningError(_("Your node is just starting."))
+            raise NotRunningError(_("Your node is still starting."))
         self._addresses[guest] = response["address"]
         return self._addresses[guest]
 

@@ -141,8 +141,8 @@ class SignupPage:
         return guarded
 
     def _invalid_link_response(self, request: Request) -> Response:
-        message = _("This link is used up, or too old.")
-        hint = _("Ask whoever gave it to you for a new one.")
+        message = _("This link has expired or has already been used.")
+        hint = _("Ask the person who sent it for a new one.")
         if request.url.path.count("/") > 2:  # an API call from the page's script
             return refusal_answer(RefusedError(message, hint))
         text = self._templates.get_template("error.html").render(message=message, hint=hint)
@@ -171,7 +171,7 @@ class SignupPage:
         try:
             body = msgspec.json.decode(data, type=MoveInBody)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
-            raise UsageError(_("The body does not fit: {error}.", error=error)) from None
+            raise UsageError(_("Invalid request body: {error}.", error=error)) from None
         certificate = _parse_certificate(body.certificate, guest)
         cell = self._operator().config().cell
         if body.place.strip():
@@ -203,7 +203,7 @@ class SignupPage:
         if not any(
             known_device["device"] == device and known_device["copy"] for known_device in devices
         ):
-            raise RefusedError(_("Your neighbours keep no copy for you here."))
+            raise RefusedError(_("This server has no backup for you."))
         folder = self._operator().backups_path
         __, data = await trio.to_thread.run_sync(read_kept, folder, bytes.fromhex(device))
         return Response(data, 200, _NO_STORE, "application/octet-stream")
@@ -216,7 +216,7 @@ class SignupPage:
         """
         certificate = _parse_certificate(request.query_params.get("certificate", ""), guest)
         if guest.name in self._restoring:
-            raise RefusedError(_("That was too much at once. Try it again in a minute."))
+            raise RefusedError(_("Too many requests. Try again in a minute."))
         self._restoring.add(guest.name)
         try:
             data = await whole_body(request.stream(), BROUGHT_MAX)
@@ -299,7 +299,9 @@ def _parse_certificate(text: str, guest: InvitedGuest) -> Certificate:
     try:
         certificate = Certificate.parse(bytes.fromhex(text))
     except (ValueError, RemoteError):
-        raise UsageError(_("This is no certificate."), _("Open your link again.")) from None
+        raise UsageError(
+            _("This is not a valid certificate."), _("Open your link again.")
+        ) from None
     if certificate.device != guest.device():
         hint = _("Open your link again.")
         raise UsageError(_("This certificate is for another device."), hint)
@@ -364,8 +366,8 @@ def from_neighbours(
     }
     if device not in names_by_device:
         raise RefusedError(
-            _("No neighbour here knows you by these words."),
-            _("Choose the copy that you have saved."),
+            _("This server doesn't recognise this recovery phrase."),
+            _("Choose your saved backup file."),
         )
     key = bytes.fromhex(device)
     with closing(SqliteReader.open(operator.database_path)) as reader:
@@ -488,7 +490,7 @@ def let_come(guests: Guests, name: str, now_ms: int) -> str:
     taken = {*guests.names(), *(invitation.name for invitation in invitations)}
     if len(expiring_soon) >= COMING_MAX or len(taken) >= GUESTS_MAX - KEPT_FREE:
         raise RefusedError(
-            _("There is no room for somebody new just now."), _("Try it again in an hour.")
+            _("This server can't accept new guests right now."), _("Try again in an hour.")
         )
     resources = room_at(guests.path)
     check_space(resources)
@@ -517,8 +519,8 @@ def let_in(guests: Guests, invite: str | None, now_ms: int) -> str:
     used_tokens = {Invite.parse(link).token for link in map(guests.came_by, guests.names()) if link}
     if invite is None or token is None or token in used_tokens:
         raise RefusedError(
-            _("This link is used up, or too old."),
-            _("Ask whoever gave it to you for a new one."),
+            _("This link has expired or has already been used."),
+            _("Ask the person who sent it for a new one."),
         )
     check_space(room_at(guests.path))
     return f"/begin/{guests.invite(f'Invited {token[:8].hex()}', now_ms, COMING_FOR_MS, invite)}"

@@ -166,7 +166,8 @@ class ImportsFeature(NodeFeature):
 
         with use_catalogue(catalogue(self._service.language())):
             text = _(
-                "Nothing of {file} is published. {doubt} If it is goods: `passby import {path}`",
+                "Nothing from {file} was published. {doubt} To import it anyway: `passby"
+                " listing import {path}`",
                 file=escape_undecodable(file.name),
                 doubt=_(doubt),
                 path=shell_path(file),
@@ -182,7 +183,7 @@ class ImportsFeature(NodeFeature):
         if len(body.lots) > API_LOTS_MAX or len(body.keys) != len(body.lots):
             raise UsageError(
                 _(
-                    "At most {api_lots_max} lots at once, with a key each.",
+                    "Send at most {api_lots_max} listings at a time, each with a key.",
                     api_lots_max=API_LOTS_MAX,
                 )
             )

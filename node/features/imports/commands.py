@@ -36,27 +36,35 @@ EVERYWHERE_M: Final = 20_000_000
 
 @command(
     "import",
-    "passby import lots.jsonld",
-    "passby import products.csv --map name=product_name --map gtin=code \\",
+    "passby listing import lots.jsonld",
+    "passby listing import products.csv --map name=product_name --map gtin=code \\",
     "    --set category=food --set price=1EUR --unit piece",
-    "passby import --undo",
+    "passby listing import --undo",
 )
 @click.argument("file", type=EXISTING_FILE, required=False)
 @click.option(
-    "--map", "mapped", multiple=True, metavar="FIELD=COLUMN", help="Which column holds a field."
+    "--map",
+    "mapped",
+    multiple=True,
+    metavar="FIELD=COLUMN",
+    help="Map a field to a column of the file.",
 )
 @click.option(
-    "--set", "constants", multiple=True, metavar="FIELD=VALUE", help="What holds for every row."
+    "--set",
+    "constants",
+    multiple=True,
+    metavar="FIELD=VALUE",
+    help="Set a field to the same value for every row.",
 )
 @click.option(
-    "--unit", metavar="UNIT", help="The unit of amounts without one, like --set unit=UNIT."
+    "--unit", metavar="UNIT", help="Unit for amounts that have none. Same as --set unit=UNIT."
 )
 @click.option(
     "--until",
     default="30 days",
     show_default=True,
     metavar="TIME",
-    help="When offers end if the row does not say it.",
+    help="When offers end if their row has no end date.",
 )
 @click.option(
     "--from",
@@ -64,21 +72,23 @@ EVERYWHERE_M: Final = 20_000_000
     type=click.IntRange(1),
     default=1,
     metavar="LINE",
-    help="Begin at this line, to go on after an import that stopped.",
+    help="Start at this line, to resume an interrupted import.",
 )
 @click.option(
-    "--again", is_flag=True, help="List everything again, also what this file has listed before."
+    "--again",
+    is_flag=True,
+    help="Import all rows again, including those already imported from this file.",
 )
 @click.option(
     "--dry-run",
     is_flag=True,
-    help="Change nothing. Only say what would be done.",
+    help="Show what would be done without changing anything.",
 )
 @click.option(
-    "--all-of-it", "whole", is_flag=True, help="End the offers of rows that FILE has no more."
+    "--all-of-it", "whole", is_flag=True, help="Close offers whose rows are no longer in FILE."
 )
-@click.option("--undo", is_flag=True, help="Take back the last import.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--undo", is_flag=True, help="Undo the last import.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 def import_command(
     session: Session,
     *,
@@ -94,45 +104,48 @@ def import_command(
     undo: bool,
     yes: bool,
 ) -> int:
-    """Offer or request all that is in FILE: a table (.csv, .xlsx, .ods) or schema.org JSON-LD.
+    """Create offers or requests from the rows in FILE.
 
-    passby finds the columns by their titles and contents, and says what it understood. Use --map
-    for a column that it does not know. Fields of a table: name, gtin, brand, category, amount,
-    unit, step, minimum, price, currency, condition, best_before, until, window, at, lat, lon,
-    radius_m, text, pay, photo, side.
+    FILE is a spreadsheet (.csv, .xlsx, .ods) or schema.org JSON-LD. passby detects the columns
+    from their headers and contents, and shows the result. Use --map for any column that it
+    doesn't recognise. The fields are: name, gtin, brand, category, amount, unit, step, minimum,
+    price, currency, condition, best_before, until, window, at, lat, lon, radius_m, text, pay,
+    photo, side.
 
-    Of a new FILE you see the first rows, and are asked. Where nobody can be asked, it goes in;
-    but what looks like payments, contacts, appointments or readings only with --yes.
+    For a new FILE, passby previews the first rows and asks for confirmation. When run
+    non-interactively, it imports without asking, but data that looks like payments, contacts,
+    appointments or meter readings requires --yes.
 
-    You can import the same FILE again. Rows that are the same are left as they are, a new amount
-    sets what is left, the amount 0 ends the offer, and any other change replaces it. So does the
-    next FILE with a new name, if most of its rows are the same things. "5 weeks" in FILE counts
-    from the day on which FILE was written; with --again, from now.
+    You can import the same FILE again. Unchanged rows are skipped, a new amount updates the
+    remaining stock, an amount of 0 ends the offer, and any other change replaces it. A file
+    with a new name is treated the same way if most of its rows describe the same items. Periods
+    such as "5 weeks" count from the day FILE was written, or from now with --again.
 
-    If a row cannot be read, you see its line, and the other rows go in. The exit code is 0 if any
-    row went in, and 4 if none did.
+    Rows that can't be read are reported with their line number, and the rest are imported. The
+    exit code is 0 if at least one row was imported, and 4 if none was.
 
-    --undo ends what the last import has listed, and brings back what it has changed or ended. What
-    is sold or promised by then stays so. The next --undo takes back the import before.
+    --undo ends the listings that the last import created, and restores those that it changed or
+    ended. Anything already sold or promised is not affected. Run --undo again to undo the
+    import before that.
     """
     from passby.node.features.imports.import_client import TablePhotos, Upload, run_of
 
     if undo:
         if file is not None:
-            raise used_alone("--undo", session.line("import --undo"))
+            raise used_alone("--undo", session.line("listing import --undo"))
         take_back(session, is_dry=dry_run, is_agreed=yes)
         return Exit.DONE
     if file is None:
         raise UsageError(
-            "Name the file that you want to import.",
-            _("Like this: {command}", command=session.line("import stock.csv")),
+            "Specify the file to import.",
+            _("Example: {command}", command=session.line("listing import stock.csv")),
         )
     if whole and (again or first > 1):
         raise UsageError(
             "--all-of-it compares the whole file, and goes with no --from and no --again.",
             _(
-                "Like this: {command}",
-                command=session.line(f"import {shell_path(file)} --all-of-it"),
+                "Example: {command}",
+                command=session.line(f"listing import {shell_path(file)} --all-of-it"),
             ),
         )
     from passby.node.features.imports.limits import STOCK_ROWS_MAX
@@ -217,25 +230,31 @@ def _parse_pairs(option: str, arguments: tuple[str, ...]) -> dict[str, str]:
         field, equals, value = pair.partition("=")
         if not equals or not field.strip():
             raise UsageError(
-                _("{option} {pair!r} has no name or no = in it.", option=option, pair=pair),
-                _("Write it like this: {option} name=product_name", option=option),
+                _("{option} {pair!r} is missing a name or an = sign.", option=option, pair=pair),
+                _("Example: {option} name=product_name", option=option),
             )
         values[field.strip()] = value.strip()
     return values
 
 
-@command("watch", "passby watch ~/shop/stock", "passby watch", "passby watch --off")
+@command(
+    "watch",
+    "passby listing watch ~/shop/stock",
+    "passby listing watch",
+    "passby listing watch --off",
+)
 @click.argument("words", nargs=-1, metavar="[FOLDER]")
-@click.option("--off", is_flag=True, help="Watch no folder. What is on offer stays.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--off", is_flag=True, help="Stop watching the folder. Existing offers stay listed.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: bool) -> None:
-    """Keep your offers the same as the stock files in FOLDER.
+    """Keep your offers in sync with the stock files in FOLDER.
 
-    The files are those that `passby import` reads. Your node looks at them every few seconds. It
-    offers new rows, and a new amount sets what is left. If a row or a file is deleted, its offers
-    end. A file that does not look like goods waits until you have imported it once.
+    The files use the same formats as `passby listing import`. Your node checks them every few
+    seconds. New rows become offers, and a changed amount updates the remaining stock. Deleting a
+    row or a file closes its offers. A file that doesn't look like a stock list is ignored until you
+    have imported it once.
 
-    What is no folder is taken for a thing that you look for, as by `passby wish save`.
+    If the argument is not a folder, an alert is created for it, as with `passby alert add`.
     """
     folder = Path(" ".join(words)).expanduser() if words else None
     if folder is not None and not off and not folder.is_dir():
@@ -243,8 +262,8 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
             run_instead(session, ["wish", "save"], name=words)
             return
         raise UsageError(
-            _("There is no folder {folder}.", folder=folder),
-            "Make it, and put a stock file into it.",
+            _("The folder {folder} doesn't exist.", folder=folder),
+            "Create the folder and put a stock file in it.",
         )
     if folder is not None and not off and session.can_ask and not yes:
         from passby.node.features.imports.preview import confirm_folder
@@ -258,27 +277,27 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
     session.out(
         {"folder": watched},
         lambda: [
-            _("Your node watches {watched}.", watched=clean(watched))
+            _("Your node is watching {watched}.", watched=clean(watched))
             if watched
-            else _("Your node watches no folder.")
+            else _("Your node isn't watching a folder.")
         ],
     )
 
 
 @command(
     "export",
-    "passby export > lots.jsonld",
-    "passby export --csv --all --wanted > wanted.csv",
-    "passby export sales this week > sales.csv",
-    "passby export everything my-passby.zip",
+    "passby listing export > lots.jsonld",
+    "passby listing export --csv --all --wanted > wanted.csv",
+    "passby listing export sales this week > sales.csv",
+    "passby listing export everything my-passby.zip",
 )
 @click.argument("what", nargs=-1, metavar="[everything [PATH] | sales|purchases [PERIOD]]")
 @click.option(
-    "--schema-org", "as_schemaorg", is_flag=True, help="Write JSON-LD, as without options."
+    "--schema-org", "as_schemaorg", is_flag=True, help="Export as JSON-LD. This is the default."
 )
-@click.option("--csv", "as_csv", is_flag=True, help="Write a table.")
-@click.option("--all", "everybody", is_flag=True, help="Include the offers of your neighbours.")
-@click.option("--wanted", is_flag=True, help="Write requests, not offers.")
+@click.option("--csv", "as_csv", is_flag=True, help="Export as CSV.")
+@click.option("--all", "everybody", is_flag=True, help="Include your neighbours' offers.")
+@click.option("--wanted", is_flag=True, help="Export requests instead of offers.")
 def export_command(
     session: Session,
     *,
@@ -288,11 +307,12 @@ def export_command(
     everybody: bool,
     wanted: bool,
 ) -> None:
-    """Write your open offers as schema.org JSON-LD or as a table.
+    """Export your open offers as schema.org JSON-LD or CSV.
 
-    With --wanted, it writes your requests. `passby export everything` writes a copy of all that you
-    have, also trades, messages and settings, to read in any browser without passby.
-    `passby export sales` and `passby export purchases` write paid deals as CSV.
+    Use --wanted to export your requests instead. `passby listing export everything` exports all
+    your data, including trades, messages and settings, in a form that any browser can open without
+    passby. `passby listing export sales` and `passby listing export purchases` export paid trades
+    as CSV.
     """
     session.answer_if_down()
     words = [word for word in " ".join(what).casefold().split() if word not in _EXPORT_FILLER]
@@ -303,7 +323,10 @@ def export_command(
         if what[0] != "everything" or what[2:] or as_csv or as_schemaorg or everybody or wanted:
             raise UsageError(
                 "You can export `everything` to a file or folder, or your `sales` or `purchases`.",
-                _("Like this: {command}", command=session.line("export everything my-passby.zip")),
+                _(
+                    "Example: {command}",
+                    command=session.line("listing export everything my-passby.zip"),
+                ),
             )
         export_all(session, Path(what[1]) if what[1:] else None)
         return
@@ -327,7 +350,7 @@ def export_command(
     if everybody and len(lots) == EXPORT_MAX:
         session.note(
             _(
-                "  These are the nearest {export_max:,} lots. There may be more.",
+                "  Only the nearest {export_max:,} listings were exported. There may be more.",
                 export_max=EXPORT_MAX,
             )
         )
@@ -345,14 +368,14 @@ _UNREVERTED_SHOWN: Final = 20
 
 @command("undo", "passby undo import")
 @click.argument("what", nargs=-1)
-@click.option("--dry-run", is_flag=True, help="Change nothing. Only say what would be done.")
+@click.option("--dry-run", is_flag=True, help="Show what would be done without changing anything.")
 def undo_command(session: Session, *, what: tuple[str, ...], dry_run: bool) -> None:
-    """Take back the last import, as `passby import --undo`."""
+    """Take back the last import, as `passby listing import --undo`."""
     if not any(word.casefold() == "import" for word in what):
         from passby.node.cli.command_suggestions import no_command
 
         error = no_command("undo")
-        error.hint += " " + _("For the last import: `passby import --undo`")
+        error.hint += " " + _("To undo the last import: `passby listing import --undo`")
         raise error
     take_back(session, is_dry=dry_run)
 
@@ -373,8 +396,8 @@ def take_back(session: Session, *, is_dry: bool, is_agreed: bool = False) -> Non
 
 def _undo_prompt(plan: UndoneImportJson) -> str:
     return _(
-        "This takes back {which}: {closed} to end, {listed} to come back, {amount} to get the old"
-        " amount. Go on?",
+        "This will close {closed}, relist {listed} and restore the quantity of {amount}."
+        " Undo {which}?",
         which=_describe_import(plan),
         **_format_counts(plan),
     )
@@ -384,8 +407,8 @@ def _describe_import(response: UndoneImportJson) -> str:
     """Describe the import in an undo response, such as "the import of stock.csv, 14:02:10"."""
     when = formatting.moment(response["at_ms"]) if response["at_ms"] else "?"
     if not response["file"]:
-        return _("the import of {at}", at=when)
-    return _("the import of {file}, {at}", file=clean(Path(response["file"]).name), at=when)
+        return _("the last import ({at})", at=when)
+    return _("the import of {file} ({at})", file=clean(Path(response["file"]).name), at=when)
 
 
 def _format_counts(response: UndoneImportJson) -> dict[str, str]:
@@ -399,16 +422,16 @@ def _undo_report(response: UndoneImportJson) -> list[str]:
     if response["dry_run"]:
         lines = [
             _(
-                "Nothing was changed. Of {which}, {closed} would end, {listed} would be listed"
-                " again, and {amount} get the old amount back.",
+                "Nothing was changed. Undoing {which} would close {closed}, relist {listed}"
+                " and restore the quantity of {amount}.",
                 **counts,
             )
         ]
     else:
         lines = [
             _(
-                "This is taken back: {which}. {closed} ended, {listed} listed again, {amount} with"
-                " the old amount.",
+                "Undid {which}: closed {closed}, relisted {listed} and restored the"
+                " quantity of {amount}.",
                 **counts,
             )
         ]
@@ -417,7 +440,8 @@ def _undo_report(response: UndoneImportJson) -> list[str]:
         if listing["sold"] or listing["promised"]:
             lines.append(
                 _(
-                    "  {name}: {sold} sold and {promised} promised since. That stays.",
+                    "  {name}: {sold} sold and {promised} reserved since the import. Those"
+                    " trades are not affected.",
                     name=name,
                     sold=formatting.amount(listing["sold"], listing["unit"]),
                     promised=formatting.amount(listing["promised"], listing["unit"]),

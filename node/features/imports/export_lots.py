@@ -117,7 +117,7 @@ def _without_none(properties: Mapping[str, Any]) -> Json:
 
 
 def table(lots: Sequence[Json], now_ms: int) -> str:
-    """Return listings as CSV that `passby import` can read.
+    """Return listings as CSV that `passby listing import` can read.
 
     A price that changes over time is written as its schedule if possible, and otherwise as its
     value at `now_ms`.

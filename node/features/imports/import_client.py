@@ -1,4 +1,4 @@
-"""The client side of `passby import`: sends parsed rows to the node and reports the result."""
+"""The client side of `listing import`: sends parsed rows to the node and reports the result."""
 
 from __future__ import annotations
 
@@ -153,9 +153,9 @@ class Upload:
         if comparison and not comparison["known"] and count > comparison["room"]:
             self._session.note(
                 _(
-                    "Only {room:,} more rows can be kept in step, and this file has about "
-                    "{count:,}. If all are new, none is listed. --again lists them, and remembers"
-                    " no rows.",
+                    "Only {room:,} more rows can be tracked for updates, and this file has"
+                    " about {count:,}. If they are all new, none will be listed. Use"
+                    " --again to list them without tracking.",
                     room=comparison["room"],
                     count=count,
                 )
@@ -186,7 +186,10 @@ class Upload:
         """
         if self._parse_error_count:
             self._session.note(
-                _("What is missing stays on offer: it may be in a line that cannot be read.")
+                _(
+                    "Listings missing from the file were left open, because they may be in"
+                    " a row that couldn't be read."
+                )
             )
         elif self._comparison["missing"]:
             finished = self._if_reachable(
@@ -208,7 +211,7 @@ class Upload:
             else:
                 self._session.note(
                     _(
-                        "{count} ended that this file has no more.",
+                        "Closed {count} no longer in this file.",
                         count=formatting.count(count, "lot"),
                     )
                 )
@@ -299,12 +302,12 @@ class Upload:
     def _with_progress(self, error: LocalError, line: int) -> LocalError:
         """Return a copy of `error` that adds the progress so far and how to resume the import."""
         if self._source is not None:
-            hint = _("Then type the same again: nothing is listed twice.")
+            hint = _("Then run the same command again. Nothing will be listed twice.")
         else:
-            hint = _("Then go on with --from {line}.", line=line)
+            hint = _("Then resume with --from {line}.", line=line)
         return LocalError(
             _(
-                "{message} {count} went in before that.",
+                "{message} Imported before the error: {count}.",
                 message=_(error.message),
                 count=formatting.count(self.taken, "lot"),
             ),
@@ -340,7 +343,9 @@ class Upload:
         if more > 0:
             self._session.note(_("... and {more:,} more; --json lists them all.", more=more))
         if "understood" in told:
-            self._session.note(_("Read as {understood}.", understood=clean(told["understood"])))
+            self._session.note(
+                _("Interpreted as: {understood}.", understood=clean(told["understood"]))
+            )
         if "warning" in told:
             self._session.note(clean(told["warning"]))
         if "doubt" in told:
@@ -386,7 +391,12 @@ class Upload:
         note, counts = self._session.note, self._counts
         if self._comparison["follows"]:
             names = ", ".join(clean(Path(path).name) for path in self._comparison["follows"])
-            note(_("This file has the things of {names}, and counts from now on.", names=names))
+            note(
+                _(
+                    "This file has the same items as {names} and takes over from now on.",
+                    names=names,
+                )
+            )
         if counts["listed"] > UNVOUCHED_ENTRIES and not self._is_dry:
             note(
                 _(
@@ -400,41 +410,43 @@ class Upload:
         if counts["off"]:
             note(
                 _(
-                    "{off:,} of those as before are not on offer: you closed them, or all is sold.",
+                    "Unchanged but not listed, because you closed them or they sold out: {off:,}.",
                     off=counts["off"],
                 )
             )
-            note(_("  To offer one again: {line}", line=self._session.line("resume NAME")))
+            note(_("  To relist one: {line}", line=self._session.line("listing resume NAME")))
         if counts["kept"]:
-            note(_("{kept:,} stay on offer: a file that you watch has them.", kept=counts["kept"]))
+            note(
+                _("Still listed because they are in a watched file: {kept:,}.", kept=counts["kept"])
+            )
         if missing := self._comparison["missing"]:
             names = ", ".join(map(clean, missing[:DRY_SHOWN]))
             more = ", …" if len(missing) > DRY_SHOWN else ""
             note(
                 _(
-                    "Still on offer, though this file has them no more, {count}: {names}",
+                    "No longer in this file but still open ({count}): {names}",
                     count=formatting.count(len(missing), "lot"),
                     names=names + more,
                 )
             )
-            note(_("  If this file is everything, add --all-of-it: then they end."))
+            note(_("  If this file is your complete stock, add --all-of-it to close them."))
 
     def _summary(self) -> str:
         counts = self._counts
         if self._is_dry and self._node_reachable:
             return _(
-                "Nothing was changed. {new:,} would be added, {changed:,} changed, {ended:,} ended,"
-                " {same:,} left as before",
+                "Nothing was changed. {new:,} would be added, {changed:,} updated,"
+                " {ended:,} closed, {same:,} unchanged",
                 new=counts["listed"],
                 changed=counts["amount"] + counts["replaced"],
                 ended=counts["ended"],
                 same=counts["same"],
             )
         if self._is_dry:
-            summary = _("{taken:,} can be read", taken=self.taken)
+            summary = _("{taken:,} valid", taken=self.taken)
         elif counts["same"]:
             summary = _(
-                "{taken:,} new or changed, {same:,} as before",
+                "{taken:,} new or changed, {same:,} unchanged",
                 taken=self.taken - counts["same"],
                 same=counts["same"],
             )
@@ -450,7 +462,7 @@ class Upload:
 def _example_line(change: dict[str, Any]) -> str:
     """Format one line of dry-run output, such as "new: Green kite, 3 pc, 7.00 EUR each"."""
     if change["done"] == "gone":
-        return _("  would end: {name}", name=clean(change["name"]))
+        return _("  would close: {name}", name=clean(change["name"]))
     if change["done"] == "listed":
         return _("  new: {what}", what=lot_line(change))
     return _("  changed: {what}", what=lot_line(change))
@@ -527,12 +539,12 @@ class TablePhotos:
         """Print how many photos were skipped, if any."""
         if self._missed:
             left_out = gettext_plural(
-                self._missed, "{number} photo was left out", "{number} photos were left out"
+                self._missed, "{number} photo was skipped", "{number} photos were skipped"
             )
             folder = self._table.absolute().parent
             self._session.note(
                 _(
-                    "{photos}: each must be in {folder}, and a photo that can be read.",
+                    "{photos}. Each photo must be a readable image file in {folder}.",
                     photos=left_out,
                     folder=folder,
                 )

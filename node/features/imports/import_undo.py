@@ -93,7 +93,8 @@ class ImportUndo:
             steps = list(steps_by_number.items())[::-1]
             if not steps or run not in {"", last_run}:
                 raise RefusedError(
-                    "There is no import to take back.", "`passby close` ends a single offer."
+                    "There is no import to undo.",
+                    "To close a single offer, use `passby listing remove`.",
                 )
             book = TrackedRows(await self._stock.rows())
             for batch in _parts(steps):
@@ -191,7 +192,7 @@ class ImportUndo:
             current = self._latest_version(old.entry.id)
             stock = None if current is None else self._chains.reader.lot(current.entry.id)
             if stock is None or stock.closed:
-                raise RefusedError("It has ended since.")
+                raise RefusedError("The listing has been closed since the import.")
             new_remaining = max(stock.remaining + step.left - step.after, 0)
             if new_remaining == stock.remaining:
                 return []
@@ -199,7 +200,7 @@ class ImportUndo:
                 Draft(EntryType.ADJUST, (stock.lot_id,), move=Change(stock.lot_seq, new_remaining))
             ]
         if step.opened and self._is_closed(newest):
-            raise RefusedError("It has ended since.")
+            raise RefusedError("The listing has been closed since the import.")
         available = max(step.left - gone, 0)
         if stock is not None and not available:
             return []

@@ -1,4 +1,4 @@
-"""The `passby thing import` command, which imports an inventory from another program."""
+"""The `passby item import` command, which imports an inventory from another program."""
 
 from __future__ import annotations
 
@@ -29,26 +29,33 @@ _IMPORT_TIMEOUT_S: Final = 600.0
 
 @command(
     "import",
-    "passby thing import homebox.csv --dry-run",
-    "passby thing import stock.csv products.csv locations.csv",
-    "passby thing import http://192.168.1.20:9283 --key-file grocy.key --at-home",
-    "passby thing import --undo",
+    "passby item import homebox.csv --dry-run",
+    "passby item import stock.csv products.csv locations.csv",
+    "passby item import http://192.168.1.20:9283 --key-file grocy.key --at-home",
+    "passby item import --undo",
 )
 @click.argument("files", nargs=-1, metavar="FILE...|ADDRESS")
-@click.option("--dry-run", is_flag=True, help="Keep nothing. Only say what is in it.")
 @click.option(
-    "--currency", metavar="CODE", help="Of prices that name none, if not that of your home."
+    "--dry-run", is_flag=True, help="Show what would be imported, without saving anything."
+)
+@click.option(
+    "--currency",
+    metavar="CODE",
+    help="The currency for prices that don't specify one. Default: your node's currency.",
 )
 @click.option(
     "--dates",
     type=click.Choice(["day", "month"]),
-    help="What comes first in dates such as 03/04/2024.",
+    help="Whether the day or the month comes first in dates such as 03/04/2024.",
 )
 @click.option(
-    "--key-file", type=FILE, metavar="FILE", help="Holds the API key of the program at ADDRESS."
+    "--key-file",
+    type=FILE,
+    metavar="FILE",
+    help="A file that contains the API key for the server at ADDRESS.",
 )
-@click.option("--at-home", is_flag=True, help="ADDRESS may be within your home network.")
-@click.option("--undo", is_flag=True, help="Take back the last import.")
+@click.option("--at-home", is_flag=True, help="Allow ADDRESS to be on your local network.")
+@click.option("--undo", is_flag=True, help="Undo the last import.")
 def thing_import(
     session: Session,
     *,
@@ -60,23 +67,23 @@ def thing_import(
     at_home: bool,
     undo: bool,
 ) -> int:
-    """Write down what you have, from a file of another program.
+    """Import items into your inventory from another program.
 
-    It reads exports of Grocy, Homebox, Snipe-IT and InvenTree, any table of your own, and with the
-    history of each thing EPCIS 2.0 and product passports (UNTP). passby sees for itself what a file
-    is. Nobody else sees your things, and none is put on offer.
+    passby reads exports from Grocy, Homebox, Snipe-IT and InvenTree, and your own spreadsheets.
+    It also reads EPCIS 2.0 files and product passports (UNTP), including each item's history.
+    The format is detected automatically. Imported items stay private and are not put on offer.
 
-    The same file again adds only what is new. A Grocy or Homebox that runs can be read at its
-    ADDRESS, with a key that you make there.
+    Importing the same file again adds only what is new. To import from a running Grocy or
+    Homebox server, give its ADDRESS and an API key created there.
     """
     if undo:
         if files:
-            raise used_alone("--undo", session.line("thing import --undo"))
+            raise used_alone("--undo", session.line("item import --undo"))
         return _undo_import(session, is_dry=dry_run)
     if not files:
         raise UsageError(
-            "Name the file that you want to import.",
-            _("Like this: {command}", command=session.line("thing import things.csv")),
+            "Specify the file to import.",
+            _("Example: {command}", command=session.line("item import things.csv")),
         )
     paths = [Path(file).expanduser() for file in files]
     if all(map(Path.is_file, paths)) and (document := document_in(*paths)) is not None:
@@ -99,8 +106,8 @@ def thing_import(
 def _upload_photos(session: Session, table: Path, data: bytes) -> bytes:
     """Upload the photos that a CSV file refers to, and replace their paths with photo IDs.
 
-    Only paths of the form that `passby export everything` writes are recognised. `table` is the
-    path of the CSV file and `data` is its content. Returns the updated content.
+    Only paths of the form that `passby listing export everything` writes are recognised. `table` is
+    the path of the CSV file and `data` is its content. Returns the updated content.
     """
     from passby.node.features.imports.readers.photo_paths import photo_file
 
@@ -127,13 +134,13 @@ def _load_export(
 
     if is_address(files[0]):
         if len(files) > 1:
-            raise UsageError("One address at a time.")
+            raise UsageError("You can only import from one URL at a time.")
         if key_file is None:
             raise UsageError(
-                "The program asks for an API key.",
+                "This server requires an API key.",
                 _(
-                    "Make one in its settings, and put it into a file: {command}",
-                    command=session.line(f"thing import {shell_path(files[0])} --key-file FILE"),
+                    "Create one in the server's settings, save it to a file, and run: {command}",
+                    command=session.line(f"item import {shell_path(files[0])} --key-file FILE"),
                 ),
             )
         endpoint = resolve_endpoint(files[0], at_home=at_home)
@@ -157,8 +164,8 @@ def _read_bytes(path: Path) -> bytes:
 
 def _report_lines(session: Session, response: ItemImportJson, *, is_dry: bool) -> list[str]:
     """Return the output lines that summarise an inventory export and the result of importing it."""
-    program = response["program"] or _("A table of your own")
-    things = gettext_plural(response["things"], "{number} thing", "{number} things")
+    program = response["program"] or _("Custom table")
+    things = gettext_plural(response["things"], "{number} item", "{number} items")
     lines = [click.style(_("{program}: {things}", program=program, things=things), bold=True)]
     for example in response["examples"]:
         amount, unit = example["amount"], example["product"].get("unit", "H87")
@@ -168,9 +175,9 @@ def _report_lines(session: Session, response: ItemImportJson, *, is_dry: bool) -
     existing_count = response["things"] - response["new"]
     lines += formatting.facts(
         [
-            ("here already", str(existing_count or "")),
+            ("already in inventory", str(existing_count or "")),
             ("used up or gone", str(response["gone"] or "")),
-            ("not understood", str(response["unread"] or "")),
+            ("could not be read", str(response["unread"] or "")),
         ]
     )
     lines += [
@@ -179,17 +186,17 @@ def _report_lines(session: Session, response: ItemImportJson, *, is_dry: bool) -
     ]
     lines += [f"  {clean(doubt)}" for doubt in response["doubts"]]
     if is_dry:
-        return [*lines, _("Nothing is kept yet. The same without --dry-run keeps it.")]
+        return [*lines, _("Nothing was saved. To import, run the command again without --dry-run.")]
     if not response["added"]:
-        return [*lines, _("There was nothing new in it.")]
+        return [*lines, _("There were no new items to import.")]
     return [
         *lines,
         gettext_plural(
             response["added"],
-            "{number} thing is written down. Nobody else sees it.",
-            "{number} things are written down. Nobody else sees them.",
+            "Added {number} item to your inventory. Only you can see it.",
+            "Added {number} items to your inventory. Only you can see them.",
         ),
-        _("Take that back: {command}", command=session.line("thing import --undo")),
+        _("To undo: {command}", command=session.line("item import --undo")),
     ]
 
 
@@ -200,16 +207,17 @@ def _undo_import(session: Session, *, is_dry: bool) -> int:
 
     def lines() -> list[str]:
         erased = gettext_plural(
-            response["erased"], "{number} thing is erased.", "{number} things are erased."
+            response["erased"], "Deleted {number} item.", "Deleted {number} items."
         )
         if is_dry:
             erased = gettext_plural(
                 response["erased"],
-                "{number} thing would be erased.",
-                "{number} things would be erased.",
+                "{number} item would be deleted.",
+                "{number} items would be deleted.",
             )
         kept_lines = [
-            "  " + _("{name} stays: something has happened to it.", name=clean(item["name"] or "?"))
+            "  "
+            + _("Kept {name}: it has changed since the import.", name=clean(item["name"] or "?"))
             for item in response["kept"]
         ]
         return [erased, *kept_lines]

@@ -82,7 +82,7 @@ def _read_options(node: Service, currency: str | None, dates: str | None) -> Rea
     habits = habits_of(config.language, config.currency)
     if dates is not None:
         if dates not in ("day", "month"):
-            raise UsageError("Dates begin with the day or the month.")
+            raise UsageError("The date order must be day or month.")
         habits = habits._replace(month_first=dates == "month")
     if currency is not None:
         currency = currency.upper()

@@ -244,12 +244,12 @@ class StockFiles:
         if count > STOCK_ROWS_MAX:
             raise RefusedError(
                 _(
-                    "Only {stock_rows_max:,} rows of files can be kept in step. With these it would"
-                    " be {count:,}.",
+                    "At most {stock_rows_max:,} imported rows can be tracked for updates."
+                    " This import would bring the total to {count:,}.",
                     stock_rows_max=STOCK_ROWS_MAX,
                     count=count,
                 ),
-                "List the rest with `passby import --again`, which remembers no rows.",
+                "Use `passby listing import --again` to list the rest without tracking them.",
             )
 
     async def rows(self) -> ListedRows:
@@ -292,9 +292,10 @@ class StockFiles:
         if is_own and stock is not None and not stock.closed and stock.remaining:
             device = record.entry.author.hex()[:12]
             raise RefusedError(
-                _("Your other device {device} has this on offer already.", device=device),
+                _("This is already listed by your other device {device}.", device=device),
                 _(
-                    "Import it there. If that device is lost: `passby device take-over {device}`",
+                    "Import the file on that device. If the device is lost, run `passby"
+                    " device take-over {device}`.",
                     device=device,
                 ),
             )

@@ -53,12 +53,14 @@ def confirm_file(
     doubt = table.doubt if table else ""
     lines = _preview_lines(file, lots, unread)
     if doubt and not (session.can_ask and lines):
-        line = session.line(f"import {shell_path(file)} --dry-run")
-        hint = _("See what it would offer: {line}\nIf that is right, use --yes.", line=line)
+        line = session.line(f"listing import {shell_path(file)} --dry-run")
+        hint = _("To preview the listings: {line}\nIf they look right, use --yes.", line=line)
         raise RefusedError(_withheld_message(file, doubt), hint)
     if lines:
         interpretation = (
-            [_("Read as {understood}.", understood=clean(table.understood))] if table else []
+            [_("Interpreted as: {understood}.", understood=clean(table.understood))]
+            if table
+            else []
         )
         warnings = [clean(table.warning)] if table and table.warning else []
         _confirm([*lines, *interpretation, *warnings], doubt)
@@ -98,12 +100,14 @@ def confirm_folder(session: Session, folder: Path) -> None:
 
 
 def _withheld_message(file: Path, doubt: str) -> str:
-    return _("Nothing of {file} is published. {doubt}", file=clean(file.name), doubt=_(doubt))
+    return _("Nothing from {file} was published. {doubt}", file=clean(file.name), doubt=_(doubt))
 
 
 def _confirm(lines: Sequence[str], doubt: str) -> None:
     click.echo("\n".join([*lines, _(doubt)] if doubt else lines))
-    click.confirm(_("Neighbours keep copies of what you publish. Publish it?"), abort=True)
+    click.confirm(
+        _("Neighbours keep copies of what you publish. Publish these listings?"), abort=True
+    )
 
 
 def _preview_lines(
@@ -116,7 +120,7 @@ def _preview_lines(
     lots = [lot for lot in all_lots if lot["amount"]]
     if not lots:
         return []
-    lines = [_("Your neighbours would see this of {file}:", file=clean(file.name))]
+    lines = [_("Your neighbours would see these listings from {file}:", file=clean(file.name))]
     for lot in lots[:FIRST_SHOWN]:
         lines.append(f"  {lot_line(lot)}")
         if text := " ".join(lot.get("text", "").split()):
@@ -130,15 +134,15 @@ def _preview_lines(
         first_names = ", ".join(photos[:FIRST_SHOWN]) + ", …" * (len(photos) > FIRST_SHOWN)
         lines.append(
             _(
-                "With photos from its folder ({count:,}): {names}",
+                "Photos included from the same folder ({count:,}): {names}",
                 count=len(photos),
                 names=first_names,
             )
         )
     if gone_count := len(all_lots) - len(lots):
-        lines.append(_("Sold out or hidden, and left out: {count:,}", count=gone_count))
+        lines.append(_("Skipped as sold out or hidden: {count:,}", count=gone_count))
     if unread:
-        lines.append(_("Rows that cannot be read, and are left out: {count:,}", count=len(unread)))
+        lines.append(_("Unreadable rows skipped: {count:,}", count=len(unread)))
     for line, reason in unread[:FIRST_SHOWN]:
         lines.append("  " + _("line {line}: {reason}", line=line, reason=clean(reason)))
     return lines

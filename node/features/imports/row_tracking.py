@@ -194,7 +194,7 @@ def held_key(key: str, row: Json, held: Collection[str]) -> str | None:
 # Lookup of the user's own listings by content, for rows that have no tracking record.
 #
 # Records are missing after a restore from the recovery phrase alone, and for a file written by
-# `passby export`.
+# `passby listing export`.
 
 _NOT_DIGESTED: Final = ("category", "cell", "pictures", "replaces", "first")
 """Payload fields that are excluded from the digest of a listing's content.

@@ -269,7 +269,7 @@ def read_rows(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], 
                 parsed = parsed._replace(whole=False)
         if len(parsed.rows) > STOCK_ROWS_MAX:
             raise UsageError(
-                _("it has more than {stock_rows_max:,} rows", stock_rows_max=STOCK_ROWS_MAX),
-                "list fewer of them",
+                _("the file has more than {stock_rows_max:,} rows", stock_rows_max=STOCK_ROWS_MAX),
+                "remove some rows",
             )
     return parsed

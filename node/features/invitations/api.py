@@ -95,8 +95,8 @@ class InvitationsFeature(NodeFeature):
         parsed = _ORIGIN.fullmatch(normalised)
         if normalised and parsed is None:
             raise UsageError(
-                _("Guests need an address that begins with https."),
-                _("Write it like this: https://elm-street.example"),
+                _("Guests need an https address."),
+                _("Example: https://elm-street.example"),
             )
         self._guest_host_file.write(f"https://{parsed[1]}/come" if parsed else "")
         return {"street": self._guest_host_file.read() or None}
@@ -111,21 +111,25 @@ class InvitationsFeature(NodeFeature):
 
 def _invitation_text(link: str, page: str | None, options: JoinOptions) -> str:
     """Return the text to send with an invite, written for someone who does not know passby."""
-    lines = [_("We have a market in our street, passby: we lend, give and sell each other things.")]
+    lines = [
+        _(
+            "Our neighbourhood uses passby, a local marketplace for lending, giving away"
+            " and selling things."
+        )
+    ]
     if page:
         # Browsers never send the fragment to the server, and any passby version finds its link
         # there.
-        lines += [_("Have a look, and come in:"), f"{page}#{link}"]
+        lines += [_("Take a look and join us:"), f"{page}#{link}"]
     else:
         if options["street"]:
-            lines += [_("Begin in your browser, with nothing to install:"), options["street"]]
+            lines += [_("Get started in your browser, with nothing to install:"), options["street"]]
         lines += [
-            _("For your own computer I give you passby itself."),
+            _("To use it on your own computer, I can send you the passby installer."),
             _("Then paste this under “I have a link from a neighbour”:"),
             link,
         ]
     lines += [
-        _("The checksum (SHA-256) of {name}: {sha256}", **package)
-        for package in options["packages"]
+        _("SHA-256 checksum of {name}: {sha256}", **package) for package in options["packages"]
     ]
     return "\n".join(lines)

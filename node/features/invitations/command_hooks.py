@@ -13,7 +13,7 @@ from passby.protocol.i18n import gettext as _
 
 def _print_page_url(session: Session) -> None:
     if page := session.call(InvitationsFeature.new)["page"]:
-        session.note(_("  Without passby, in a browser: {page}", page=clean(page)))
+        session.note(_("  For people without passby, in a browser: {page}", page=clean(page)))
 
 
 HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"invite": _print_page_url}

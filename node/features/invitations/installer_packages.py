@@ -92,8 +92,8 @@ class Packages:
             checksums = {line[:64].lower() for line in lines if line.rstrip().endswith(path.name)}
             if checksums and _sha256(temporary) not in checksums:
                 raise RefusedError(
-                    _("{name} is not what its checksum says.", name=path.name),
-                    _("Get it anew from whoever gave it to you."),
+                    _("{name} doesn't match its checksum.", name=path.name),
+                    _("Ask the person who sent it for a new copy."),
                 )
             temporary.rename(self.folder / path.name)
         except OSError as error:

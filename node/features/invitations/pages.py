@@ -61,13 +61,13 @@ class InvitationPages:
         if invite["link"] is None:
             return self._render("invitation_over", 404, is_hosted=is_hosted)
         if not self._rates.take(key, time.monotonic()):
-            message = _("That was too much at once. Try it again in a minute.")
+            message = _("Too many requests. Try again in a minute.")
             return self._render("error", 429, message=message, hint="")
         if any(package["name"] == name for package in invite["packages"]):
             if request.method == "HEAD" or self._downloads.take(key, time.monotonic()):
                 return _download(self._node, str(name))
             message = _("This link has fetched passby often enough for now.")
-            return self._render("error", 429, message=message, hint=_("Try it again in an hour."))
+            return self._render("error", 429, message=message, hint=_("Try again in an hour."))
         if name:
             return await self._picture(name)
         now_ms, zone, offers = time.time_ns() // 1_000_000, local_zone(), await self._offers()
@@ -99,7 +99,7 @@ class InvitationPages:
                 except LocalError:
                     break
                 return Response(jpeg.body, 200, _PRIVATE_HEADERS, "image/jpeg")
-        return self._render("error", 404, message=_("There is no such page here."), hint="")
+        return self._render("error", 404, message=_("Page not found."), hint="")
 
     def _render(self, template: str, status: int, **values: object) -> Response:
         html = self._templates.get_template(f"{template}.html").render(**values)

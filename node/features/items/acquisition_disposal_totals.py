@@ -256,8 +256,8 @@ async def thing_account(
     """
     if figure is not None and figure not in set(Fate):
         raise UsageError(
-            _("There is no figure called {name}.", name=figure[:20]),
-            _("There are: {names}", names=", ".join(Fate)),
+            _("Unknown statistic: {name}.", name=figure[:20]),
+            _("Valid values: {names}", names=", ".join(Fate)),
         )
     if thing is not None:
         selected = [things.find(thing)]

@@ -272,10 +272,10 @@ class ItemsFeature(NodeFeature):
         if anyway or "is_away" not in report:
             return report
         if not report["is_away"]:
-            raise RefusedError("Nothing is known of what has happened to this.")
+            raise RefusedError("This item has no recorded history.")
         raise RefusedError(
-            "Nobody who can be reached now has the history of this.",
-            "It comes once its lister is here.",
+            "This item's history is unavailable: no reachable node has it.",
+            "It will be available once the seller is online.",
         )
 
     def recalls_of(self, life: ItemState) -> list[ItemRecallJson]:

@@ -1,4 +1,4 @@
-"""The `passby thing` command group, which manages the user's private inventory.
+"""The `passby item` command group, which manages the user's private inventory.
 
 This module defines the subcommands that offer an item (`offer`, `give` and `lend`) and maps loosely
 worded input to a subcommand. The other subcommands are in the `*_commands` modules.
@@ -71,7 +71,7 @@ from passby.protocol.units import SYMBOL, Unit
 if TYPE_CHECKING:
     from passby.node.parsing.sentence_parts import Sentence
 
-# `thing offer`, `give` and `lend`: publish an offer for an inventory item, with its history.
+# `item offer`, `give` and `lend`: publish an offer for an inventory item, with its history.
 
 _HISTORY_PHRASE: Final = re.compile(
     r",?\s*\b(?:and|with|und|mit|samt|en|met|avec|con) "
@@ -86,50 +86,52 @@ _RECIPIENT_PREPOSITIONS: Final = frozenset(
 _OFFER_FIELDS: Final = ("brand", "gtin", "best_before_ms", "category")
 """Fields that are copied from an item's description into its offer."""
 _anyway_option = click.option(
-    "--anyway", is_flag=True, help="Also if it is recalled. The offer says so."
+    "--anyway",
+    is_flag=True,
+    help="Continue even if the item has been recalled. The offer will mention the recall.",
 )
 
 
 @previewed
-@command("offer", "passby thing offer drill 20 euro", "passby thing offer oil 200 ml for 3 euro")
+@command("offer", "passby item offer drill 20 euro", "passby item offer oil 200 ml for 3 euro")
 @click.argument("thing", nargs=-1, required=True, metavar="THING PRICE")
 @offer_options
-@click.option("--price", metavar="PRICE", help="For each piece, else for all of it.")
+@click.option("--price", metavar="PRICE", help="The price per piece, or the total for other units.")
 @suggestion_options
 @_anyway_option
 @lot_options
 def thing_offer(
     session: Session, *, thing: tuple[str, ...], price: str | None, **given: Any
 ) -> None:
-    """Sell something with its history.
+    """Sell an item, including its history.
 
-    Whoever looks at the offer sees what has happened to it.
+    Anyone who views the offer can see the history.
     """
     _publish_offer(session, thing, price, given, otherwise=None)
 
 
 @previewed
-@command("give", "passby thing give old chair")
+@command("give", "passby item give old chair")
 @click.argument("thing", nargs=-1, required=True)
 @offer_options
 @_anyway_option
 @lot_options
 def thing_give(session: Session, *, thing: tuple[str, ...], **given: Any) -> None:
-    """Give something away with its history."""
+    """Give away an item, including its history."""
     _publish_offer(session, thing, None, given, otherwise="free")
 
 
 @previewed
-@command("lend", "passby thing lend ladder this weekend")
+@command("lend", "passby item lend ladder this weekend")
 @click.argument("thing", nargs=-1, required=True, metavar="THING [TIME]")
 @offer_options
-@click.option("--price", metavar="PRICE", help="For the whole loan; without it, it is free.")
+@click.option("--price", metavar="PRICE", help="The price for the whole loan. Default: free.")
 @_anyway_option
 @lot_options
 def thing_lend(
     session: Session, *, thing: tuple[str, ...], price: str | None, **given: Any
 ) -> None:
-    """Lend something with its history. It stays yours, and comes back."""
+    """Lend an item, including its history. You remain its owner."""
     _publish_offer(session, thing, price, given, otherwise="free", lend=True)
 
 
@@ -144,7 +146,10 @@ def _publish_offer(
 ) -> None:
     target, amount = _resolve_item_and_amount(session, typed)
     item = session.call(ItemsFeature.get, target.id)
-    question, anyway = _("Offer it all the same? The offer says so."), options.pop("anyway", False)
+    question, anyway = (
+        _("Offer it anyway? The offer will show this warning."),
+        options.pop("anyway", False),
+    )
     confirm_warnings(session, recalls_only(item["recalls"]), question, anyway=bool(anyway))
     if amount and not options["amount"]:
         options["amount"] = f"{amount} {SYMBOL[Unit(unit_of(item))]}"
@@ -178,8 +183,8 @@ def _publish_offer(
             price, words = target.rest[0], words[:1]  # "thing offer drill 20"
         elif not is_dated and not session.can_ask and parse(words).price is None:
             arguments = f"{target.id[:8]} {shell_text(target.rest)}".rstrip()
-            hint = session.line(f"thing offer {arguments} {_('5 euro')}")
-            raise UsageError(_("What does it cost?"), hint)
+            hint = session.line(f"item offer {arguments} {_('5 euro')}")
+            raise UsageError(_("What is the price?"), hint)
     if not options["amount"] and (item["amount"], unit_of(item)) != (1, "H87"):
         options["amount"] = _full_amount(item, parse(words))
 
@@ -204,10 +209,11 @@ def _publish_offer(
     if person:
         session.note(
             _(
-                "All your neighbours see it. To tell {who}: {command}",
+                "All your neighbours can see this offer. To message {who}: {command}",
                 who=person,
                 command=session.line(
-                    f"say {shell_text(person)} {shell_word(_('I have something for you.'))}"
+                    f"message send {shell_text(person)}"
+                    f" {shell_word(_('I have something for you.'))}"
                 ),
             )
         )
@@ -297,7 +303,7 @@ class _ThingGroup(CommandGroup):
 
 
 def things_line(said: list[str], commands: Collection[str]) -> list[str]:
-    """Rewrite the words after `passby thing` as a subcommand name followed by its arguments.
+    """Rewrite the words after `passby item` as a subcommand name followed by its arguments.
 
     Synonyms ("repair bike") and phrases ("bike repaired yesterday") are recognised. Anything else
     is treated as the name of an item to `show`.
@@ -342,12 +348,12 @@ def things_line(said: list[str], commands: Collection[str]) -> list[str]:
 
 
 thing_command = _ThingGroup(
-    "thing", help="Keep what you have with its history. Nobody else sees it until you offer it."
+    "thing", help="Manage your items and their history (private until you offer them)."
 )
 thing_command.examples = (
-    "passby thing add brake fluid 946 ml, best before march 2027, cellar shelf 2",
-    "passby thing mend bike new chain",
-    "passby thing offer drill 20 euro",
+    "passby item add brake fluid 946 ml, best before march 2027, cellar shelf 2",
+    "passby item repair bike new chain",
+    "passby item offer drill 20 euro",
 )
 for _subcommand in (
     thing_add,

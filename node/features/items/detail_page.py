@@ -411,7 +411,7 @@ async def offer_thing(
     elif accepted is not None:
         terms = accepted
     elif way == "sell":
-        raise UsageError(_("What does it cost?"), _("Or give it away."))
+        raise UsageError(_("What is the price?"), _("Or give it away."))
     entry = (await visit.call(_items_api(visit).publish, thing["id"]))["entry"]
     lot = {
         "side": "offer",

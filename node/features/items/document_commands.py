@@ -1,4 +1,4 @@
-"""The `thing export` and `thing label` commands, and the import of item documents.
+"""The `item export` and `item label` commands, and the import of item documents.
 
 The documents are EPCIS event lists, UNTP product passports and battery passports.
 """
@@ -30,14 +30,14 @@ _FORMS: Final = ("epcis", "untp", "link")
 _READERS: Final = ("anybody", "interested", "authority", "owner")
 """Audiences of a battery passport: the values of `standards.battery_passport.BatteryReader`."""
 _OUTPUT_SUFFIXES: Final = frozenset({".json", ".jsonld", ".txt"})
-"""File extensions that mark the last argument of `thing export` as the output file."""
+"""File extensions that mark the last argument of `item export` as the output file."""
 
 
 @command(
     "export",
-    "passby thing export bike bike.json",
-    "passby thing export battery --as untp --signed battery.json",
-    "passby thing export ladder --as link --host ada.example",
+    "passby item export bike bike.json",
+    "passby item export battery --as untp --signed battery.json",
+    "passby item export ladder --as link --host ada.example",
 )
 @click.argument("thing", nargs=-1, metavar="[THING] [FILE]")
 @click.option(
@@ -46,15 +46,19 @@ _OUTPUT_SUFFIXES: Final = frozenset({".json", ".jsonld", ".txt"})
     type=click.Choice(_FORMS),
     default="epcis",
     show_default=True,
-    help="Its history, a product passport, or a link.",
+    help="The format: item history (epcis), product passport (untp) or link.",
 )
-@click.option("--signed", is_flag=True, help="With signatures, which show whose chains they are.")
-@click.option("--host", metavar="ADDRESS", help="With which address a link begins.")
+@click.option(
+    "--signed",
+    is_flag=True,
+    help="Include signatures. They reveal whose chains the entries come from.",
+)
+@click.option("--host", metavar="ADDRESS", help="The base address for links.")
 @click.option(
     "--for",
     "reader",
     type=click.Choice(_READERS),
-    help="Who is to read the passport of a battery; anybody unless told.",
+    help="The audience of a battery passport. Default: anybody.",
 )
 def thing_export(
     session: Session,
@@ -65,9 +69,10 @@ def thing_export(
     host: str | None,
     reader: str | None,
 ) -> None:
-    """Write a thing to a file that other programs read.
+    """Export an item in a format that other programs can read.
 
-    Without FILE it is printed. Your notes, and where it lies, are never in it.
+    Without FILE, it is printed to standard output. Your notes and the item's location are never
+    included.
     """
     words, path = _split_output_path(thing)
     item_id = which(session, "owned", words)
@@ -84,7 +89,7 @@ def thing_export(
         path.write_text(text + "\n", encoding="utf-8")
     session.out(
         {"id": item_id, "file": str(path)},
-        lambda: [_("Written: {path}", path=path)],
+        lambda: [_("Saved to {path}", path=path)],
     )
 
 
@@ -132,7 +137,7 @@ def _read_epcis_xml(path: Path) -> Any:
         if path.stat().st_size > _XML_BYTES_MAX:
             raise UsageError(
                 _("{file} is larger than {size} MB.", file=path.name, size=_XML_BYTES_MAX // 2**20),
-                "Divide it into several files.",
+                "Split it into several files.",
             )
         document = epcis_from_xml(read_tree(path))
     except OSError as error:
@@ -189,9 +194,9 @@ def take_in_document(session: Session, path: Path, document: object, *, is_dry: 
     if not response["things"] and not response["known"]:
         reasons = [rejection["reason"] for rejection in response["refused"]]
         if response["gone"]:
-            reasons = [_("All that it names is used up or gone.")]
+            reasons = [_("All the items in it are used up or gone.")]
         raise LocalError(
-            _("There is no thing in {path}.", path=path), " ".join(reasons[:1]), Exit.REFUSED
+            _("{path} contains no items.", path=path), " ".join(reasons[:1]), Exit.REFUSED
         )
     session.out(response, lambda: _import_lines(session, response, is_dry=is_dry))
 
@@ -199,12 +204,12 @@ def take_in_document(session: Session, path: Path, document: object, *, is_dry: 
 def _import_lines(session: Session, response: DocumentImportJson, *, is_dry: bool) -> list[str]:
     new_items, known = response["things"], response["known"]
     lines = [
-        _("Nothing is kept yet. The same without --dry-run keeps it.")
+        _("Nothing was saved. To import, run the command again without --dry-run.")
         if is_dry
         else gettext_plural(
             len(new_items),
-            "One thing is written down. Nobody else sees it.",
-            "{number} things are written down. Nobody else sees them.",
+            "Added one item to your inventory. Only you can see it.",
+            "Added {number} items to your inventory. Only you can see them.",
         )
     ]
     for item in new_items:
@@ -216,11 +221,15 @@ def _import_lines(session: Session, response: DocumentImportJson, *, is_dry: boo
         lines.append(click.style(response["signature"], bold=response["is_broken"]))
     if known:
         lines.append(
-            gettext_plural(len(known), "One was here already.", "{number} were here already.")
+            gettext_plural(
+                len(known),
+                "One was already in your inventory.",
+                "{number} were already in your inventory.",
+            )
         )
     lines += [
         _(
-            "Left out, event {line}: {reason}",
+            "Skipped event {line}: {reason}",
             line=rejection["line"],
             reason=clean(rejection["reason"]),
         )
@@ -230,10 +239,10 @@ def _import_lines(session: Session, response: DocumentImportJson, *, is_dry: boo
         return lines[1:]
     if is_dry:
         return lines
-    return [*lines, _("Take that back: {command}", command=session.line("thing import --undo"))]
+    return [*lines, _("To undo: {command}", command=session.line("item import --undo"))]
 
 
-# `thing label`: create a QR label for an item and choose the details that scanning it reveals.
+# `item label`: create a QR label for an item and choose the details that scanning it reveals.
 
 _SHAREABLE_DETAILS: Final[dict[str, ScannedPart]] = {
     "name": "name",
@@ -250,9 +259,9 @@ _NOTHING: Final = "nothing"
 
 @command(
     "label",
-    "passby thing label bike --save bike.png",
-    "passby thing label bike --show name,repairs --found 'Please ring at number 12'",
-    "passby thing label bike --host ada.example",
+    "passby item label bike --save bike.png",
+    "passby item label bike --show name,repairs --found 'Please ring at number 12'",
+    "passby item label bike --host ada.example",
 )
 @click.argument("thing", nargs=-1, required=True)
 @click.option(
@@ -260,7 +269,7 @@ _NOTHING: Final = "nothing"
     "picture",
     type=FILE,
     metavar="FILE",
-    help="Write the QR code as a picture: FILE ends in .svg or .png.",
+    help="Save the QR code as an image. FILE must end in .svg or .png.",
 )
 @click.option(
     "--show",
@@ -268,8 +277,8 @@ _NOTHING: Final = "nothing"
     metavar="WHAT",
     help=f"What others see who scan it: {', '.join(_SHAREABLE_DETAILS)}; or {_NOTHING}.",
 )
-@click.option("--found", metavar="TEXT", help="What somebody reads who has found it.")
-@click.option("--host", metavar="ADDRESS", help="By which address others open your node.")
+@click.option("--found", metavar="TEXT", help="A message for anyone who finds the item.")
+@click.option("--host", metavar="ADDRESS", help="The address at which others can reach your node.")
 def thing_label(
     session: Session,
     *,
@@ -279,12 +288,12 @@ def thing_label(
     found: str | None,
     host: str | None,
 ) -> None:
-    """Make a QR code to stick on a thing. It leads to the page of that thing.
+    """Create a QR code label that links to an item's page.
 
-    A phone that you have let in comes to all that you have written down. Others see nothing, unless
-    you say what they may see.
+    A signed-in phone that scans it sees everything you have recorded. Other people see only
+    what you choose to share, which by default is nothing.
     """
-    check_picture(picture, session.line("thing label bike --save bike.svg"))
+    check_picture(picture, session.line("item label bike --save bike.svg"))
     shown = _parse_show_option(parts)
     item_id = which(session, "owned", thing)
     label = session.call(ItemsFeature.label, item_id, host)
@@ -300,7 +309,7 @@ def thing_label(
         save_qr(link, picture)
     session.out(label, lambda: [link, *_label_lines(session, label)])
     if picture is not None:
-        session.note(_("  The QR code is in {picture}.", picture=picture))
+        session.note(_("  Saved the QR code to {picture}.", picture=picture))
     elif sys.stdout.isatty() and not session.as_json:
         import segno
 
@@ -326,8 +335,8 @@ def _parse_show_option(typed: str | None) -> list[ScannedPart] | None:
     chosen = [part for part in names if part and part != _NOTHING]
     if unknown := [part for part in chosen if part not in _SHAREABLE_DETAILS]:
         raise UsageError(
-            _("Others cannot be shown “{what}”.", what=unknown[0][:40]),
-            _("There are: {names}", names=", ".join((*_SHAREABLE_DETAILS, _NOTHING))),
+            _("“{what}” is not a detail that you can share.", what=unknown[0][:40]),
+            _("Valid values: {names}", names=", ".join((*_SHAREABLE_DETAILS, _NOTHING))),
         )
     return [_SHAREABLE_DETAILS[part] for part in dict.fromkeys(chosen)]
 
@@ -335,12 +344,21 @@ def _parse_show_option(typed: str | None) -> list[ScannedPart] | None:
 def _label_lines(session: Session, label: ItemLabelJson) -> list[str]:
     """Return lines that explain where a label's link works and which details others see."""
     reach = (
-        _("It works for phones in your home network, while your node runs at this address.")
+        _(
+            "The link works on phones in your home network while your node is running at"
+            " this address."
+        )
         if label["at_home"]
-        else _("It works wherever this address leads to your node.")
+        else _("The link works from anywhere that can reach your node at this address.")
     )
     if not label["shown"]:
-        example = session.line(f"thing label {label['id'][:8]} --show name,recalls")
-        return [reach, _("Others who scan it see nothing. Change that: {command}", command=example)]
+        example = session.line(f"item label {label['id'][:8]} --show name,recalls")
+        return [
+            reach,
+            _(
+                "Others who scan it won't see any details. To share some: {command}",
+                command=example,
+            ),
+        ]
     parts = ", ".join(part.replace("_", "-") for part in label["shown"])
     return [reach, _("Others who scan it see: {parts}.", parts=parts)]

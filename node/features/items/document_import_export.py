@@ -96,8 +96,8 @@ class ThingDocuments:
                 return {"link": self._export_link(item, host)}
             case _:
                 raise UsageError(
-                    _("There is no form called {name}.", name=form[:20]),
-                    _("There are: {names}", names=", ".join(FORMS)),
+                    _("Unknown format: {name}.", name=form[:20]),
+                    _("Valid values: {names}", names=", ".join(FORMS)),
                 )
 
     async def _export_epcis(self, item: OwnThing, *, signed: bool) -> Json:
@@ -107,8 +107,8 @@ class ThingDocuments:
         encoded = await self._things.history(item.published) if item.published else None
         if encoded is None:
             raise RefusedError(
-                "Nobody can prove this history: it was never published.",
-                "It is published with an offer of the thing.",
+                "This history can't be verified because it was never published.",
+                "An item's history is published when you offer the item.",
             )
         history = read_history(encoded)
         return epcis_document(history.steps, now_ms, history)
@@ -116,7 +116,7 @@ class ThingDocuments:
     def _export_passport(self, item: OwnThing, reader: BatteryReader, *, signed: bool) -> Json:
         product, now_ms = item.life.product, self._node.clock()
         if product is None:
-            raise RefusedError("Its former owner has not told what this is.")
+            raise RefusedError("The previous owner didn't share this item's description.")
         identity = self._node.identity
         issuer = Issuer(identity.key.public, identity.name)
         document = product_passport(product, item.id, issuer, now_ms, reader=reader)
@@ -126,8 +126,8 @@ class ThingDocuments:
         product = item.life.product
         if host is None and (product is None or product.gtin is None):
             raise UsageError(
-                "This thing has no product number, so its link begins with your own address.",
-                "Say under which address others open your node.",
+                "This item has no product number, so its link must start with your node's address.",
+                "Specify the address at which others can reach your node.",
             )
         if host is not None and not host.startswith(("https://", "http://")):
             host = f"https://{host}"
@@ -195,8 +195,8 @@ class ThingDocuments:
         existing = self._things.get(replay_item_events(content.steps).thing)
         if existing is not None:
             raise RefusedError(
-                "This thing is among yours already, with its history.",
-                _("See it with `passby thing show {thing}`.", thing=existing.id.hex()[:6]),
+                "This item and its history are already in your inventory.",
+                _("To view it, run `passby item show {thing}`.", thing=existing.id.hex()[:6]),
             )
         return [draft_of(content.steps), *content.drafts], content.refused, envelope
 
@@ -246,8 +246,8 @@ def _reader(name: str | None) -> BatteryReader:
         return BatteryReader.ANYBODY
     if name not in set(BatteryReader):
         raise UsageError(
-            _("There is no reader called {name}.", name=name[:20]),
-            _("There are: {names}", names=", ".join(BatteryReader)),
+            _("Unknown audience: {name}.", name=name[:20]),
+            _("Valid values: {names}", names=", ".join(BatteryReader)),
         )
     return BatteryReader(name)
 
@@ -346,7 +346,7 @@ class ThingImports:
         import_times = [item.notes.imported_ms or 0 for item in self._things.every()]
         last_ms = max(import_times, default=0)
         if not last_ms:
-            raise RefusedError("No import is left that could be taken back.")
+            raise RefusedError("There are no more imports to undo.")
         imported = [item for item in self._things.every() if item.notes.imported_ms == last_ms]
 
         def untouched(histories: Iterator[tuple[OwnThing, list[LifeStep]]]) -> set[int]:

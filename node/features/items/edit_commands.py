@@ -58,17 +58,18 @@ _POSSESSIVE: Final = re.compile(
 
 @command(
     "add",
-    "passby thing add bike",
-    "passby thing add brake fluid 946 ml, best before march 2027, serial L7, cellar shelf 2",
-    "passby thing add drill, brand Bosch, weighs 2 kg, bought in 2024 for 80 euro",
+    "passby item add bike",
+    "passby item add brake fluid 946 ml, best before march 2027, serial L7, cellar shelf 2",
+    "passby item add drill, brand Bosch, weighs 2 kg, bought in 2024 for 80 euro",
 )
 @click.argument("what", nargs=-1, required=True)
 @measure_option
 def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -> None:
-    """Write down something that you have.
+    """Add an item to your inventory.
 
-    Say what it is, and whatever else you know: how much, until when it is good, its numbers, its
-    weight, where it lies, what it cost. Nobody else sees any of it, and nothing is put on offer.
+    Describe the item with any details you know: quantity, best-before date, serial or barcode
+    number, weight, location and purchase price. Your inventory is private, and nothing is put
+    on offer.
     """
     if from_code := _item_from_code(session, " ".join(what).split()):
         (item,) = _add_items(session, [from_code])["things"]
@@ -76,7 +77,7 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
         return
     parsed = _parse_description(session, what, measure)
     if not parsed.rest:
-        raise UsageError("What is it?", session.line("thing add bike"))
+        raise UsageError("What is it?", session.line("item add bike"))
     new_items = [
         _new_item(session, parsed, name, measure) for name in _split_item_names(parsed.rest)
     ]
@@ -109,10 +110,10 @@ def _item_from_code(session: Session, words: Sequence[str]) -> NewThing | None:
     scan = session.call(ItemsFeature.code, code)
     if not rest and not scan["facts"]:
         raise UsageError(
-            "It is not known what this is called.",
+            "No product name was found for this code.",
             _(
-                "Say it yourself: {command}",
-                command=session.line(f"thing add jam {shell_word(code)}"),
+                "Enter the name yourself: {command}",
+                command=session.line(f"item add jam {shell_word(code)}"),
             ),
         )
     if rest:
@@ -176,12 +177,15 @@ def written_lines(session: Session, thing: ItemJson) -> list[str]:
     amount_text, short_id = much_of(thing), formatting.short(thing["id"])
     summary = name_of(thing) + (f", {amount_text}" if amount_text else "")
     return [
-        _("Written down: {what}. Nobody else sees it.", what=summary),
+        _("Added to your inventory: {what}. Only you can see it.", what=summary),
         *fact_lines(thing),
         *formatting.facts(
             [
-                ("to say more", session.line(f"thing note {short_id} {_('it is in the cellar')}")),
-                ("to offer it", session.line(f"thing offer {short_id} {_('5 euro')}")),
+                (
+                    "to add details",
+                    session.line(f"item note {short_id} {_('it is in the cellar')}"),
+                ),
+                ("to offer it", session.line(f"item offer {short_id} {_('5 euro')}")),
             ]
         ),
     ]
@@ -189,26 +193,26 @@ def written_lines(session: Session, thing: ItemJson) -> list[str]:
 
 @command(
     "describe",
-    "passby thing describe bike serial number WB-123, weighs 14 kg",
-    "passby thing describe bike call it city bike",
+    "passby item edit bike serial number WB-123, weighs 14 kg",
+    "passby item edit bike call it city bike",
 )
 @click.argument("thing", nargs=-1, required=True, metavar="THING WHAT")
 @measure_option
 def thing_describe(session: Session, *, thing: tuple[str, ...], measure: str | None) -> None:
-    """Say what a thing is: its name, numbers, weight or maker."""
+    """Set an item's name, identifiers, weight or manufacturer."""
     _update_item(session, thing, measure)
 
 
 @command(
     "note",
-    "passby thing note bike it is in the shed",
-    "passby thing note drill cost 80 euro",
-    "passby thing note ladder one step is loose",
+    "passby item note bike it is in the shed",
+    "passby item note drill cost 80 euro",
+    "passby item note ladder one step is loose",
 )
 @click.argument("thing", nargs=-1, required=True, metavar="THING WHAT")
 @measure_option
 def thing_note(session: Session, *, thing: tuple[str, ...], measure: str | None) -> None:
-    """Note where a thing lies, what it cost, or anything else."""
+    """Add a note to an item, such as its location or purchase price."""
     _update_item(session, thing, measure)
 
 
@@ -240,8 +244,8 @@ def _update_item(session: Session, typed: Sequence[str], measure: str | None) ->
 
 def _nothing_to_note(session: Session, item_id: str) -> UsageError:
     return UsageError(
-        "What is there to say about it?",
-        session.line(f"thing note {formatting.short(item_id)} {_('it is in the cellar')}"),
+        "Enter the note to add.",
+        session.line(f"item note {formatting.short(item_id)} {_('it is in the cellar')}"),
     )
 
 
@@ -261,48 +265,51 @@ def _parse_description(
     return until_clear(session, words, read, measure)
 
 
-@command("forget", "passby thing forget old radio", "passby thing forget 7b1c20fa --yes")
+@command("forget", "passby item remove old radio", "passby item remove 7b1c20fa --yes")
 @click.argument("thing", nargs=-1, required=True)
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 def thing_forget(session: Session, *, thing: tuple[str, ...], yes: bool) -> None:
-    """Erase a thing and its history here, for good.
+    """Permanently delete an item and its history from this node.
 
-    If it is gone, say rather what became of it: `passby thing use`, `recycle` or `throw-away`.
+    If you no longer have the item, record what happened to it instead, with `passby item use`,
+    `recycle` or `throw-away`.
     """
     item_id = which(session, "owned", thing)
     name = clean(" ".join(thing))
     if not yes:
         item = session.call(ItemsFeature.get, item_id)
         name = name_of(item)
-        question = _("Erase “{name}” with its history, for good?", name=name)
+        question = _("Permanently delete “{name}” and its history?", name=name)
         if not session.can_ask:
             raise UsageError(
-                question, session.line(f"thing forget {formatting.short(item_id)} --yes")
+                question, session.line(f"item remove {formatting.short(item_id)} --yes")
             )
         click.confirm(question, abort=True)
     response = session.call(ItemsFeature.forget, item_id)
-    session.out(response, lambda: [_("“{name}” is forgotten here.", name=name)])
+    session.out(response, lambda: [_("Deleted “{name}” from your inventory.", name=name)])
 
 
-# `thing keep`: start a history for goods that were received in a trade.
+# `item keep`: start a history for goods that were received in a trade.
 
 
-@command("keep", "passby thing keep drill")
+@command("keep", "passby item keep drill")
 @click.argument("trade", nargs=-1)
 def thing_keep(session: Session, *, trade: tuple[str, ...]) -> None:
-    """Write down what you got in a trade, with its price and day."""
+    """Add an item from a trade to your inventory, with its price and date."""
     trade_json = market_endpoints.get_trade(session, which(session, "kept", trade))
     source = f"trade {trade_json['id']}"
     items = session.call(ItemsFeature.every, gone=True)["things"]
     # An item that came with a history is added automatically.
     is_in_inventory = bool(trade_json["keep"] and trade_json["keep"]["thing"])
     if is_in_inventory or any(item["notes"].get("source") == source for item in items):
-        raise RefusedError("This is among your things already.", session.line("thing list"))
+        raise RefusedError("This item is already in your inventory.", session.line("item list"))
     new_items = [
         _item_from_leg(session, trade_json, leg) for leg in trade_json["legs"] if leg["received"]
     ]
     if trade_json["role"] != "taker" or not new_items:
-        raise RefusedError("Nothing has come to you by this trade.", session.line("trade list"))
+        raise RefusedError(
+            "You haven't received any items in this trade.", session.line("trade list")
+        )
     response = _add_items(session, new_items)
     session.out(
         response,
@@ -317,23 +324,23 @@ def _item_from_leg(session: Session, trade: TradeJson, leg: LegJson) -> NewThing
     return NewThing(**bought_thing(trade, leg, lot))
 
 
-# `thing scan`: decode a barcode from a photo or from typed digits.
+# `item scan`: decode a barcode from a photo or from typed digits.
 
 
 @command(
     "scan",
-    "passby thing scan jar.jpg",
-    "passby thing scan 4006381333931 --keep",
-    "passby thing scan 4006381333931 pens --keep",
+    "passby item scan jar.jpg",
+    "passby item scan 4006381333931 --keep",
+    "passby item scan 4006381333931 pens --keep",
 )
 @click.argument("code", nargs=-1, required=True, metavar="PHOTO|CODE [NAME]")
-@click.option("--keep", is_flag=True, help="Write the thing down, if it is known what it is.")
+@click.option("--keep", is_flag=True, help="Add the item to your inventory if it is recognised.")
 def thing_scan(session: Session, *, code: tuple[str, ...], keep: bool) -> None:
-    """Read the bar code on a thing, from a photo or as you type it.
+    """Look up a barcode from a photo or a typed code.
 
-    Your node says what stands in the code, and which of your things it may be. With `passby config
-    set food_facts true` it also asks Open Food Facts what the product is called. That learns the
-    code and your address on the internet, and nothing else.
+    Your node decodes it and shows which of your items may match. With
+    `passby config set food_facts true`, it also looks up the product name on Open Food Facts.
+    That service sees only the code and your IP address.
     """
     typed, name = " ".join(code), ""
     if keep and not Path(typed).expanduser().is_file():
@@ -372,10 +379,10 @@ def _add_scanned(session: Session, scans: list[PhotoCodeJson]) -> list[ItemJson]
     named_scans = [scan for scan in scans if scan["facts"] or scan["name"]]
     if not named_scans:
         raise UsageError(
-            "It is not known what this is called.",
+            "No product name was found for this code.",
             _(
-                "Say it yourself: {command}",
-                command=session.line(f"thing add jam, bar code {scans[0]['gtin'] or '...'}"),
+                "Enter the name yourself: {command}",
+                command=session.line(f"item add jam, bar code {scans[0]['gtin'] or '...'}"),
             ),
         )
     new_items = [
@@ -443,5 +450,5 @@ def _scan_lines(scan: PhotoCodeJson, *, is_kept: bool) -> list[str]:
         ]
     )
     if is_kept and (facts or scan["name"]):
-        lines.append(_("It is written down. Nobody else sees it."))
+        lines.append(_("Added to your inventory. Only you can see it."))
     return lines

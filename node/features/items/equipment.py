@@ -1,7 +1,7 @@
 """The vehicles and appliances in the inventory, for which the user may want parts and supplies.
 
-An item counts if the user added it with `passby garage add`, or if its name is that of a vehicle or
-appliance model. "Volvo V70 2012" counts, and "brake fluid for Volvo V70" does not.
+An item counts if the user added it with `passby item garage add`, or if its name is that of a
+vehicle or appliance model. "Volvo V70 2012" counts, and "brake fluid for Volvo V70" does not.
 """
 
 from __future__ import annotations

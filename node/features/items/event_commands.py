@@ -77,7 +77,11 @@ def _event_command(name: str, *examples: str) -> Callable[[F], Command]:
             words, date_text = (thing, when) if when else _split_date(thing)
             function(session, words, {"at_ms": _parse_past_date(date_text)} if date_text else {})
 
-        run = click.option("--when", metavar="DAY", help='"yesterday", 2026-03-14, "march".')(run)
+        run = click.option(
+            "--when",
+            metavar="DAY",
+            help='When it happened, such as "yesterday", 2026-03-14 or "march".',
+        )(run)
         run = click.argument("thing", nargs=-1, metavar="THING [WHAT]")(run)
         return command(name, *examples)(run)
 
@@ -112,7 +116,7 @@ def _parse_past_date(text: str) -> int:
     now_ms = formatting.now_ms()
     start_ms = parse_period(text, now_ms, local_zone()).from_ms
     if start_ms > now_ms:
-        raise UsageError(_("“{text}” is still to come.", text=text), "Say when it was.")
+        raise UsageError(_("“{text}” is in the future.", text=text), "Enter a date in the past.")
     return start_ms
 
 
@@ -127,13 +131,13 @@ def _confirmation_lines(session: Session, item: ItemWithHistoryJson) -> list[str
     event_text = event_words(item["events"][-1], unit_of(item))
     short_id = formatting.short(item["id"])
     return [
-        _("Noted for {name}: {what}.", name=name_of(item), what=event_text),
+        _("Recorded for {name}: {what}.", name=name_of(item), what=event_text),
         *formatting.facts(
             [
                 ("left", much_of(item) if item["amount"] else _("nothing")),
                 *too_much_offered(session, item),
-                ("its history", session.line(f"thing show {short_id}")),
-                ("a mistake?", session.line(f"thing undo {short_id}")),
+                ("item history", session.line(f"item show {short_id}")),
+                ("to undo", session.line(f"item undo {short_id}")),
             ]
         ),
     ]
@@ -167,8 +171,8 @@ def half_of(session: Session, thing: ItemStateJson) -> int:
     """
     if thing["amount"] < 2:
         raise UsageError(
-            _("There is only one {name}.", name=name_of(thing)),
-            session.line(f"thing show {formatting.short(thing['id'])}"),
+            _("You only have one {name}.", name=name_of(thing)),
+            session.line(f"item show {formatting.short(thing['id'])}"),
         )
     return thing["amount"] // 2
 
@@ -244,8 +248,8 @@ def _parse_item_and_amount(
     if amount > item["amount"]:
         left = formatting.amount(item["amount"], unit_of(item))
         raise UsageError(
-            _("Of {name} only {left} is left.", name=name_of(item), left=left),
-            session.line(f"thing show {formatting.short(target.id)}"),
+            _("You only have {left} of {name} left.", name=name_of(item), left=left),
+            session.line(f"item show {formatting.short(target.id)}"),
         )
     return target, amount, rest
 
@@ -253,21 +257,21 @@ def _parse_item_and_amount(
 # --- events --------------------------------------------------------------------------------
 
 
-@_event_command("open", "passby thing open brake fluid", "passby thing open jam --when yesterday")
+@_event_command("open", "passby item open brake fluid", "passby item open jam --when yesterday")
 def thing_open(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note that you have opened something.
+    """Mark an item as opened.
 
-    It may keep less long from then on.
+    This may shorten its shelf life.
     """
     target = thing_in(session, "owned", typed)
     _record_event(session, target.id, "opened", _with_text(target.rest, more))
 
 
-@_event_command("use", "passby thing use oil 200 ml", "passby thing use oil all")
+@_event_command("use", "passby item use oil 200 ml", "passby item use oil all")
 def thing_use(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note how much of something you have used.
+    """Record how much of an item you have used.
 
-    `all` means that nothing is left. You can also say how much is left: jam 2 left.
+    `all` means that nothing is left. You can also give the remaining amount: jam 2 left.
     """
     *name, last = " ".join(typed).split() or [""]
     is_gone = bool(name) and last.casefold() in ALL
@@ -285,20 +289,20 @@ def thing_use(session: Session, typed: Sequence[str], more: EventFields) -> None
     _record_event(session, target.id, "used", _with_text(rest, {**more, "amount": amount}))
 
 
-@_event_command("mend", "passby thing mend bike new chain, by Farid")
+@_event_command("mend", "passby item repair bike new chain, by Farid")
 def thing_mend(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note what was repaired, and who did it."""
+    """Record a repair and who carried it out."""
     target = thing_in(session, "owned", typed)
     _record_event(session, target.id, "repaired", _with_text(target.rest, more))
 
 
 @_event_command(
-    "measure", "passby thing measure battery charge 80 %", "passby thing measure car 84000 km"
+    "measure", "passby item measure battery charge 80 %", "passby item measure car 84000 km"
 )
 def thing_measure(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note what you have measured.
+    """Record a measurement for an item.
 
-    Say what it is, the number and its unit: charge 80 %.
+    Give what you measured, the value and its unit, for example: charge 80 %.
     """
     target = thing_in(session, "owned", typed)
     _record_event(session, target.id, "measured", measured(target.rest) | more)
@@ -320,7 +324,7 @@ def measured(words: Sequence[str]) -> EventFields:
         AmbiguousInput: the comma could separate decimals or thousands, as in "1,500 kg".
     """
     if not words:
-        raise UsageError("What have you measured?", "Say it like this: charge 80 %")
+        raise UsageError("What did you measure?", "Example: charge 80 %")
     text = _SPACED_NUMBER.sub(lambda number: "".join(number[0].split()), " ".join(words))
     tokens = [part for word in text.split() for part in _split_number_and_unit(word)]
     index = next((index for index, word in enumerate(tokens) if word[0].isdecimal()), None)
@@ -358,17 +362,17 @@ def _split_number_and_unit(word: str) -> list[str]:
     return [parts[1], parts[2]] if parts else [word]
 
 
-@_event_command("put", "passby thing put new battery in car", "passby thing put car new battery")
+@_event_command("put", "passby item put new battery in car", "passby item put car new battery")
 def thing_put(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note that a part was put in."""
+    """Record that a part was installed."""
     _record_part_change(session, typed, "part_in", more)
 
 
 @_event_command(
-    "take", "passby thing take old battery out of car", "passby thing take car old battery"
+    "take", "passby item take old battery out of car", "passby item take car old battery"
 )
 def thing_take(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note that a part was taken out."""
+    """Record that a part was removed."""
     _record_part_change(session, typed, "part_out", more)
 
 
@@ -386,7 +390,7 @@ def _record_part_change(
         target = thing_in(session, "owned", typed)
         item_id, part = target.id, target.rest
     if not part:
-        raise UsageError("Which part?", session.line("thing put new battery in car"))
+        raise UsageError("Which part?", session.line("item put new battery in car"))
     _record_event(session, item_id, kind, {**more, "what": " ".join(part)})
 
 
@@ -402,18 +406,18 @@ def _split_at_connector(typed: Sequence[str]) -> tuple[list[str], list[str]]:
     return words[: positions[0]], words[positions[-1] + 1 :]
 
 
-@_event_command("lose", "passby thing lose umbrella")
+@_event_command("lose", "passby item lose umbrella")
 def thing_lose(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note that something is lost or stolen."""
+    """Mark an item as lost or stolen."""
     target = thing_in(session, "owned", typed)
     _record_event(session, target.id, "lost", _with_text(target.rest, more))
 
 
-@_event_command("find", "passby thing find umbrella")
+@_event_command("find", "passby item find umbrella")
 def thing_find(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note that something lost is here again.
+    """Mark a lost item as found.
 
-    What is not lost is looked for, and shown with where it lies.
+    If the item is not marked as lost, this looks it up and shows its location.
     """
     if not any(item["is_lost"] for item in session.call(ItemsFeature.every)["things"]):
         show_found(session, typed)
@@ -425,33 +429,34 @@ def thing_find(session: Session, typed: Sequence[str], more: EventFields) -> Non
     _record_event(session, target.id, "found", _with_text(target.rest, more))
 
 
-@_event_command("recycle", "passby thing recycle old radio at the recycling yard")
+@_event_command("recycle", "passby item recycle old radio at the recycling yard")
 def thing_recycle(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note that something was recycled.
+    """Record that an item was recycled.
 
-    All of it, unless you say how much.
+    This applies to the whole quantity unless you give an amount.
     """
     target, amount, rest = _parse_item_and_amount(session, typed)
     _record_event(session, target.id, "recycled", _with_text(rest, {**more, "amount": amount}))
 
 
 @_event_command(
-    "throw-away", "passby thing throw-away milk 200 ml", "passby thing throw-away old radio"
+    "throw-away", "passby item throw-away milk 200 ml", "passby item throw-away old radio"
 )
 def thing_throw_away(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note that something is broken or went to waste.
+    """Record that an item broke or was thrown away.
 
-    All of it, unless you say how much.
+    This applies to the whole quantity unless you give an amount.
     """
     target, amount, rest = _parse_item_and_amount(session, typed)
     _record_event(session, target.id, "wasted", _with_text(rest, {**more, "amount": amount}))
 
 
-@_event_command("sold", "passby thing sold bike 40 euro", "passby thing sold 2 chairs for 15 euro")
+@_event_command("sold", "passby item sold bike 40 euro", "passby item sold 2 chairs for 15 euro")
 def thing_sold(session: Session, typed: Sequence[str], more: EventFields) -> None:
-    """Note what you sold or gave away without passby.
+    """Record that you sold or gave away an item outside passby.
 
-    All of it, unless you say how much. You can also say: passby thing gave lamp to my sister
+    This applies to the whole quantity unless you give an amount. You can also type:
+    `passby thing gave lamp to my sister`
     """
     words, price = _split_price(" ".join(typed).split())
     target, amount, rest = _parse_item_and_amount(session, words)
@@ -484,46 +489,49 @@ def _split_price(words: list[str]) -> tuple[list[str], list[str]]:
 # --- undo, split and merge -----------------------------------------------------------------
 
 
-@command("undo", "passby thing undo bike")
+@command("undo", "passby item undo bike")
 @click.argument("thing", nargs=-1)
 def thing_undo(session: Session, *, thing: tuple[str, ...]) -> None:
-    """Take back what you noted last, unless others have seen it."""
+    """Undo the last event you recorded, unless others have seen it."""
     response = session.call(ItemsFeature.take_back, which(session, "owned", thing))
     session.out(response, lambda: [name_of(response), *history_lines(response)])
 
 
-@command("split", "passby thing split oil 200 ml")
+@command("split", "passby item split oil 200 ml")
 @click.argument("thing", nargs=-1, required=True, metavar="THING AMOUNT")
 def thing_split(session: Session, *, thing: tuple[str, ...]) -> None:
-    """Put part of something by itself. It keeps its history."""
+    """Split off part of an item as a new item with the same history."""
     target, amount, __ = _parse_item_and_amount(session, thing)
     if not amount:
-        raise UsageError("How much of it?", session.line("thing split oil 200 ml"))
+        raise UsageError("What quantity?", session.line("item split oil 200 ml"))
     new_item = session.call(ItemsFeature.split, target.id, amount)
     session.out(
         new_item,
         lambda: [
             _(
-                "{much} of {name} is a thing of its own now.",
+                "Split {much} of {name} into a separate item.",
                 much=much_of(new_item),
                 name=name_of(new_item),
             ),
             *formatting.facts(
-                [("its history", session.line(f"thing show {formatting.short(new_item['id'])}"))]
+                [("item history", session.line(f"item show {formatting.short(new_item['id'])}"))]
             ),
         ],
     )
 
 
-@command("merge", "passby thing merge new oil into old oil", "passby thing merge 7b1c20fa 0e25c1be")
+@command("merge", "passby item merge new oil into old oil", "passby item merge 7b1c20fa 0e25c1be")
 @click.argument("things", nargs=-1, required=True, metavar="THING into THING")
 def thing_merge(session: Session, *, things: tuple[str, ...]) -> None:
-    """Put all of one thing to another of the same kind."""
+    """Merge an item into another item of the same type."""
     source_words, target_words = _split_at_connector(things)
     if not target_words and len(source_words) == 2:  # two names of one word each
         source_words, target_words = source_words[:1], source_words[1:]
     if not target_words:
-        raise UsageError("Which two?", session.line("thing merge new oil into old oil"))
+        raise UsageError(
+            "Which two items do you want to merge?",
+            session.line("item merge new oil into old oil"),
+        )
     source_id, target_id = (
         which(session, "owned", source_words),
         which(session, "owned", target_words),
@@ -531,7 +539,7 @@ def thing_merge(session: Session, *, things: tuple[str, ...]) -> None:
     response = session.call(ItemsFeature.merge, target_id, source_id)
     session.out(
         response,
-        lambda: [_("{name}: {much} now.", name=name_of(response), much=much_of(response))],
+        lambda: [_("{name}: now {much}.", name=name_of(response), much=much_of(response))],
     )
 
 

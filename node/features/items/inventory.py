@@ -154,10 +154,10 @@ class Inventory:
         item = self.get(matching_ids.pop()) if len(matching_ids) == 1 and text else None
         if item is None:
             raise RefusedError(
-                _("More than one thing begins with {text}.", text=text)
+                _("More than one item ID starts with {text}.", text=text)
                 if matching_ids
-                else _("You have no thing {text}.", text=text),
-                "`passby thing list` shows what you have.",
+                else _("Item {text} is not in your inventory.", text=text),
+                "Run `passby item list` to see your items.",
             )
         return item
 
@@ -291,7 +291,7 @@ class Inventory:
         """
         if len(drafts) > THINGS_ADDED_MAX:
             raise UsageError(
-                _("At most {most} things are added at once.", most=THINGS_ADDED_MAX),
+                _("You can add at most {most} items at a time.", most=THINGS_ADDED_MAX),
                 "Split the file.",
             )
         self._check_room(len(drafts))
@@ -381,7 +381,7 @@ class Inventory:
             )
             last = steps[-1].event
             if is_published or last.kind not in BY_PERSON or last.refs:
-                raise RefusedError("This cannot be taken back any more.")
+                raise RefusedError("This can no longer be undone.")
             life = apply_events(steps[:-1], None)
             await self._run_in_store(lambda: self._store.take_back(current.number, life))
             return self._changed(current._replace(life=life))
@@ -399,7 +399,9 @@ class Inventory:
                 self._chains.draw,
             )
             if not 0 < amount < current.life.amount:
-                raise UsageError("Only part of what is there can be put by itself.")
+                raise UsageError(
+                    "The amount to split off must be more than zero and less than what you have."
+                )
             stored = await self._run_in_store(lambda: self._store.whole(current.number))
             split_off_step = make_step(
                 current.life.head, at_ms, ItemEventKind.SPLIT_OFF, Detail(), salt, amount
@@ -443,7 +445,7 @@ class Inventory:
                 item.life.product.unit if item.life.product else None for item in (target, source)
             }
             if target.id == source.id or len(units) != 1:
-                raise UsageError("Only two things that are measured alike can be put together.")
+                raise UsageError("You can only merge two different items with the same unit.")
             at_ms, salt, amount = self._chains.now_ms(), self._chains.draw, source.life.amount
             refs = (source.id, source.life.head)
             merged_step = make_step(
@@ -556,7 +558,7 @@ class Inventory:
 
     def _check_room(self, added: int) -> None:
         if added and len(self._index) + added > THINGS_MAX:
-            raise RefusedError(_("A home keeps at most {most} things.", most=THINGS_MAX))
+            raise RefusedError(_("Your inventory can hold at most {most} items.", most=THINGS_MAX))
 
     async def publish(self, thing: OwnThing) -> bytes:
         """Publish the hash of an item's latest event in the ledger, and return the entry's id.
@@ -571,7 +573,7 @@ class Inventory:
         async with self._write_lock:
             current = self._current_state(thing)
             if not current.is_here:
-                raise RefusedError("Nothing is left of this thing.")
+                raise RefusedError("There is none of this item left.")
             if current.published:
                 published_record = self._chains.reader.record(current.published)
                 # An entry by a previous device stays valid, but this device signs its own.
@@ -610,7 +612,7 @@ class Inventory:
     def _current_state(self, thing: OwnThing) -> OwnThing:
         """Reload an item by its database row number, since a merge may have changed its id."""
         if (current := self._index.get(thing.number)) is None:
-            raise RefusedError("This is not written down any more.")
+            raise RefusedError("This item is no longer in your inventory.")
         return current
 
     async def _write(self, changes: Sequence[LifeChange]) -> list[OwnThing]:

@@ -222,8 +222,10 @@ def apply_events(steps: Sequence[LifeStep], life: ItemState | None) -> ItemState
         return replay_item_events(steps, life)
     except RemoteError as error:
         is_gone = error.code is Code.OUT_OF_ORDER
-        reason = _("it is gone") if is_gone else _("there is not that much of it")
-        raise UsageError(_("This cannot have happened: {why}.", why=reason)) from None
+        reason = (
+            _("you no longer have this item") if is_gone else _("there isn't enough of it left")
+        )
+        raise UsageError(_("This event isn't possible: {why}.", why=reason)) from None
 
 
 def make_step(
@@ -243,13 +245,13 @@ def make_step(
     try:
         return next_step(prev, at_ms, kind, said, salt(SALT_BYTES), amount=amount, refs=refs)
     except ValueError as error:
-        raise UsageError(_("This cannot be written down: {why}.", why=error)) from None
+        raise UsageError(_("Could not record this event: {why}.", why=error)) from None
 
 
 def check_room(events: int) -> None:
     """Raise `RefusedError` if `events`, the length of a history, exceeds `EVENTS_MAX`."""
     if events > EVENTS_MAX:
         raise RefusedError(
-            _("At most {most} events of one thing are written down.", most=EVENTS_MAX),
-            "What changed can still be noted, and it can still be handed on.",
+            _("An item's history can hold at most {most} events.", most=EVENTS_MAX),
+            "You can still update its details and pass it on.",
         )

@@ -26,10 +26,14 @@ _OFFERS_MAX: Final = 1000
 """Maximum number of listings that the local API returns per request."""
 
 
-@command("link", "passby thing link dehumidifier", "passby thing link drill --offer ab12cd34")
+@command("link", "passby item link dehumidifier", "passby item link drill --offer ab12cd34")
 @click.argument("thing", nargs=-1, required=True)
 @click.option("--offer", metavar="LISTING", help="Your offer. Default: the one with the same name.")
-@click.option("--anyway", is_flag=True, help="Also if it is recalled. The offer says so.")
+@click.option(
+    "--anyway",
+    is_flag=True,
+    help="Continue even if the item has been recalled. The offer will mention the recall.",
+)
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 def thing_link(
     session: Session, *, thing: tuple[str, ...], offer: str | None, anyway: bool, yes: bool
@@ -41,10 +45,10 @@ def thing_link(
     if lot["thing"]:
         raise RefusedError(_("This offer already shows an item's history."))
     if lot["unit"] != unit_of(item) or lot["remaining"] > item["amount"]:
-        raise RefusedError(_("The offer is for a different quantity than you have of this item."))
+        raise RefusedError(_("The offer's quantity doesn't match what you have of this item."))
     if not lot["lent_s"]:
         check_free(session, item, lot["remaining"])
-    question = _("Offer it all the same? The offer says so.")
+    question = _("Offer it anyway? The offer will show this warning.")
     confirm_warnings(session, recalls_only(item["recalls"]), question, anyway=anyway)
     if session.can_ask and not yes:
         fields = [(_("item"), name_of(item)), (_("listing"), clean(lot["name"] or "?"))]
@@ -63,7 +67,8 @@ def _plain_offer_id(session: Session, item: ItemJson) -> str:
     if len(offers) != 1:
         lines = [session.line(_link_line(item, lot)) for lot in offers]
         raise UsageError(
-            _("Name the offer with --offer."), "\n".join(lines) or "`passby book --own` lists them."
+            _("Specify the offer with --offer."),
+            "\n".join(lines) or "Run `passby listing list` to see your listings.",
         )
     return offers[0]["id"]
 
@@ -94,7 +99,7 @@ def suggest_link(session: Session, lot: ListingJson) -> None:
                 _(
                     "{name} is in your inventory. To add its history to the offer: {command}",
                     name=name_of(item),
-                    command=session.line(f"thing link {formatting.short(item['id'])}"),
+                    command=session.line(f"item link {formatting.short(item['id'])}"),
                 )
             )
 
@@ -105,7 +110,7 @@ def check_not_listed(session: Session, item: ItemJson) -> None:
         if not lot["lent_s"] and lot["remaining"] == item["amount"]:
             line = _link_line(item, lot)
             raise RefusedError(
-                _("{name} is on offer already.", name=name_of(item)),
+                _("{name} is already listed.", name=name_of(item)),
                 _("To add its history to that offer: {command}", command=session.line(line))
                 + "\n"
                 + _("If that offer is for another one, add --anyway."),

@@ -135,14 +135,14 @@ class FoodFacts:
         host, service_host = urlsplit(picture).hostname or "", urlsplit(self._url).hostname or ""
         # Anyone can edit the URL, so allow only the service's own hosts (prevents SSRF).
         if host != service_host and not host.endswith(f".{service_host.removeprefix('world.')}"):
-            raise LocalError("The photo lies elsewhere.")
+            raise LocalError("The photo isn't hosted by Open Food Facts.")
         endpoint = resolve_endpoint(picture, at_home=self._allow_lan)
         endpoint, path = endpoint._replace(path=""), urlsplit(picture).path
         status, data = http_get(
             endpoint, path, _USER_AGENT, within_s=FACTS_WITHIN_S, most=PRODUCT_PHOTO_MAX
         )
         if status != _OK:
-            raise LocalError("The photo is not there.")
+            raise LocalError("The photo could not be downloaded.")
         return data
 
     def _cache_facts(self, gtin: str, found: ProductFacts) -> None:
@@ -161,11 +161,11 @@ class FoodFacts:
             most=FACTS_MAX,
         )
         if status not in (_OK, _NOT_FOUND):
-            raise LocalError("Open Food Facts does not answer now.")
+            raise LocalError("Open Food Facts isn't responding.")
         try:
             return _parse_response(msgspec.json.decode(data), now_ms)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            raise LocalError("Open Food Facts does not answer now.") from None
+            raise LocalError("Open Food Facts isn't responding.") from None
 
 
 def _parse_response(response: Any, now_ms: int) -> ProductFacts:

@@ -252,7 +252,9 @@ async def _update_item_reference(draft: Draft, things: Inventory, chains: Chains
         return draft
     person_of = chains.reader.person_of
     if person_of(record.entry.author) != person_of(chains.author):
-        raise RefusedError("This thing is somebody else's.", "`passby thing list` shows yours.")
+        raise RefusedError(
+            "This item belongs to someone else.", "To list your items, run `passby item list`."
+        )
     items = await things.named_by(record.entry)
     item = next((candidate for candidate in items if candidate.is_here), None)
     if item is None:
@@ -260,8 +262,8 @@ async def _update_item_reference(draft: Draft, things: Inventory, chains: Chains
     product = item.life.product
     if product and draft.payload and decode_payload(draft.payload, Offer).unit != product.unit:
         raise UsageError(
-            "This thing is measured otherwise than you offer it.",
-            "Offer it as it is written down, or without its history.",
+            "The offer uses a different unit than the item.",
+            "Use the unit from your inventory, or offer the item without its history.",
         )
     if isinstance(draft.move, OpenStock) and draft.move.amount > item.life.amount:
         return replace(draft, refs=())

@@ -170,7 +170,7 @@ class ScannedPages:
         is_owner = holder is not None and holder.scope == "whole"
         client_host = request.client.host if request.client else ""
         if not is_owner and not self._rates.take(client_host, time.monotonic()):
-            return self._error_page(429, _("That was too much at once. Try it again in a minute."))
+            return self._error_page(429, _("Too many requests. Try again in a minute."))
         path = quote(request.url.path)
         scan = await self._node.feature(ItemsFeature).scanned(HOST + path)
         wants_linkset = _LINKSET in request.headers.get("accept", "") or (
@@ -223,9 +223,9 @@ class ScannedPages:
 def _repair_row(event: SharedRepairJson, when: str) -> dict[str, str]:
     details = event["said"] or {}
     titles = {
-        "repaired": _("Mended"),
+        "repaired": _("Repaired"),
         "part_in": _("New part"),
-        "part_out": _("Part taken out"),
+        "part_out": _("Part removed"),
     }
     text = ", ".join(filter(None, (details.get("what"), details.get("text"))))
     return {"title": titles[event["kind"]], "told": text, "when": when}

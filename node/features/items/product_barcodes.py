@@ -105,7 +105,7 @@ class CodeReader:
         texts = msgspec.json.decode(output, type=list[str])
         if not texts:
             raise UsageError(
-                "There is no bar code in this photo.",
-                "Take it from nearer, in good light, or type the digits under the code.",
+                "No barcode was found in this photo.",
+                "Take a closer photo in good light, or type the digits under the barcode.",
             )
         return texts

@@ -124,7 +124,7 @@ class ProvenanceChecker:
         if any(recall["is_makers_word"] for recall in recalls):
             return _("recalled")
         if watched and watched.is_false:
-            return _("false history")
+            return _("invalid history")
         rivals = (
             self.holders.rivals(claim, watched.author)
             if watched and claim and watched.has_had_rival

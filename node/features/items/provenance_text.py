@@ -44,11 +44,13 @@ def _iter_cautions(report: ProvenanceReport) -> Iterator[Caution]:
     for recall in report.get("recalls", ()):
         yield Caution(recall_words(recall), recall["is_makers_word"])
     if report.get("fault"):
-        yield Caution(_("What is said of its life is false."), is_grave=True)
+        yield Caution(_("This item's history failed verification."), is_grave=True)
     if "product" in report:
         yield from _identity_cautions(report)
     if report.get("is_away"):
-        text = _("Its history cannot be had now, so nobody has looked for recalls of it.")
+        text = _(
+            "This item's history is unavailable right now, so it hasn't been checked for recalls."
+        )
         yield Caution(text, is_grave=False)
 
 
@@ -56,19 +58,19 @@ def _identity_cautions(report: AssessedItemJson) -> Iterator[Caution]:
     """Yield the warnings about a forged serial number and about other offers of the same item."""
     if report.get("serial_is_true") is False:
         serial = product_or_blank(report["product"]).get("serial", "?")
-        text = _("Its maker never gave out serial number {number}.", number=serial)
+        text = _("The maker never issued serial number {number}.", number=serial)
         yield Caution(text, is_grave=True)
     if unrefuted := [rival for rival in report.get("rivals", ()) if not rival["is_outdone"]]:
         text = _(
-            "{who} offers the very same thing. Only one can have it, and this offer does not show"
-            " that it is the one.",
+            "{who} is offering this exact item too. Only one seller can have it, and this"
+            " offer has no proof of being the genuine one.",
             who=unrefuted[0]["author_name"] or _("A neighbour"),
         )
         yield Caution(text, is_grave=True)
     elif report.get("rivals") and not (report["level"] == "maker" and report["maker_is_trusted"]):
         text = _(
-            "{who} offers the very same thing. This offer says how it came here, but that can be"
-            " staged: look at the thing itself.",
+            "{who} is offering this exact item too. This offer shows how the seller got it,"
+            " but that can be faked, so inspect the item in person.",
             who=report["rivals"][0]["author_name"] or _("A neighbour"),
         )
         yield Caution(text, is_grave=False)
@@ -84,12 +86,13 @@ def recall_words(recall: ItemRecallJson) -> str:
     values = {"maker": recall["maker_name"], "text": recall["text"]}
     if not recall["is_makers_word"]:
         return _(
-            "Somebody called {maker}, who may not be its maker, warns of such things: {text}",
+            "{maker}, who may not be the real maker, has issued a warning about this"
+            " product: {text}",
             **values,
         )
     if recall["sure"]:
-        return _("{maker} recalls this: {text}", **values)
-    return _("{maker} recalls some of these: {text}", **values)
+        return _("{maker} has recalled this item: {text}", **values)
+    return _("{maker} has recalled some of these products: {text}", **values)
 
 
 def recalled_text(thing: AssessmentJson) -> str:
@@ -136,44 +139,49 @@ def levels(found: AssessedItemJson, day: Callable[[int], str]) -> Iterator[str]:
         values = {"maker": maker, "number": product["serial"]}
         yield (
             _(
-                "Signed by its maker, {maker}: number {number}, and that its way began at {maker}.",
+                "Signed by the maker, {maker}: serial number {number} is genuine, and the"
+                " item's history starts with {maker}.",
                 **values,
             )
             if found["level"] == "maker"
             else _(
-                "Signed by its maker, {maker}: only that number {number} exists. A code can be"
-                " copied, and nothing shows how this one came from them.",
+                "The maker, {maker}, has only confirmed that serial number {number} exists."
+                " Codes can be copied, and there is no proof that this item came from the"
+                " maker.",
                 **values,
             )
         )
         if not found["maker_is_trusted"]:
             yield _(
-                "Anybody can call themselves a maker, and nobody whom you trust knows this one."
+                "Anyone can claim to be a maker, and none of the people you trust know this one."
             )
     if found["owners"] > 1 and signed_times:
         yield gettext_plural(
             found["owners"] - 1,
-            "Signed by each owner at the time: that it changed hands once since {day}. What"
-            " they wrote down was not changed afterwards.",
-            "Signed by each owner at the time: that it changed hands {number} times since {day}."
-            " What they wrote down was not changed afterwards.",
+            "Signed by each owner: it has changed hands once since {day}. Their records"
+            " haven't been altered since.",
+            "Signed by each owner: it has changed hands {number} times since {day}. Their"
+            " records haven't been altered since.",
             day=day(min(signed_times)),
         )
     if is_second_hand(found):
         yield _("This history starts with a handover from a neighbour. Nothing earlier is known.")
     if found["is_imported"]:
         yield _(
-            "Only told: its history was read from a file. Nothing shows that it is of this very"
-            " thing, or who had it before."
+            "Unverified: this history was imported from a file. There is no proof that it"
+            " belongs to this item, or of who owned it before."
         )
     elif found["serial_is_true"]:
-        yield _("Only told: all else, as what it is like now. Nobody has checked that.")
+        yield _("All other details, such as its condition, come from the owner and are unverified.")
     elif product.get("serial"):
-        yield _("Only told: what it is, and its serial number. Nobody has checked that.")
+        yield _("The description and serial number come from the owner and are unverified.")
     else:
-        yield _("Only told: what it is, and what it is like. Nobody has checked that.")
+        yield _("Details come from the owner and are unverified.")
     if found["rivals"] and not cautions(without_recalls(found)):
-        yield _("Somebody else offers the same, but this offer shows its way from the maker.")
+        yield _(
+            "Someone else is offering the same item, but this offer can be traced back to"
+            " the maker."
+        )
 
 
 _UNIT_SYMBOLS: Final = {

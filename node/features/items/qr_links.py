@@ -66,8 +66,8 @@ class ScannedThings:
         lan_origin = self._sessions.home_origin()
         if host is None and lan_origin is None:
             raise RefusedError(
-                _("Phones cannot reach this node’s pages yet."),
-                _("Have it show them: passby config set page_home 0.0.0.0:4481"),
+                _("Phones can't reach this node’s web app yet."),
+                _("To allow access from your network: passby config set page_home 0.0.0.0:4481"),
             )
         address = str(lan_origin) if host is None else _parse_base_url(host)
         product = item.life.product
@@ -179,7 +179,7 @@ def _parse_base_url(host: str) -> str:
         or any(not char.isprintable() or char in ' "<>?#&@' for char in name)
     ):
         raise UsageError(
-            _("“{text}” is no address.", text=host[:40]),
-            _("Like this: {one}", one="ada.example"),
+            _("“{text}” is not a valid address.", text=host[:40]),
+            _("Example: {one}", one="ada.example"),
         )
     return url

@@ -82,7 +82,7 @@ def product_of(before: Mapping[str, object], changes: Mapping[str, object]) -> P
                 fields[name] = bytes.fromhex(value)
         return msgspec.convert(fields, Product, strict=True)
     except (msgspec.ValidationError, ValueError) as error:
-        raise UsageError(_("This thing cannot be read: {error}.", error=error)) from None
+        raise UsageError(_("Invalid item: {error}.", error=error)) from None
 
 
 def _merge_fields(fields: Mapping[str, object], changes: Mapping[str, object]) -> dict[str, object]:
@@ -103,9 +103,9 @@ def happened_so(
     try:
         event_kind = ItemEventKind(kind)
     except ValueError as error:
-        raise UsageError(_("This cannot be read: {error}.", error=error)) from None
+        raise UsageError(_("Invalid event: {error}.", error=error)) from None
     if event_kind not in BY_PERSON:
-        raise UsageError("That is written down by the node itself.")
+        raise UsageError("Only the node itself can record this type of event.")
     if event_kind is ItemEventKind.DESCRIBED:
         return event_kind, product_of(_product_fields(before), product)
     return event_kind, detail_of(told)
@@ -120,7 +120,7 @@ def detail_of(said: Mapping[str, object]) -> Detail:
             {name: value for name, value in said.items() if value is not None}, Detail
         )
     except (msgspec.ValidationError, ValueError) as error:
-        raise UsageError(_("This cannot be read: {error}.", error=error)) from None
+        raise UsageError(_("Invalid event: {error}.", error=error)) from None
 
 
 def notes_of(before: ThingNotes, changes: Mapping[str, object]) -> ThingNotes:
@@ -130,11 +130,11 @@ def notes_of(before: ThingNotes, changes: Mapping[str, object]) -> ThingNotes:
         UsageError: a field is unknown or its value is invalid.
     """
     if unknown := changes.keys() - set(ThingNotes.__struct_fields__):
-        raise UsageError(_("There is no note called {name}.", name=min(unknown)))
+        raise UsageError(_("Unknown notes field: {name}.", name=min(unknown)))
     try:
         return msgspec.convert({**msgspec.to_builtins(before), **changes}, ThingNotes)
     except msgspec.ValidationError as error:
-        raise UsageError(_("These notes cannot be read: {error}.", error=error)) from None
+        raise UsageError(_("Invalid notes: {error}.", error=error)) from None
 
 
 def _product_fields(product: Product | None) -> dict[str, object]:

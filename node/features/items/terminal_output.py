@@ -67,7 +67,7 @@ def event_words(event: ItemEventJson, unit: str) -> str:
     measurement = "" if value is None else measure_words(value, details.get("unit"))
     parts = [details.get("what"), measurement, details.get("text")]
     details_text = clean(", ".join(part for part in parts if part))
-    signed = _("signed by who did it") if event["signed_by"] else ""
+    signed = _("signed by the person who did it") if event["signed_by"] else ""
     return (
         f"{kind}: {details_text}"
         if details_text and not signed
@@ -82,7 +82,7 @@ def history_lines(thing: ItemWithHistoryJson | OfferedItemJson) -> list[str]:
     lines = [
         f"  {formatting.day(event['at_ms'])}  "
         + (
-            _("came to you")
+            _("acquired")
             if event is last_received and "is_here" in thing
             else event_words(event, unit)
         )
@@ -180,7 +180,7 @@ _GONE_LABELS: Final = {
     "used": "used up",
     "wasted": "thrown away",
     "recycled": "recycled",
-    "handed_on": "handed on",
+    "handed_on": "passed on",
 }
 
 

@@ -154,10 +154,10 @@ def in_short(thing: AssessedItemJson) -> str:
     new_parts = kinds.count("part_in")
     return ", ".join(
         (
-            _("history from a file") if thing.get("is_imported") else owners_text(thing),
+            _("imported history") if thing.get("is_imported") else owners_text(thing),
             *((_("opened"),) if thing["opened_ms"] else ()),
             *(
-                (gettext_plural(repairs, "mended once", "mended {number} times"),)
+                (gettext_plural(repairs, "repaired once", "repaired {number} times"),)
                 if repairs
                 else ()
             ),
@@ -213,21 +213,23 @@ def _title(kind: str, events: Sequence[ItemEventJson]) -> str:
         return gettext_plural(len(events), "Used once", "Used {number} times")
     titles = {
         "made": _("Made"),
-        "registered": _("Written down"),
-        "received": _("Came to a new home"),
+        "registered": _("Added to inventory"),
+        "received": _("Changed owner"),
         "split_off": _("Split off"),
-        "merged": _("More was added"),
-        "used": _("Some was used"),
+        "merged": _("Quantity added"),
+        "used": _("Partly used"),
         "wasted": _("Thrown away"),
         "recycled": _("Recycled"),
-        "split": _("Some was split off"),
-        "merged_into": _("Put to another"),
-        "handed_on": _("Went to a neighbour") if events[-1]["refs"] else _("Sold or given away"),
+        "split": _("Partly split off"),
+        "merged_into": _("Merged into another item"),
+        "handed_on": _("Passed on to a neighbour")
+        if events[-1]["refs"]
+        else _("Sold or given away"),
         "opened": _("Opened"),
         "measured": _("Measured"),
-        "repaired": _("Mended"),
+        "repaired": _("Repaired"),
         "part_in": _("New part"),
-        "part_out": _("Part taken out"),
+        "part_out": _("Part removed"),
         "lost": _("Lost"),
         "found": _("Found again"),
         "described": _("Details changed"),
@@ -252,7 +254,7 @@ def _detail(kind: str, event: ItemEventJson, amount: int, unit: str) -> str:
             parts.append(measure_words(details["value"], details.get("unit")))
         parts.append(details.get("text") or "")
     if event["signed_by"]:
-        parts.append(_("signed by who did it"))
+        parts.append(_("signed by the person who did it"))
     return ", ".join(part for part in parts if part)
 
 
@@ -307,8 +309,8 @@ async def history_of(visit: RequestContext, lot: LotJson) -> OfferHistory:
         return make_history("false", report["fault"])
     checked_text = gettext_plural(
         report["signatures"],
-        "Your node has just checked it: {number} signature",
-        "Your node has just checked it: {number} signatures",
+        "Just verified by your node: {number} signature",
+        "Just verified by your node: {number} signatures",
     )
     return make_history(
         "known",

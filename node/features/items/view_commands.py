@@ -50,17 +50,19 @@ from passby.protocol.i18n import gettext_plural
 from passby.protocol.text_folding import folded
 
 
-@command("list", "passby thing list", "passby thing list cellar")
+@command("list", "passby item list", "passby item list cellar")
 @click.argument("words", nargs=-1)
-@click.option("--gone", is_flag=True, help="Also what you had, and have no more.")
-@click.option("--warranty", is_flag=True, help="Only items under warranty, first to expire first.")
+@click.option("--gone", is_flag=True, help="Include items that you no longer have.")
+@click.option(
+    "--warranty", is_flag=True, help="Show only items under warranty, sorted by expiry date."
+)
 @limit_option(50)
 def thing_list(
     session: Session, *, words: tuple[str, ...], gone: bool, limit: int, warranty: bool = False
 ) -> None:
-    """Show what you have, the newest first.
+    """List your items, newest first.
 
-    With WORDS, what has them in its name, place or notes.
+    With WORDS, list only items whose name, location or notes contain them.
     """
     items = session.call(ItemsFeature.every, gone=gone)["things"]
     matches = _filter_by_words(items, words)
@@ -119,12 +121,12 @@ def _table_lines(
     if not items:
         return [
             _(
-                "You have written down no things yet. Write one down: {command}",
-                command=session.line("thing add bike"),
+                "Your inventory is empty. To add an item: {command}",
+                command=session.line("item add bike"),
             )
         ]
     if not matches:
-        return [_("None of your things has these words.")]
+        return [_("None of your items match your search.")]
     rows = [
         [
             formatting.short(item["id"]),
@@ -149,10 +151,10 @@ def _table_lines(
     return lines
 
 
-@command("show", "passby thing show bike")
+@command("show", "passby item show bike")
 @click.argument("thing", nargs=-1)
 def thing_show(session: Session, *, thing: tuple[str, ...]) -> None:
-    """Show a thing and its history."""
+    """Show an item and its history."""
     show_thing(session, which(session, "owned", thing))
 
 
@@ -166,12 +168,12 @@ def show_thing(session: Session, identity: str) -> None:
     )
 
 
-@command("history", "passby thing history ladder")
+@command("history", "passby item history ladder")
 @click.argument("offer", nargs=-1)
 def thing_history(session: Session, *, offer: tuple[str, ...]) -> None:
-    """Show what has happened to something that a neighbour offers.
+    """Show the history of an item that a neighbour is offering.
 
-    Your node has checked every signature.
+    Your node verifies every signature.
     """
     try:
         lot = which(session, "take", offer)
@@ -188,8 +190,8 @@ def thing_history(session: Session, *, offer: tuple[str, ...]) -> None:
     assert "is_away" not in report, "the node reports a missing history only with `anyway`"
     if "product" not in report:
         raise RefusedError(
-            _("The history of this is false: {why}.", why=clean(report["fault"])),
-            "Do not rely on what is said of it.",
+            _("This item's history is invalid: {why}.", why=clean(report["fault"])),
+            "Don't rely on the details given for this item.",
         )
     session.out(report, partial(_offer_history_lines, report))
 
@@ -218,9 +220,7 @@ def before_asking(session: Session, lot: str, *, anyway: bool) -> list[str]:
         # Anyone can list a duplicate, which must not block scripts. They can read the listing's
         # `warning` field instead.
         report["rivals"] = []
-    confirm_warnings(
-        session, report, _("Do you want it all the same?"), anyway=anyway, is_buying=True
-    )
+    confirm_warnings(session, report, _("Request it anyway?"), anyway=anyway, is_buying=True)
     for line in level_lines(report):
         session.note(line)
     return [recall["id"] for recall in report["recalls"]]
@@ -246,7 +246,7 @@ def confirm_warnings(
     needs_confirmation = not anyway and (is_serious or (is_buying and found["recalls"]))
     if needs_confirmation and not session.can_ask:
         message = " ".join(clean(caution.text) for caution in cautions(found))
-        raise UsageError(message, _("{question} Then add --anyway.", question=question))
+        raise UsageError(message, _("{question} If so, add --anyway.", question=question))
     for line in caution_lines(found):
         session.note(line)
     if needs_confirmation:
@@ -286,8 +286,9 @@ def check_free(session: Session, thing: ItemJson, amount: int) -> None:
     if offered and sum(lot["remaining"] for lot in offered) + amount > thing["amount"]:
         short_id, cheaper = formatting.short(offered[0]["id"]), _("to 5 euro")
         raise RefusedError(
-            _("{name} is on offer already.", name=name_of(thing)),
-            f"{session.line(f'edit {short_id} {cheaper}')}\n{session.line(f'close {short_id}')}",
+            _("{name} is already listed.", name=name_of(thing)),
+            f"{session.line(f'listing edit {short_id} {cheaper}')}\n"
+            f"{session.line(f'listing remove {short_id}')}",
         )
 
 
@@ -304,24 +305,28 @@ def too_much_offered(session: Session, thing: ItemJson) -> list[tuple[str, str]]
     if left and not offered[1:]:
         left_text = formatting.amount(left, unit_of(thing))
         return [
-            ("still on offer", session.line(f"edit {short_id} {_('{much} left', much=left_text)}"))
+            (
+                "still listed",
+                session.line(f"listing edit {short_id} {_('{much} left', much=left_text)}"),
+            )
         ]
     return [
-        ("still on offer", session.line(f"close {formatting.short(lot['id'])}")) for lot in offered
+        ("still listed", session.line(f"listing remove {formatting.short(lot['id'])}"))
+        for lot in offered
     ]
 
 
-# `thing account`: totals, by weight and count, of the items kept, repaired and disposed of.
+# `item account`: totals, by weight and count, of the items kept, repaired and disposed of.
 
 FIGURES: Final[dict[FigureName, str]] = {
-    "made": "put into the world",
-    "came": "came to you",
+    "made": "produced",
+    "came": "acquired",
     "kept": "kept in use",
     "mended": "mended",
-    "handed_on": "handed on",
-    "used": "used, all or some",
+    "handed_on": "passed on",
+    "used": "fully or partly used",
     "recycled": "recycled",
-    "wasted": "gone to waste",
+    "wasted": "discarded",
     "lost": "lost",
 }
 """Maps each lifecycle total to its label, in display order."""
@@ -338,17 +343,19 @@ _SUMMARY_FIGURES: Final[tuple[FigureName, ...]] = (
 
 @command(
     "account",
-    "passby thing account",
-    "passby thing account --year 2026 --each mended",
-    "passby thing account bike",
+    "passby item account",
+    "passby item account --year 2026 --each mended",
+    "passby item account bike",
 )
 @click.argument("thing", nargs=-1)
-@click.option("--year", type=click.IntRange(1970, 9999), metavar="YEAR", help="This year alone.")
-@click.option("--maker", metavar="BRAND", help="Only what is of this maker.")
+@click.option(
+    "--year", type=click.IntRange(1970, 9999), metavar="YEAR", help="Count only the given year."
+)
+@click.option("--maker", metavar="BRAND", help="Count only items from this manufacturer.")
 @click.option(
     "--each",
     type=click.Choice(list(FIGURES)),
-    help="List what a figure consists of.",
+    help="List the items that make up this total.",
 )
 def thing_account(
     session: Session,
@@ -358,9 +365,9 @@ def thing_account(
     maker: str | None,
     each: str | None,
 ) -> None:
-    """See what was kept, mended, handed on, recycled or wasted.
+    """Show how much was kept, repaired, passed on, recycled or wasted.
 
-    Of THING, all of its life counts, also with former owners.
+    For a single THING, the totals cover its whole history, including previous owners.
     """
     item_id = which(session, "owned", thing) if thing else None
     totals = session.call(ItemsFeature.account, year=year, thing=item_id, maker=maker, figure=each)
@@ -371,8 +378,8 @@ def _account_lines(session: Session, totals: ItemAccountJson, year: int | None) 
     years = [row for row in totals["years"] if any(row[key]["pieces"] for key in FIGURES)]
     if not years:
         return [
-            _("Nothing is written down for that."),
-            _("Write down what you have: {command}", command=session.line("thing add bike")),
+            _("No matching inventory records."),
+            _("To add an item: {command}", command=session.line("item add bike")),
         ]
     columns: list[tuple[str, ItemTotalsJson]] = [(str(row["year"]), row) for row in years]
     if year is None and len(years) > 1:
@@ -385,7 +392,7 @@ def _account_lines(session: Session, totals: ItemAccountJson, year: int | None) 
     lines = formatting.table(["", *(f">{header}" for header, _ in columns)], rows)
     last = columns[-1][1]
     if any(last[key]["unweighed"] for key in FIGURES):
-        lines.append(_("  Things of unknown weight are counted, and not weighed."))
+        lines.append(_("  Items of unknown weight are shown as a count instead."))
     if "entries" in totals:
         rows = [
             [
@@ -414,16 +421,16 @@ def account_line(session: Session, from_ms: int, until_ms: int) -> list[str]:
     totals = session.call(ItemsFeature.account, year=year)
     figures = totals["all"] if year is None else next(iter(totals["years"]), None)
     parts = [
-        _("{what} {much}", what=_(FIGURES[key]), much=much(figures[key]))
+        _("{much} {what}", what=_(FIGURES[key]), much=much(figures[key]))
         for key in _SUMMARY_FIGURES
         if figures and figures[key]["pieces"]
     ]
     if not parts:
         return []
-    more_command = session.line("thing account")
+    more_command = session.line("item account")
     return [
         "",
-        _("Your things: {told}. More: {command}", told=", ".join(parts), command=more_command),
+        _("Your items: {told}. Details: {command}", told=", ".join(parts), command=more_command),
     ]
 
 
@@ -434,7 +441,7 @@ def much(figure: ItemFigureJson) -> str:
     """
     weight = formatting.amount(figure["grams"], "GRM") if figure["grams"] else ""
     counted = figure["unweighed_things"]
-    pieces = gettext_plural(counted, "one thing", "{number} things") if counted else ""
+    pieces = gettext_plural(counted, "one item", "{number} items") if counted else ""
     return (
         _("{weight} and {pieces}", weight=weight, pieces=pieces)
         if weight and pieces

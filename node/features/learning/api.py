@@ -108,7 +108,7 @@ class LearningFeature(NodeFeature):
         from passby.protocol.units import Unit
 
         if not name.strip() or not 1 <= days <= 366:
-            raise UsageError("Say what it is called, and for 1 to 366 days.")
+            raise UsageError("Specify a name and a period of 1 to 366 days.")
         learner = self._parts.learner
         currency = currency or self._config().currency
         kind = kind_of(Side.OFFER, name, "", self._node.participant.market.meanings.names)

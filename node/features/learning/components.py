@@ -101,7 +101,7 @@ class LearningComponents:
         service.tasks |= {
             "learning": self.learner.run,
             "where the person may be": self.next_places.run,
-            "what neighbours look for": self.pool.run,
+            "search statistics reported by neighbours": self.pool.run,
             "when things run out": supplies.run,
         }
 
@@ -195,7 +195,7 @@ class OfferHints:
                 "is_habit": reason_kinds == (kind,),
             }
             text = _(
-                "{who} offers {thing}. {why}",
+                "{who} is offering {thing}. {why}",
                 who=self._node.names.shown(lot.author),
                 thing=quoted_title(self._node, lot.id),
                 why=reason_words(reasons),
@@ -293,10 +293,10 @@ class Learner:
                     env=installation.child_environment(),
                 )
             if scope.cancelled_caught:
-                raise LocalError("Learning took too long.", "See whether the machine is busy.")
+                raise LocalError("Training timed out.", "Check whether the computer is overloaded.")
             if process.returncode:
                 last_line = process.stderr.decode(errors="replace").strip().splitlines()[-1:]
-                raise LocalError("Nothing could be learnt.", "".join(last_line)[:500])
+                raise LocalError("Training failed.", "".join(last_line)[:500])
             await trio.to_thread.run_sync(self._load)
             self._completed_runs += 1
         for callback in self.on_learned:

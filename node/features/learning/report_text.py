@@ -32,12 +32,12 @@ def wanted_words(wanted: WantedKind) -> str:
         frequency = _("less than once a week")
     frequency_sentence = (
         _(
-            "Asked for here {times}, {day}.",
+            "Requested nearby {times}, {day}.",
             times=frequency,
             day=_(_PEAK_DAY_PHRASES[wanted["weekday"]]),
         )
         if wanted["weekday"] is not None and wanted["week"] >= 1
-        else _("Asked for here {times}.", times=frequency)
+        else _("Requested nearby {times}.", times=frequency)
     )
     if not wanted["people"]:
         return frequency_sentence
@@ -72,14 +72,14 @@ def price_words(
     )
     if price["people"] == 1:
         sentences = [
-            _("Only one neighbour has offered such things, mostly for {usual}.", usual=usual)
+            _("Only one neighbour has offered similar items, usually for {usual}.", usual=usual)
         ]
     elif low == high:
-        sentences = [_("Such things cost {usual} here.", usual=usual)]
+        sentences = [_("Similar items nearby cost {usual}.", usual=usual)]
     else:
         sentences = [
             _(
-                "Such things cost {usual} here; most are between {low} and {high}.",
+                "Similar items nearby typically cost {usual}. Most are between {low} and {high}.",
                 usual=usual,
                 low=low,
                 high=high,
@@ -90,8 +90,8 @@ def price_words(
     sentences.append(
         gettext_plural(
             days,
-            "For {usual} it goes within a day with a chance of {chance} %.",
-            "For {usual} it goes within {number} days with a chance of {chance} %.",
+            "At {usual}, there's a {chance}% chance that it sells within a day.",
+            "At {usual}, there's a {chance}% chance that it sells within {number} days.",
             usual=usual,
             chance=_percent(price["goes"]),
         )
@@ -99,7 +99,7 @@ def price_words(
     if price["falling_goes"] is not None and falling[0] != falling[-1]:
         sentences.append(
             _(
-                "If the price falls from {first} to {last}, the chance is {chance} %.",
+                "If the price drops from {first} to {last}, the chance is {chance}%.",
                 first=falling[0],
                 last=falling[-1],
                 chance=_percent(price["falling_goes"]),
@@ -111,15 +111,21 @@ def price_words(
 def gift_words(chance: float) -> str:
     """Return a sentence about the probability that a free offer is taken today."""
     if chance >= _LIKELY:
-        return _("As a gift it would be gone today.")
-    return _("As a gift it goes today with a chance of {chance} %.", chance=_percent(chance))
+        return _("If you give it away, someone will probably take it today.")
+    return _(
+        "If you give it away, there's a {chance}% chance that someone takes it today.",
+        chance=_percent(chance),
+    )
 
 
 def reason_words(offer: Reasons) -> str:
     """Return a sentence that explains why an offer is recommended to the user."""
     if offer["is_habit"]:
-        return _("You get one now and then.")
-    return _("Who has {things} often asks for it.", things=_(" and ").join(offer["because"][:2]))
+        return _("This is something you get regularly.")
+    return _(
+        "People who have {things} often look for this.",
+        things=_(" and ").join(offer["because"][:2]),
+    )
 
 
 _LIKELY: Final = 0.75

@@ -27,25 +27,25 @@ class _PositionGroup(CommandGroup):
 
 
 position_command = _PositionGroup(
-    "position", help="Report where you are, and get notified of wanted items ahead."
+    "position", help="Report your position to get notified of wanted items ahead."
 )
 position_command.examples = (
-    "passby position report Utrecht --heading 330 --speed 80",
-    "passby position token My phone",
+    "passby route position report Utrecht --heading 330 --speed 80",
+    "passby route position token My phone",
 )
 
 
-@position_command.add("show", "passby position show")
+@position_command.add("show", "passby route position show")
 def _show(session: Session) -> None:
-    """Show your current position and the wanted offers ahead or nearby."""
+    """Show your current position and matching offers ahead or nearby."""
     response = session.call(LivePositionFeature.show)
     session.out(response, lambda: _position_lines(session, response))
 
 
 @position_command.add(
     "report",
-    "passby position report 52.16,5.06",
-    "passby position report Utrecht --heading 330 --speed 80",
+    "passby route position report 52.16,5.06",
+    "passby route position report Utrecht --heading 330 --speed 80",
 )
 @click.argument("place", nargs=-1, required=True)
 @click.option(
@@ -62,28 +62,28 @@ def _report(
 ) -> None:
     """Report your position. Your node keeps it in memory for ten minutes."""
     if heading is not None and speed is None:
-        raise UsageError(_("A heading needs a speed."), _("Add it in km/h: --speed 50"))
+        raise UsageError(_("A heading also requires a speed."), _("Add it in km/h: --speed 50"))
     latitude, longitude = place_option(session, " ".join(place)).at
     response = session.call(LivePositionFeature.report, latitude, longitude, heading, speed)
     session.out(response, lambda: _position_lines(session, response))
 
 
-@position_command.add("clear", "passby position clear")
+@position_command.add("clear", "passby route position clear")
 def _clear(session: Session) -> None:
-    """Make your node forget your position now."""
+    """Clear your current position from your node."""
     response = session.call(LivePositionFeature.clear)
-    session.out(response, lambda: [_("Your node has forgotten your position.")])
+    session.out(response, lambda: [_("Cleared your position.")])
 
 
-@position_command.add("token", "passby position token My phone")
+@position_command.add("token", "passby route position token My phone")
 @click.argument("name", nargs=-1, required=True)
 def _token(session: Session, *, name: tuple[str, ...]) -> None:
-    """Create a token with which the OwnTracks app reports your position."""
+    """Create a token that lets the OwnTracks app report your position."""
     token = session.call(LivePositionFeature.create_token, " ".join(name))
     session.out(token, lambda: _new_token_lines(session, token))
 
 
-@position_command.add("tokens", "passby position tokens")
+@position_command.add("tokens", "passby route position tokens")
 def _tokens(session: Session) -> None:
     """List your position tokens."""
     response = session.call(LivePositionFeature.list_tokens)
@@ -94,12 +94,15 @@ def _tokens(session: Session) -> None:
                 f"{token['id']}  {clean(token['name'])}  {token_status_text(token, local_zone())}"
                 for token in response["tokens"]
             ]
-            or [_("You have no position tokens."), f"  {session.line('position token Phone')}"]
+            or [
+                _("You have no position tokens."),
+                f"  {session.line('route position token Phone')}",
+            ]
         ),
     )
 
 
-@position_command.add("revoke", "passby position revoke 3f2a9c01")
+@position_command.add("revoke", "passby route position revoke 3f2a9c01")
 @click.argument("token_id", metavar="ID")
 def _revoke(session: Session, *, token_id: str) -> None:
     """Revoke a position token."""
@@ -112,13 +115,13 @@ def _position_lines(session: Session, response: LiveJson) -> list[str]:
     if position is None:
         return [
             _("Your node does not know your position."),
-            f"  {session.line('position report home')}",
+            f"  {session.line('route position report home')}",
         ]
     summary = f"{position['latitude']:.4f},{position['longitude']:.4f}  {motion_text(position)}"
     if position["speed_km_h"] is not None:
         summary += f", {position['speed_km_h']:.0f} km/h"
     pickups = pickup_lines(session, response["pickups"])
-    return [summary, *(pickups or [_("Nothing that you are looking for is around here.")])]
+    return [summary, *(pickups or [_("Nothing nearby matches what you're looking for.")])]
 
 
 def _new_token_lines(session: Session, token: NewTokenJson) -> list[str]:
@@ -129,7 +132,7 @@ def _new_token_lines(session: Session, token: NewTokenJson) -> list[str]:
         f"  {_('Username')}: {token['username']}",
         f"  {_('Password')}: {token['password']}",
         _("The password is shown only once. To revoke it:"),
-        f"  {session.line('position revoke ' + token['id'])}",
+        f"  {session.line('route position revoke ' + token['id'])}",
     ]
     if not url.startswith("https://"):
         lines.append(

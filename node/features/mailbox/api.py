@@ -89,7 +89,7 @@ class MailboxFeature(NodeFeature):
         elif not server.serve_also(self._people.author(author)):
             raise RefusedError(
                 _(
-                    "Mail is held for {mail_owners_max} devices at most.",
+                    "A node can host mailboxes for at most {mail_owners_max} devices.",
                     mail_owners_max=MAIL_OWNERS_MAX,
                 )
             )
@@ -142,13 +142,21 @@ class MailboxFeature(NodeFeature):
         """Return the health check result for our mailbox: (ok, description, suggested fix)."""
         mailbox = self._status()["uses"]
         if mailbox is None:
-            return True, _("nobody holds your mail while this node is off"), ""
+            return True, _("no mailbox stores your messages while this node is offline"), ""
         if mailbox["connected"]:
-            return True, _("held by {peer}", peer=mailbox["peer"]), ""
+            return True, _("hosted by {peer}", peer=mailbox["peer"]), ""
         detail = _(
-            "{peer} is not reached. {note}", peer=mailbox["peer"], note=mailbox["note"]
+            "{peer} is unreachable. {note}", peer=mailbox["peer"], note=mailbox["note"]
         ).rstrip()
-        return False, detail, _("See that it is up, or choose another: `passby mailbox use PEER`.")
+        return (
+            False,
+            detail,
+            _(
+                "Check that the mailbox node is running, or choose another: `passby"
+                " community mailbox"
+                " use PEER`."
+            ),
+        )
 
     def _notify_moved(self, old_peer: str, new_peer: str | None) -> None:
         """Notify the user that their mailbox has stopped serving them, and of any replacement."""
@@ -157,11 +165,13 @@ class MailboxFeature(NodeFeature):
         now_ms = self._node.clock()
         with use_catalogue(self._language):
             old_name, new_name = (self._peer_name(peer) for peer in (old_peer, new_peer))
-            text = _("{who} no longer keeps your messages while you are away.", who=old_name)
+            text = _("{who} no longer stores your messages while you're offline.", who=old_name)
             next_step = (
-                _("{other} does now.", other=new_name)
+                _("{other} stores them now.", other=new_name)
                 if new_peer
-                else _("Ask another neighbour: `passby mailbox use NAME`")
+                else _(
+                    "Choose another neighbour as your mailbox: `passby community mailbox use NAME`"
+                )
             )
         notification_id = notice_id("mailbox", old_peer, new_peer or "", str(now_ms // 86_400_000))
         self._notices.add(

@@ -159,20 +159,20 @@ class MailboxClient(NamedMailboxes):
             peer = text.strip()
         if peer not in self._network.peers():
             raise RefusedError(
-                _("No peer {peer} is connected.", peer=peer[:60]),
-                "Give its address, or an invite to it.",
+                _("Not connected to peer {peer}.", peer=peer[:60]),
+                "Specify its address or an invite link.",
             )
         try:
             stream, addresses = await self._authenticate(peer)
         except _NotServedError:
             raise RefusedError(
-                "That node holds no mail for you.",
-                "Ask its person to type: passby mailbox serve --for YOUR_NAME",
+                "That node doesn't provide a mailbox for you.",
+                "Ask its owner to run: passby community mailbox serve --for YOUR_NAME",
             ) from None
         except RemoteError as error:
             raise RefusedError(
-                _("That node does not answer: {detail}.", detail=error.detail),
-                "Try again in a moment; `passby peers` shows whether it is connected.",
+                _("That node isn't responding: {detail}.", detail=error.detail),
+                "Try again in a moment; `passby neighbour list` shows whether it is connected.",
             ) from None
         await stream.close()
         valid_addresses = [
@@ -222,11 +222,10 @@ class MailboxClient(NamedMailboxes):
         if len(history) > MAIL_MOVES_MAX:
             raise RefusedError(
                 _(
-                    "This device has changed its mailbox {mail_moves_max} "
-                    "times; others look no further.",
+                    "This device has reached the limit of {mail_moves_max} mailbox changes.",
                     mail_moves_max=MAIL_MOVES_MAX,
                 ),
-                "Make a new device: `passby init --for`.",
+                "Set up a new device: `passby init --for`.",
             )
         draft = Draft(EntryType.MAILBOX, refs=(history[-1].entry.id,), payload=payload)
         await self._chains.append(lambda _at_ms: [draft])

@@ -127,12 +127,12 @@ class MakersFeature(NodeFeature):
                 break
         else:
             raise RefusedError(
-                _("There is no notice {notice} about your things.", notice=id),
-                "`passby thing notices` shows them.",
+                _("There is no notice {notice} for your items.", notice=id),
+                "Run `passby item notices` to list the notices.",
             )
         item = self._inventory.find(thing)
         if item.id not in concern.things:
-            raise RefusedError("This notice is not about that thing.")
+            raise RefusedError("This notice doesn't apply to that item.")
         await self._makers.answers.give(concern.notice, item.id, text)
         return self._concern_json(concern)
 
@@ -156,8 +156,8 @@ class MakersFeature(NodeFeature):
         matches = [sender for sender in senders if sender.hex().startswith(maker.lower())]
         if len(matches) != 1 or not maker:
             raise RefusedError(
-                _("No maker, or more than one, begins with {text}.", text=maker),
-                "`passby thing notices` shows who has sent each.",
+                _("{text} doesn't match exactly one maker.", text=maker),
+                "Run `passby item notices` to see who sent each notice.",
             )
         await self._makers.mute(matches[0], silent=muted)
         return {**self._maker_json(matches[0]), "muted": muted}
@@ -252,7 +252,7 @@ class MakersFeature(NodeFeature):
             )
             replaced_ids = [bytes.fromhex(notice_id) for notice_id in replaces]
         except (msgspec.ValidationError, ValueError) as error:
-            raise UsageError(_("This notice cannot be read: {error}.", error=error)) from None
+            raise UsageError(_("Invalid notice: {error}.", error=error)) from None
         latest_ms = self._node.clock() + MAKER_NOTICE_LASTS_MAX_S * 1000
         return self._own_notice_json(
             await self._makers.notify(content, until_ms or latest_ms, replaced_ids)
@@ -333,7 +333,9 @@ class MakersFeature(NodeFeature):
             if key.hex().startswith(id.lower())
         ]
         if len(answer_ids) != 1:
-            raise RefusedError("There is no such answer.", "`passby maker answers` shows them.")
+            raise RefusedError(
+                "Answer not found.", "Run `passby maker answers` to list the answers."
+            )
         await self._makers.answers.reply(answer_ids[0], text)
         return {"id": answer_ids[0].hex()}
 

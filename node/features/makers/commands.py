@@ -40,7 +40,7 @@ class _MakerGroup(CommandGroup):
 
 
 maker_command = _MakerGroup(
-    "maker", help="Number what you make, and reach whoever has it, without knowing them."
+    "maker", help="Issue serial numbers and reach owners without knowing who they are."
 )
 maker_command.examples = (
     "passby maker mint --serials A0001..A9999 --name 'Brake fluid' --gtin 4012345678901",
@@ -70,8 +70,8 @@ SECONDS_A_DAY: Final = 86_400
 
 def _product_options(function: F) -> F:
     options: Sequence[Callable[[F], F]] = (
-        click.option("--gtin", metavar="DIGITS", help="The digits under the bar code."),
-        click.option("--batch", metavar="TEXT", help="Which batch it is."),
+        click.option("--gtin", metavar="DIGITS", help="The product's barcode number (GTIN)."),
+        click.option("--batch", metavar="TEXT", help="The batch number."),
     )
     for option in reversed(options):
         function = option(function)
@@ -87,17 +87,21 @@ def _product_options(function: F) -> F:
     "passby maker mint --list",
 )
 @click.argument("what", nargs=-1, metavar="[FILE|WHAT]")
-@click.option("--serials", metavar="FIRST..LAST", help="Serial numbers in a row.")
-@click.option("--name", metavar="TEXT", help="What the things are.")
+@click.option("--serials", metavar="FIRST..LAST", help="A range of consecutive serial numbers.")
+@click.option("--name", metavar="TEXT", help="The product name.")
 @_product_options
-@click.option("--best-before", metavar="DAY", help="Until when they are good.")
-@click.option("--use-by", metavar="DAY", help="After which day they are not safe.")
-@click.option("--amount", metavar="AMOUNT", help='How much is in each: "500 g".')
-@click.option("--keep", is_flag=True, help="Write them down as your things, to offer them here.")
-@click.option("--link", metavar="URL", help="Your page about them.")
-@click.option("--out", type=FILE, metavar="FILE", help="Where the codes go, as CSV.")
-@click.option("--list", "listed", is_flag=True, help="Show what you have numbered.")
-@click.option("--codes", metavar="ID", help="Write the codes of an earlier mint again.")
+@click.option("--best-before", metavar="DAY", help="The best-before date.")
+@click.option("--use-by", metavar="DAY", help="The use-by date, after which the items are unsafe.")
+@click.option("--amount", metavar="AMOUNT", help='The contents of each item, such as "500 g".')
+@click.option(
+    "--keep", is_flag=True, help="Add the items to your inventory, so that you can offer them."
+)
+@click.option("--link", metavar="URL", help="The URL of your product page.")
+@click.option("--out", type=FILE, metavar="FILE", help="The CSV file to write the codes to.")
+@click.option(
+    "--list", "listed", is_flag=True, help="List the serial numbers that you have registered."
+)
+@click.option("--codes", metavar="ID", help="Export the codes of an earlier registration again.")
 def maker_mint(
     session: Session,
     *,
@@ -115,12 +119,12 @@ def maker_mint(
     listed: bool,
     codes: str | None,
 ) -> None:
-    """Publish serial numbers, and get a code for each thing.
+    """Register serial numbers and get a code for each item.
 
-    Say how many there are and what they are, and they are numbered from 1. Or FILE has a number on
-    each line. One entry says all of them, and nobody can read them there. A code is signed by
-    you: print it on the thing, as a QR code. Whoever has it types `passby thing
-    add CODE`, and hears what you have to say about it.
+    Give a quantity and a product name to number the items from 1, or a FILE with one serial
+    number per line. A single public entry covers all the numbers without revealing them. Each
+    code is signed by you. Print it on the item as a QR code. The owner runs
+    `passby item add CODE` to receive your notices about the item.
     """
     if listed:
         response = session.call(MakersFeature.mints)
@@ -135,7 +139,7 @@ def maker_mint(
             batch = f"{name[:_BATCH_NAME_CHARS_MAX]} {formatting.day(formatting.now_ms())}"
         if name is None or (file is None) == (serials is None):
             raise UsageError(
-                "Say what the things are, and their serial numbers.",
+                "Specify a product name and the serial numbers.",
                 session.line("maker mint 50 jars of honey"),
             )
         product = {
@@ -161,23 +165,26 @@ def maker_mint(
     if keep:
         session.call(MakersFeature.make, mint["id"], tuple(mint["serials"]))
     hint = (
-        _("They are among your things: {command}", command=session.line("thing list"))
+        _("They are now in your inventory: {command}", command=session.line("item list"))
         if keep
-        else _("To offer one here: {command}", command=session.line("thing add CODE"))
+        else _(
+            "To offer one, add it to your inventory: {command}",
+            command=session.line("item add CODE"),
+        )
     )
     if keep and mint["count"] > _SOLD_TO_STRANGERS:
         hint += "\n" + _(
-            "Neighbours who do not know you see only your first ten sales or so, and five more each"
-            " day. Invite your customers: {command}",
+            "Neighbours who don't know you only see your first ten or so sales, then five"
+            " more each day. Invite your customers: {command}",
             command=session.line("invite"),
         )
     result = {"id": mint["id"], "count": mint["count"], "file": str(path)}
     session.out(
         result,
         lambda: [
-            _("{count} things are numbered. Their codes are in {path}.", **result, path=path),
-            _("Print the short code on each thing, as a QR code."),
-            _("Keep that file: who has a code can say that the thing is theirs."),
+            _("Registered {count} serial numbers. Their codes are in {path}.", **result, path=path),
+            _("Print each item's short code on it as a QR code."),
+            _("Keep this file private: anyone with a code can claim to own that item."),
             hint,
         ],
     )
@@ -269,7 +276,7 @@ def _parse_mint_arguments(
 
 def _refuse_overwrite(path: Path, *, told: bool) -> None:
     if path.exists() and not told:
-        raise UsageError(_("{path} is there already.", path=path), "Name another with --out.")
+        raise UsageError(_("{path} already exists.", path=path), "Choose another file with --out.")
 
 
 def first_last(text: str) -> list[str]:
@@ -279,7 +286,7 @@ def first_last(text: str) -> list[str]:
     """
     first, _, last = (part.strip() for part in text.partition(".."))
     if not first:
-        raise UsageError("These are no serial numbers in a row.", "Like this: A0001..A9999")
+        raise UsageError("This is not a valid range of serial numbers.", "Example: A0001..A9999")
     return [first, last or first]
 
 
@@ -292,7 +299,7 @@ def _read_serials(file: Path) -> list[str]:
     except (OSError, UnicodeDecodeError) as error:
         raise unreadable(file, error) from error
     except csv.Error as error:
-        raise UsageError(_("{path} cannot be read: {reason}.", path=file, reason=error)) from None
+        raise UsageError(_("Could not read {path}: {reason}.", path=file, reason=error)) from None
     return serials[1:] if serials and serials[0].casefold() in _HEADINGS else serials
 
 
@@ -329,7 +336,7 @@ def _mint_lines(session: Session, mints: list[MintJson]) -> list[str]:
     if not mints:
         return [
             _(
-                "You have numbered nothing yet: {command}",
+                "You haven't registered any serial numbers yet. Example: {command}",
                 command=session.line("maker mint --serials A0001..A0100 --name 'Oak stool'"),
             )
         ]
@@ -356,15 +363,20 @@ def _mint_lines(session: Session, mints: list[MintJson]) -> list[str]:
 @click.argument("text", nargs=-1, required=True)
 @_product_options
 @click.option("--serials", metavar="FIRST..LAST", help="Only these serial numbers.")
-@click.option("--made", metavar="WHEN", help="Only what was made then, as “march 2026”.")
-@click.option("--opened", is_flag=True, help="Only what was opened.")
-@click.option("--all", "everything", is_flag=True, help="All that you have ever numbered.")
 @click.option(
-    "--older-than", type=click.IntRange(1, 36_500), metavar="DAYS", help="Only what is older."
+    "--made", metavar="WHEN", help="Only items made in this period, such as “march 2026”."
 )
-@click.option("--link", metavar="URL", help="Your page about it.")
-@click.option("--until", metavar="WHEN", help="How long it holds; five years unless told.")
-@click.option("--instead-of", metavar="ID", help="Your earlier notice that this one replaces.")
+@click.option("--opened", is_flag=True, help="Only items that have been opened.")
+@click.option("--all", "everything", is_flag=True, help="All items that you have ever registered.")
+@click.option(
+    "--older-than",
+    type=click.IntRange(1, 36_500),
+    metavar="DAYS",
+    help="Only items made at least this many days ago.",
+)
+@click.option("--link", metavar="URL", help="The URL of a page with more information.")
+@click.option("--until", metavar="WHEN", help="How long the notice is valid. Default: five years.")
+@click.option("--instead-of", metavar="ID", help="An earlier notice that this one replaces.")
 def maker_notice(
     session: Session,
     *,
@@ -381,10 +393,10 @@ def maker_notice(
     until: str | None,
     instead_of: str | None,
 ) -> None:
-    """Tell whoever has a thing, wherever it is by now.
+    """Send a notice to the current owners of a product.
 
-    Every node gets it, and tells its owner if it is about something at home. You learn about how
-    many homes that is, and what they answer, but never who they are.
+    Every node receives the notice and notifies its user if they own an affected item. You see
+    roughly how many households are affected and what they reply, but never who they are.
     """
     from passby.node.parsing.reporting_periods import parse_period
 
@@ -392,7 +404,8 @@ def maker_notice(
         gtin, batch, text = _extract_batch(session, text)
     if not everything and not any((gtin, batch, serials, made, older_than)):
         raise UsageError(
-            "Which things do you mean?", "Name them by --gtin, --batch or --serials, or add --all."
+            "Which items is this notice for?",
+            "Select them with --gtin, --batch or --serials, or use --all.",
         )
     body: dict[str, Any] = {
         "kind": kind.replace("-", "_"),
@@ -416,7 +429,9 @@ def maker_notice(
             if notice["id"].startswith(session.identity(instead_of))
         ]
         if len(replaced_ids) != 1:
-            raise UsageError("You have no such notice.", session.line("maker answers"))
+            raise UsageError(
+                "That notice isn't among the ones you sent.", session.line("maker answers")
+            )
         body["replaces"] = replaced_ids
     published = session.call(
         MakersFeature.notify, **{key: value for key, value in body.items() if value}
@@ -424,8 +439,8 @@ def maker_notice(
     session.out(
         published,
         lambda: [
-            _("It is on its way to every node. Those who have such a thing are told."),
-            _("What comes back: {command}", command=session.line("maker answers")),
+            _("The notice is being sent to all nodes. Owners of affected items will be notified."),
+            _("To see their answers: {command}", command=session.line("maker answers")),
         ],
     )
 
@@ -469,14 +484,15 @@ _BATCH_FILLER_WORDS: Final = frozenset(
 @click.argument("answer", required=False)
 @click.argument("text", nargs=-1)
 def maker_answers(session: Session, *, answer: str | None, text: tuple[str, ...]) -> None:
-    """Show what became of your notices, or reply to an answer.
+    """Show the responses to your notices, or reply to one.
 
-    You do not learn who answers: the same name is the same thing, not the same person.
+    Responses are anonymous. Each name identifies an item, not a person.
     """
     if answer is not None:
         if not text:
             raise UsageError(
-                "What do you reply?", session.line(f"maker answers {shell_word(answer)} 'Yes.'")
+                "Enter the text of your reply.",
+                session.line(f"maker answers {shell_word(answer)} 'Yes.'"),
             )
         result = session.call(MakersFeature.reply, session.identity(answer), " ".join(text))
         session.out(result, lambda: [_("Your reply is on its way.")])
@@ -488,7 +504,7 @@ def maker_answers(session: Session, *, answer: str | None, text: tuple[str, ...]
 def _answer_lines(session: Session, notices: list[OwnNoticeJson]) -> list[str]:
     if not notices:
         command = session.line("maker notice recall --batch L7 'Do not use it.'")
-        return [_("You have sent no notices yet: {command}", command=command)]
+        return [_("You haven't sent any notices yet. Example: {command}", command=command)]
     lines = []
     for notice in notices:
         lines.append(
@@ -505,9 +521,9 @@ def _answer_lines(session: Session, notices: list[OwnNoticeJson]) -> list[str]:
 
 def _owner_count_line(notice: OwnNoticeJson) -> str:
     if notice["off_by"] >= notice["homes"]:
-        return _("Too few homes are counted yet to tell how many have such a thing.")
+        return _("Too few households have been counted to estimate how many own this product.")
     return _(
-        "About {have} of {homes} homes have such a thing, give or take {off_by}.",
+        "About {have} of {homes} households own this product, give or take {off_by}.",
         have=integer(notice["have"]),
         homes=integer(notice["homes"]),
         off_by=integer(notice["off_by"]),

@@ -21,9 +21,9 @@ from passby.protocol.maker_notice import (
 )
 
 _NOTIFICATION_TEXTS: Final[dict[NoticeKind, Callable[..., str]]] = {
-    NoticeKind.RECALL: lambda **told: _("{who} recalls {thing}: {text}", **told),
-    NoticeKind.TAKE_BACK: lambda **told: _("{who} takes back {thing}: {text}", **told),
-    NoticeKind.PART: lambda **told: _("{who} has a part for {thing}: {text}", **told),
+    NoticeKind.RECALL: lambda **told: _("{who} has recalled {thing}: {text}", **told),
+    NoticeKind.TAKE_BACK: lambda **told: _("{who} offers to take back {thing}: {text}", **told),
+    NoticeKind.PART: lambda **told: _("{who} has a spare part for {thing}: {text}", **told),
     NoticeKind.SOFTWARE: lambda **told: _("{who} has new software for {thing}: {text}", **told),
     NoticeKind.MANUAL: lambda **told: _("{who} has instructions for {thing}: {text}", **told),
 }
@@ -81,7 +81,7 @@ def tell_concern(book: NoticeStore, concern: NoticeMatch, now_ms: int) -> None:
         item_label = _("{thing} (if it is {which})", thing=item_label, which=which_ones(content))
     sender = content.maker
     if product is None or product.maker not in notice.makers:
-        sender = _("{who} (perhaps not its maker)", who=sender)
+        sender = _("{who} (may not be the real maker)", who=sender)
     text = shortened(
         _NOTIFICATION_TEXTS[content.kind](who=sender, thing=item_label, text=content.text)
     )
@@ -96,7 +96,7 @@ def tell_reply(book: NoticeStore, makers: MakerContact, notice: bytes, answer: G
     """Notify the user of a maker's latest reply to the user's answer to a maker notice."""
     stored_notice, reply = makers.notices.get(notice), answer.replies[-1]
     maker_name = "?" if stored_notice is None else stored_notice.said.maker
-    text = shortened(_("{who} replies: {text}", who=maker_name, text=reply.text))
+    text = shortened(_("{who} replied: {text}", who=maker_name, text=reply.text))
     author = "" if stored_notice is None else stored_notice.author.hex()
     notification_id = notice_id("reply", reply.id)
     book.add(
@@ -108,13 +108,13 @@ def which_ones(said: MakerNotice) -> str:
     """Describe which items a maker notice affects: batch, serial numbers, dates and age."""
     parts = []
     if said.batch is not None:
-        parts.append(_("of batch {batch}", batch=said.batch))
+        parts.append(_("from batch {batch}", batch=said.batch))
     if said.serials is not None:
         first, last = said.serials
-        parts.append(_("number {first} to {last}", first=first, last=last))
+        parts.append(_("numbered {first} to {last}", first=first, last=last))
     if said.made_ms is not None:
         first, last = map(_format_date, said.made_ms)
-        parts.append(_("made from {first} to {last}", first=first, last=last))
+        parts.append(_("made between {first} and {last}", first=first, last=last))
     if said.older_than_s is not None:
         parts.append(_("older than {days} days", days=said.older_than_s // 86_400))
     return ", ".join(parts)

@@ -142,9 +142,11 @@ class Answers:
             UsageError: the text is empty or too long.
         """
         if notice.said.box is None:
-            raise RefusedError("This maker takes no answers.")
+            raise RefusedError("This maker doesn't accept answers.")
         if self.given(notice.id, thing) is not None:
-            raise RefusedError("You have answered this already: each thing has one answer.")
+            raise RefusedError(
+                "You have already answered this notice. You can only answer once per item."
+            )
         clean_text, box = _clean_text(text), self._box_key(thing).public
         content = sign_words(
             SigningKey(self._derive_seed(thing, b"passby thing")), notice.id, clean_text, box
@@ -156,7 +158,7 @@ class Answers:
         self._sent.put(notice.id + thing, answer)
         if await self._maker_notices.carry(mail, OWN) is not NoticeStatus.TAKEN:
             self._sent.drop(notice.id + thing)
-            raise RefusedError("This notice no longer holds.")
+            raise RefusedError("This notice is no longer valid.")
         return answer
 
     # --- as a maker --------------------------------------------------------------------------
@@ -178,11 +180,13 @@ class Answers:
         """
         received = self._received.get(answer)
         if received is None:
-            raise RefusedError("There is no such answer.", "`passby maker answers` shows them.")
+            raise RefusedError(
+                "Answer not found.", "Run `passby maker answers` to list the answers."
+            )
         if len(received.replies) >= REPLIES_MAX:
-            raise RefusedError("This answer has had as many replies as it can have.")
+            raise RefusedError("This answer has reached the maximum number of replies.")
         if not self._way_back.leads_to(answer):
-            raise RefusedError("Nobody knows the way to this owner any more.")
+            raise RefusedError("This owner can no longer be reached.")
         clean_text = _clean_text(text)
         mail = ReplyMail(
             self._chains.draw(MAIL_ID),
@@ -198,9 +202,9 @@ class Answers:
         try:
             return seal_words(content, recipient_key, self._chains.draw)
         except ValueError:
-            raise UsageError("That is too long for an answer.", "Say it shorter.") from None
+            raise UsageError("The answer is too long.", "Shorten it and try again.") from None
         except RemoteError:
-            raise RefusedError("What is given as the key for answers is none.") from None
+            raise RefusedError("The recipient's encryption key is invalid.") from None
 
     # --- incoming messages -------------------------------------------------------------------
 
@@ -269,5 +273,5 @@ def _clean_text(text: str) -> str:
     """Normalise a message between owner and maker, raising `UsageError` if it is empty."""
     clean_text = plain_text(text)
     if not clean_text:
-        raise UsageError("An answer needs words.")
+        raise UsageError("The answer can't be empty.")
     return clean_text

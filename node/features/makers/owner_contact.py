@@ -113,11 +113,12 @@ class MakerContact:
             raise UsageError(_("This notice cannot be sent: {why}.", why=error)) from None
         if len(payload) > MAKER_NOTICE_MAX - ENTRY_ROOM:
             raise UsageError(
-                "This notice is too long: every node keeps it.", "Say less, and add a link."
+                "This notice is too long. Notices must be short because every node stores them.",
+                "Shorten the text and link to the details.",
             )
         now_ms = self._chains.now_ms()
         if not now_ms < until_ms <= now_ms + MAKER_NOTICE_LASTS_MAX_S * 1000:
-            raise UsageError("A notice holds for at most five years, from now on.")
+            raise UsageError("A notice must expire within the next five years.")
         draft = Draft(EntryType.MAKER_NOTICE, tuple(replaces), (until_ms,), payload)
         (record,) = await self._chains.append(lambda _at_ms: [draft])
         notice = signed_notice(record)

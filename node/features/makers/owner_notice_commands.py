@@ -1,4 +1,4 @@
-"""The `passby thing notices`, `answer` and `mute` commands for owners of makers' items."""
+"""The `passby item notices`, `answer` and `mute` commands for owners of makers' items."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ _KINDS: Final = {
 }
 
 
-@command("notices", "passby thing notices", "passby thing notices brake fluid")
+@command("notices", "passby item notices", "passby item notices brake fluid")
 @click.argument("thing", nargs=-1)
 def thing_notices(session: Session, *, thing: tuple[str, ...]) -> None:
-    """Show what makers say about your things, recalls first.
+    """Show manufacturers' notices about your items, recalls first.
 
-    Your node finds out by itself. Nobody learns that you have them.
+    Your node matches the notices locally, so nobody learns what you own.
     """
     response = session.call(MakersFeature.notices, which(session, "owned", thing) if thing else "")
     session.out(response, lambda: _notice_lines(session, response["notices"]))
@@ -41,7 +41,7 @@ def thing_notices(session: Session, *, thing: tuple[str, ...]) -> None:
 def _notice_lines(session: Session, notices: list[MakerNoticeJson]) -> list[str]:
     unmuted = [notice for notice in notices if not notice["muted"]]
     if not unmuted:
-        return [_("No maker has anything to say about your things.")]
+        return [_("There are no maker notices for your items.")]
     lines = []
     for notice in unmuted:
         kind, maker_name = (
@@ -52,7 +52,9 @@ def _notice_lines(session: Session, notices: list[MakerNoticeJson]) -> list[str]
             f"{kind}  {maker_name}, {formatting.moment(notice['at_ms'])}: {clean(notice['text'])}"
         )
         if notice["refill"]:
-            lines.append("  " + _("To subscribe: {command}", command=session.line("refill list")))
+            lines.append(
+                "  " + _("To subscribe: {command}", command=session.line("item refill list"))
+            )
         if notice["link"]:
             lines.append(f"  {clean(notice['link'])}")
         lines += [
@@ -60,10 +62,10 @@ def _notice_lines(session: Session, notices: list[MakerNoticeJson]) -> list[str]
         ]
     return lines + [
         _(
-            "You still offer {name} ({warning}). To take it down: {command}",
+            "You're still offering {name} ({warning}). To close the offer: {command}",
             name=clean(lot["name"] or "?"),
             warning=lot["warning"],
-            command=session.line(f"close {formatting.short(lot['id'])}"),
+            command=session.line(f"listing remove {formatting.short(lot['id'])}"),
         )
         for lot in market_endpoints.search(session, own=True, side="offer")["lots"]
         if lot.get("warning")
@@ -77,14 +79,14 @@ def _item_lines(session: Session, notice: MakerNoticeJson, thing: AffectedItemJs
         line += _(", if it is one of these: {which}", which=_format_filters(notice))
     if not thing["is_makers_word"]:
         caveat = _(
-            "Your thing names no maker: this is only the word of {who}.",
+            "Your item has no registered maker, so passby can't verify that {who} made it.",
             who=clean(notice["maker_name"]),
         )
         line += f"\n      {caveat}"
     answer = thing["answer"]
     if answer is None:
         answer_command = session.line(
-            f"thing answer {short_id} {shell_text(_('Where can I bring it?'))}"
+            f"item answer {short_id} {shell_text(_('Where can I return it?'))}"
         )
         return (
             [line, f"      {_('to answer:')} {answer_command}"]
@@ -105,16 +107,17 @@ def _format_filters(notice: MakerNoticeJson) -> str:
     return clean(", ".join(part for part in parts if part))
 
 
-@command("answer", "passby thing answer brake fluid Where can I bring it?")
+@command("answer", "passby item answer brake fluid Where can I bring it?")
 @click.argument("thing", nargs=-1, required=True, metavar="THING TEXT")
 def thing_answer(session: Session, *, thing: tuple[str, ...]) -> None:
-    """Answer the maker of a thing, who does not learn who you are.
+    """Reply anonymously to an item's manufacturer.
 
-    The answer goes from neighbour to neighbour, sealed. Say nothing in it that tells who you are.
+    The reply is end-to-end encrypted and relayed from peer to peer. Don't include anything that
+    identifies you.
     """
     item = thing_in(session, "owned", thing)
     if not item.rest:
-        raise UsageError("What do you want to say?", session.line("thing notices"))
+        raise UsageError("Enter your message to the maker.", session.line("item notices"))
     notices = session.call(MakersFeature.notices, item.id)["notices"]
     unanswered = [
         notice
@@ -123,18 +126,18 @@ def thing_answer(session: Session, *, thing: tuple[str, ...]) -> None:
     ]
     if not unanswered and any(_is_answered(notice, item.id) for notice in notices):
         raise UsageError(
-            "You have answered this already: each thing has one answer.",
-            _("What its maker replies: {command}", command=session.line("thing notices")),
+            "You have already answered this notice. You can only answer once per item.",
+            _("To see the maker's reply: {command}", command=session.line("item notices")),
         )
     if not unanswered:
         raise UsageError(
-            "There is no notice about this that you can answer.", session.line("thing notices")
+            "This item has no notice that you can answer.", session.line("item notices")
         )
     result = session.call(MakersFeature.answer, unanswered[0]["id"], item.id, " ".join(item.rest))
     maker_name = clean(result["maker_name"])
     session.out(
         result,
-        lambda: [_("Your answer is on its way to {who}, without your name.", who=maker_name)],
+        lambda: [_("Your answer is being sent to {who} anonymously.", who=maker_name)],
     )
 
 
@@ -142,11 +145,11 @@ def _is_answered(notice: MakerNoticeJson, thing: str) -> bool:
     return any(item["answer"] and item["id"].startswith(thing) for item in notice["things"])
 
 
-@command("mute", "passby thing mute Volt", "passby thing mute Volt --off")
+@command("mute", "passby item mute Volt", "passby item mute Volt --off")
 @click.argument("maker", nargs=-1, required=True)
-@click.option("--off", is_flag=True, help="Hear of this maker again.")
+@click.option("--off", is_flag=True, help="Unmute this manufacturer.")
 def thing_mute(session: Session, *, maker: tuple[str, ...], off: bool) -> None:
-    """Hear no more of a maker, not even of recalls."""
+    """Mute all notices from a manufacturer, including recalls."""
     name = folded(" ".join(maker))
     senders = {
         (notice["maker"], notice["maker_name"])
@@ -160,20 +163,23 @@ def thing_mute(session: Session, *, maker: tuple[str, ...], off: bool) -> None:
     if len(keys) > 1:
         raise UsageError(
             _("Several makers are called {name}.", name=name),
-            _("Name one by its key: {keys}", keys=", ".join(sorted(map(formatting.short, keys)))),
+            _(
+                "Specify one by its key: {keys}",
+                keys=", ".join(sorted(map(formatting.short, keys))),
+            ),
         )
     if not keys and not is_id(name):
         raise UsageError(
-            _("No maker of your things is called {name}.", name=" ".join(maker)),
-            session.line("thing notices"),
+            _("None of your items has a maker named {name}.", name=" ".join(maker)),
+            session.line("item notices"),
         )
     key = keys.pop() if keys else name
     result = session.call(MakersFeature.mute, key, muted=not off)
     maker_label = formatting.who(result["maker_name"], result["maker"])
     message = (
-        _("You hear of {who} again.", who=maker_label)
+        _("You'll receive notices from {who} again.", who=maker_label)
         if off
-        else _("You hear no more of {who}, not even of recalls.", who=maker_label)
+        else _("You won't receive any more notices from {who}, including recalls.", who=maker_label)
     )
     session.out(result, lambda: [message])
 

@@ -21,7 +21,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
 _AMOUNT: Final = re.compile(
-    r"(?<![\w.,-])\d+(?:[.,]\d+)?\s?(?:[mcd]?l|k?g|lit(?:re|er)s?|gramm?s?|kilos?|pcs?|pieces?)(?!\w)",
+    "(?<![\\w.,-])\\d+(?:[.,]\\d+)?\\s?(?:[mcd]?l|k?g|lit(?:re|er)s?|gramm?s?|kilos?|pcs?|pieces?)(?!\\w)",
     re.IGNORECASE,
 )
 _FILLER: Final = (
@@ -60,7 +60,10 @@ class _Sentence(NamedTuple):
 @click.argument("words", nargs=-1)
 @click.option("--price", metavar="PRICE", help="The price of one refill.")
 @click.option(
-    "--every", "--below", metavar="INTERVAL", help='For example "15000 km", "6 months" or "20%".'
+    "--every",
+    "--below",
+    metavar="INTERVAL",
+    help='The refill interval, such as "15000 km", "6 months" or "20%".',
 )
 @click.option("--amount", metavar="AMOUNT", help="The size of one refill. Default: one package.")
 @click.option(
@@ -267,7 +270,7 @@ def _stop(session: Session, name: str) -> None:
         and (folded(name) in folded(notice["refill"]) or notice["id"].startswith(name))
     ]
     if not offers:
-        raise UsageError(_("You have no such refill offer."), session.line("maker answers"))
+        raise UsageError(_("Refill offer not found."), session.line("maker answers"))
     notice_id = offers[0]["id"]
     if offers[1:]:
         choices = [(offer["text"], ["maker", "refill", "--stop", offer["id"]]) for offer in offers]

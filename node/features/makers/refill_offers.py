@@ -112,7 +112,7 @@ class RefillPublisher:
             if notice.said.refill is not None and notice.id.hex().startswith(id_prefix.lower())
         ]
         if len(matches) != 1:
-            raise RefusedError(_("You have no such refill offer."))
+            raise RefusedError(_("Refill offer not found."))
         ((notice, terms),) = matches
         text = _("The refill subscription for {name} has ended.", name=terms.name)
         ended = msgspec.structs.replace(
@@ -157,4 +157,4 @@ def _validated(fields: dict[str, Any]) -> MakerNotice:
     try:
         return msgspec.convert(fields, MakerNotice)
     except msgspec.ValidationError as error:
-        raise UsageError(_("This notice cannot be read: {error}.", error=error)) from None
+        raise UsageError(_("Invalid notice: {error}.", error=error)) from None

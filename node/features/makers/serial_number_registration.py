@@ -87,8 +87,9 @@ class Minting:
         payload = encode_detail(common)
         if code_length(len(serials), len(payload)) > CODE_MAX:
             raise UsageError(
-                "With this description, the code of each thing is too long for a sticker.",
-                "Say less of them, or number fewer at a time. A link can lead to the rest.",
+                "This description makes each item's code too long to fit on a label.",
+                "Shorten the description and link to the details, or register fewer items"
+                " at a time.",
             )
         root = (await trio.to_thread.run_sync(_build_tree, common, serials)).root
         # Save the list first. A crash before the append leaves an orphaned list, which only wastes
@@ -106,7 +107,10 @@ class Minting:
         if not 1 <= len(serials) <= MINTED_MAX:
             raise _count_error()
         if len(set(serials)) < len(serials):
-            raise UsageError("A serial number stands there twice.", "Each thing needs its own.")
+            raise UsageError(
+                "The list contains a duplicate serial number.",
+                "Each item needs a unique serial number.",
+            )
         for serial in serials:
             if (
                 not 1 <= len(serial) <= SERIAL_MAX
@@ -114,7 +118,7 @@ class Minting:
                 or serial != serial.strip()
             ):
                 raise UsageError(
-                    _("{serial!r} is no serial number.", serial=serial[:SERIAL_MAX]),
+                    _("{serial!r} is not a valid serial number.", serial=serial[:SERIAL_MAX]),
                     "Use 1 to 64 letters and digits.",
                 )
 
@@ -124,7 +128,8 @@ class Minting:
         serial_list = self._serial_lists.get(root) if isinstance(root, bytes) else None
         if record is None or serial_list is None or record.entry.body.type != EntryType.MINT:
             raise RefusedError(
-                "You have numbered nothing with this id.", "`passby maker mint --list` shows all."
+                "You have no registered serial numbers with this ID.",
+                "Run `passby maker mint --list` to see all registrations.",
             )
         serials = zlib.decompress(serial_list.serials).decode().split("\n")
         return Mint(record, minted_product(record), serials)
@@ -170,7 +175,9 @@ class Minting:
         """
         leaf_indexes = {serial: index for index, serial in enumerate(mint.serials)}
         if missing := [serial for serial in serials if serial not in leaf_indexes]:
-            raise UsageError(_("{serial} is not among these numbers.", serial=missing[0]))
+            raise UsageError(
+                _("{serial} is not one of the registered serial numbers.", serial=missing[0])
+            )
         product = mint.product
         tree = await trio.to_thread.run_sync(_build_tree, product, mint.serials)
 
@@ -199,7 +206,7 @@ def in_a_row(first: str, last: str) -> SerialRange:
         serial_range = SerialRange(first, last)
     except ValueError:
         raise UsageError(
-            "These are no serial numbers in a row.", "Like this: A0001..A9999"
+            "This is not a valid range of serial numbers.", "Example: A0001..A9999"
         ) from None
     if serial_range.count > MINTED_MAX:
         raise _count_error()
@@ -207,5 +214,5 @@ def in_a_row(first: str, last: str) -> SerialRange:
 
 
 def _count_error() -> UsageError:
-    message = _("From 1 to {most} things are numbered at once.", most=MINTED_MAX)
-    return UsageError(message, "Number the rest after them.")
+    message = _("You can register 1 to {most} serial numbers at a time.", most=MINTED_MAX)
+    return UsageError(message, "Register the rest separately.")

@@ -20,7 +20,7 @@ _SETTINGS_PATH: Final = "/node?done=search#discovery"
 async def _control(visit: RequestContext) -> Response:
     """Search again, or turn public discovery on or off. Only an explicit "yes" turns it on."""
     if visit.is_hosted:  # a guest's node would publish the IP address of the host
-        raise UsageError(_("There is no such page here."))
+        raise UsageError(_("Page not found."))
     if "search" in visit.form:
         await visit.node.feature(DiscoveryFeature).search()
     else:

@@ -106,7 +106,7 @@ class PhotoModel:
             RefusedError: the model is missing or damaged, or the subprocess failed or timed out.
         """
         if not self._file.exists():
-            raise RefusedError(_("The model for photos is not here."))
+            raise RefusedError(_("The photo recognition model isn't installed."))
         with trio.move_on_after(LOOK_WITHIN_S), suppress(OSError):
             async with self._inference_lock:
                 process = await self._run_subprocess(
@@ -118,7 +118,7 @@ class PhotoModel:
                 self._file.unlink()
                 self._last_exit_code = Failed.DAMAGED
                 raise RefusedError(why(Failed.DAMAGED))
-        raise RefusedError(_("This photo could not be looked at."))
+        raise RefusedError(_("Could not analyse this photo."))
 
     async def _run_subprocess(self, module: str, stdin: bytes = b"") -> CompletedProcess[bytes]:
         return await trio.run_process(
@@ -135,17 +135,19 @@ def why(failed: int) -> str:
     """Return the translated error message for a download or inference exit code."""
     reasons: dict[int, str] = {
         Failed.OFFLINE: _(
-            "The model is not downloaded while HF_HUB_OFFLINE or TRANSFORMERS_OFFLINE is set."
+            "The model can't be downloaded while HF_HUB_OFFLINE or TRANSFORMERS_OFFLINE is set."
         ),
-        Failed.UNREACHED: _("The model’s server cannot be reached. Is this computer online?"),
-        Failed.CERTIFICATE: _("The certificate of the model’s server is not trusted here."),
+        Failed.UNREACHED: _("Could not reach the model download server. Is this computer online?"),
+        Failed.CERTIFICATE: _(
+            "This computer doesn't trust the model download server's certificate."
+        ),
         Failed.REFUSED: _("The download was refused. A proxy or firewall may be blocking it."),
         Failed.BUSY: _("The model’s server is busy. Try again later."),
         Failed.INTERRUPTED: _("The connection keeps dropping. Try again to resume the download."),
         Failed.NOT_FOUND: _("The server doesn’t have the model. If HF_ENDPOINT is set, check it."),
         Failed.CA_BUNDLE: _("No certificates found at REQUESTS_CA_BUNDLE or CURL_CA_BUNDLE."),
-        Failed.CHECKSUM: _("What came was not the model, and is deleted."),
-        Failed.DISK: _("The model cannot be saved. It needs 750 MB of free disk to come."),
-        Failed.DAMAGED: _("The model was damaged, and is deleted."),
+        Failed.CHECKSUM: _("The downloaded model failed its checksum and was deleted."),
+        Failed.DISK: _("Could not save the model. The download needs 750 MB of free disk space."),
+        Failed.DAMAGED: _("The model was damaged and has been deleted."),
     }
-    return reasons.get(failed) or _("Fetching the model was cut off.")
+    return reasons.get(failed) or _("The model download was interrupted.")

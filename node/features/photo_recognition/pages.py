@@ -112,7 +112,7 @@ async def offer_all(visit: RequestContext) -> Response:
                 number := _TRAILING_NUMBER.search(description.strip())
             ):
                 raise UsageError(
-                    _('Is "{words}" the price, or how many?', words=number[0]),
+                    _('Is "{words}" the price or the quantity?', words=number[0]),
                     _("Write a price with its currency, or the whole name in quotes."),
                 )
             free_price = {"minor": 0, "per_amount": parsed.lot["amount"], "currency": "EUR"}

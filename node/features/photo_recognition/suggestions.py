@@ -171,7 +171,7 @@ class PhotoRecogniser:
     async def _jpeg(self, picture: str) -> bytes:
         # Never fetch the photo from peers, because the request would reveal that it exists.
         if not self._is_stored(picture):
-            raise RefusedError(_("This photo is not here any more."))
+            raise RefusedError(_("This photo is no longer available."))
         return bytes((await self._node.photos.jpeg(picture)).body)
 
     async def _classify(self, picture: str) -> Sighting:

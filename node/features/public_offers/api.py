@@ -64,11 +64,11 @@ class PublicOffersFeature(NodeFeature):
         listing = self._lots.lot(id)
         original_id = listing["id"]
         if listing["side"] != "offer" or not (listing["own"] or listing["other_device"]):
-            raise UsageError(_("Only what you offer yourself can have a page for everybody."))
+            raise UsageError(_("You can only create a public page for your own offers."))
         if on and self._running.passes.origin_outside() is None:
             raise RefusedError(
-                _("Nobody else can open this node’s pages yet."),
-                _("Have it show them: passby config set page_home 0.0.0.0:4481"),
+                _("This node's web app isn't reachable from other devices yet."),
+                _("To allow access from your network: passby config set page_home 0.0.0.0:4481"),
             )
         others = tuple(lot_id for lot_id in self._shared.read() if lot_id != original_id)
         self._shared.write((*others, original_id)[-SHARED_MAX:] if on else others)

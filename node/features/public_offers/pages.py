@@ -75,10 +75,10 @@ class SharedPages:
         self, request: Request, handler: Callable[[LotJson, PublicOffer], Awaitable[Response]]
     ) -> Response:
         if not self._rate.take(time.monotonic()):
-            return self._error_page(429, _("That was too much at once. Try it again in a minute."))
+            return self._error_page(429, _("Too many requests. Try again in a minute."))
         shared = self._node.feature(PublicOffersFeature).shown(request.path_params["offer"])
         if shared["offer"] is None:
-            return self._error_page(404, _("This is no longer on offer."))
+            return self._error_page(404, _("This offer is no longer available."))
         return await handler(shared["offer"], shared)
 
     def _error_page(self, status: int, message: str) -> Response:

@@ -64,7 +64,7 @@ class PushFeature(NodeFeature):
         )
         ntfy = NtfySender(phones.app_origin, lambda: teller.faults.pop("ntfy", None))
         teller.by["ntfy"] = NotificationChannel(
-            lambda: _("by ntfy"),
+            lambda: _("via ntfy"),
             lambda config: config.ntfy is not None,
             ntfy.send,
         )

@@ -170,6 +170,6 @@ def _explain(status: int, *, has_auth: bool) -> str:
         case HTTPStatus.FORBIDDEN:
             return _("Your ntfy account may not publish to this topic (HTTP 403).")
         case HTTPStatus.TOO_MANY_REQUESTS:
-            return _("ntfy’s rate limit is reached (HTTP 429).")
+            return _("The ntfy rate limit was reached (HTTP 429).")
         case _:
-            return _("ntfy has answered with {code}.", code=status)
+            return _("ntfy responded with HTTP {code}.", code=status)

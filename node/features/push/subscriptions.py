@@ -90,8 +90,8 @@ def service_of(endpoint: str, added: Sequence[str]) -> str:
             if origin in added or (is_known and is_standard_https):
                 return origin
     raise UsageError(
-        _("Your browser is told by a service that this node does not know."),
-        _("Whoever runs the node can add it: `passby config set push_services ADDRESS`"),
+        _("Your browser uses a push service that this node doesn't recognise."),
+        _("The node's operator can add it: `passby config set push_services ADDRESS`"),
     )
 
 
@@ -211,7 +211,7 @@ def seal(text: bytes, keys: BrowserKeys) -> bytes:
             text, private_key=ephemeral_key, dh=point, auth_secret=secret
         )
     except (ValueError, http_ece.ECEException):
-        raise UsageError(_("Your browser’s keys do not fit.")) from None
+        raise UsageError(_("Your browser's push notification keys are invalid.")) from None
     return ciphertext
 
 
@@ -277,7 +277,7 @@ class _StoredSubscriptions(msgspec.Struct, frozen=True):
 
 def something_waits() -> str:
     """Return the translated text of a push notification that has no details."""
-    return _("Something waits for you")
+    return _("You have a new notification")
 
 
 class PushSender:
@@ -324,7 +324,12 @@ class PushSender:
         """
         service_of(address.endpoint, self._config().push_services)
         if not self.can_tell(address):
-            raise UsageError(_("Safari is told only if these pages have a name and a certificate."))
+            raise UsageError(
+                _(
+                    "Notifications in Safari only work if the web app has a domain name and"
+                    " a TLS certificate."
+                )
+            )
         seal(b"", address.keys)
         others = (
             phone
@@ -426,7 +431,7 @@ class PushSender:
             host = service_of(phone.address.endpoint, self._config().push_services)
             error_body = b"" if response is None else response.data
             self._fault = _(
-                "{host} refuses to tell a phone: {why}.",
+                "{host} rejected a push notification: {why}.",
                 host=host,
                 why=error_body.decode("ascii", "replace") or (response.status if response else ""),
             )

@@ -1,4 +1,4 @@
-"""The `passby refill` commands: subscribe to makers' refill offers, order and cancel."""
+"""The `passby item refill` commands: subscribe to makers' refill offers, order and cancel."""
 
 from __future__ import annotations
 
@@ -41,29 +41,31 @@ class _RefillGroup(CommandGroup):
         return super().parse_args(ctx, [_ALIASES.get(args[0], args[0]), *args[1:]])
 
 
-refill_command = _RefillGroup("refill", help="Subscribe to refills from the makers of your things.")
+refill_command = _RefillGroup("refill", help="Subscribe to refills from the makers of your items.")
 refill_command.examples = (
-    "passby refill list",
-    "passby refill subscribe brake fluid",
-    "passby refill order brake fluid",
+    "passby item refill list",
+    "passby item refill subscribe brake fluid",
+    "passby item refill order brake fluid",
 )
 
 
-@refill_command.add("list", "passby refill list")
+@refill_command.add("list", "passby item refill list")
 def _list(session: Session) -> None:
-    """List your refill subscriptions and the offers for your things."""
+    """List your refill subscriptions and the refill offers for your items."""
     response = session.call(RefillsFeature.every)
     lines = [line for refill in response["refills"] for line in _lines(session, refill)]
     session.out(
         response,
         lambda: (
-            lines or [_("No maker offers refills for your things yet."), _add_item_hint(session)]
+            lines or [_("No maker offers refills for your items yet."), _add_item_hint(session)]
         ),
     )
 
 
 @refill_command.add(
-    "subscribe", "passby refill subscribe brake fluid", "passby refill subscribe oil --vehicle Golf"
+    "subscribe",
+    "passby item refill subscribe brake fluid",
+    "passby item refill subscribe oil --vehicle Golf",
 )
 @click.argument("name", nargs=-1)
 @click.option("--vehicle", metavar="THING", help="The vehicle whose mileage counts.")
@@ -86,7 +88,7 @@ def _subscribe(session: Session, *, name: tuple[str, ...], vehicle: str | None) 
     session.out(refill, lambda: [*_lines(session, refill), f"  {cancel}"])
 
 
-@refill_command.add("cancel", "passby refill cancel brake fluid")
+@refill_command.add("cancel", "passby item refill cancel brake fluid")
 @click.argument("name", nargs=-1)
 def _cancel(session: Session, *, name: tuple[str, ...]) -> None:
     """Cancel a refill subscription."""
@@ -99,25 +101,29 @@ def _cancel(session: Session, *, name: tuple[str, ...]) -> None:
 
 
 @refill_command.add(
-    "mileage", "passby refill mileage 143000 km", "passby refill mileage 143000 --new 'Volvo V70'"
+    "mileage",
+    "passby item refill mileage 143000 km",
+    "passby item refill mileage 143000 --new 'Volvo V70'",
 )
 @click.argument("mileage", nargs=-1)
 @click.option(
     "--for", "name", default="", metavar="REFILL", help="The subscription, if you have several."
 )
 @click.option("--new", default="", metavar="NAME", help="Add your vehicle under this name.")
-@click.option("--correct", is_flag=True, help="Replace the previous reading, which was wrong.")
+@click.option("--correct", is_flag=True, help="Correct the previous reading.")
 def _mileage(
     session: Session, *, mileage: tuple[str, ...], name: str, new: str, correct: bool
 ) -> None:
     """Record your vehicle's current mileage.
 
     A number without km or miles is in the unit that you last used, or else in the maker's. Readings
-    from `passby thing measure` and from sensors count too.
+    from `passby item measure` and from sensors count too.
     """
     refills = [refill for refill in _matching(session, [name], "mileage") if refill["by_mileage"]]
     if not refills:
-        raise RefusedError(_("You have no such refill subscription."), session.line("refill list"))
+        raise RefusedError(
+            _("No matching refill subscription found."), session.line("item refill list")
+        )
     # Subscriptions that share a vehicle also share its mileage, so any of them will do.
     by_vehicle = {tuple(item["id"] for item in refill["vehicles"]): refill for refill in refills}
     refill = _choose(
@@ -136,7 +142,9 @@ def _mileage(
     session.out(refill, lambda: _lines(session, refill))
 
 
-@refill_command.add("order", "passby refill order brake fluid", "passby refill order oil --maker")
+@refill_command.add(
+    "order", "passby item refill order brake fluid", "passby item refill order oil --maker"
+)
 @click.argument("name", nargs=-1)
 @click.option("--maker", is_flag=True, help="Order from the maker even if a neighbour has some.")
 @click.option(
@@ -208,9 +216,11 @@ def _find(session: Session, words: Sequence[str], action: str, prefer: str = "")
     """Return the refill that `words` name, preferring those in the state `prefer`."""
     refills = _matching(session, words, action)
     if not refills and action == "subscribe":
-        raise RefusedError(_("No such refill offer was found."), _add_item_hint(session))
+        raise RefusedError(_("No matching refill offer found."), _add_item_hint(session))
     if not refills:
-        raise RefusedError(_("You have no such refill subscription."), session.line("refill list"))
+        raise RefusedError(
+            _("No matching refill subscription found."), session.line("item refill list")
+        )
     preferred = [refill for refill in refills if refill["state"] == prefer]
     return _choose(session, preferred or refills, [action])
 
@@ -218,7 +228,7 @@ def _find(session: Session, words: Sequence[str], action: str, prefer: str = "")
 def _add_item_hint(session: Session) -> str:
     return _(
         "To get a maker's offers, add the item with the code on its label: {command}",
-        command=session.line("thing add CODE"),
+        command=session.line("item add CODE"),
     )
 
 
@@ -257,7 +267,7 @@ def _details(session: Session, refill: Refill) -> list[str]:
     if len(refill["vehicles"]) > 1:
         return [_("Which vehicle is it for?"), _command(session, "subscribe", refill)]
     if refill["by_mileage"] and refill["mileage_km"] is None:
-        lines.append(session.line(f"refill mileage --for {formatting.short(refill['id'])}"))
+        lines.append(session.line(f"item refill mileage --for {formatting.short(refill['id'])}"))
     if refill["state"] == "due":
         sources: list[RefillSource | None] = [*refill["sources"]]
         if refill["is_maker_distant"]:
@@ -284,7 +294,7 @@ def _terms_line(refill: Refill, source: RefillSource | None) -> str:
     if source is None or source["is_maker"]:
         maker = clean(refill["maker_name"])
         if not refill["is_verified"]:
-            maker = _("{who} (perhaps not its maker)", who=maker)
+            maker = _("{who} (may not be the real maker)", who=maker)
         return _("{amount} for {price} from {who}", who=maker, **values)
     lot = source["lot"]
     return _(
@@ -297,7 +307,7 @@ def _terms_line(refill: Refill, source: RefillSource | None) -> str:
 
 
 def _command(session: Session, action: str, refill: Refill) -> str:
-    return session.line(f"refill {action} {formatting.short(refill['id'])}")
+    return session.line(f"item refill {action} {formatting.short(refill['id'])}")
 
 
 def _order_command(session: Session, refill: Refill, source: RefillSource | None) -> str:
@@ -307,7 +317,9 @@ def _order_command(session: Session, refill: Refill, source: RefillSource | None
     decimals = decimals_of(currency)
     price = f"{Decimal(minor).scaleb(-decimals):f}{currency}"
     options = " --maker" if source is None or source["is_maker"] else ""
-    return session.line(f"refill order {formatting.short(refill['id'])}{options} --confirm {price}")
+    return session.line(
+        f"item refill order {formatting.short(refill['id'])}{options} --confirm {price}"
+    )
 
 
 def _unavailable(refill: Refill) -> str:

@@ -162,7 +162,7 @@ class RefillMonitor:
     def _notify_offer(self, offer: Subscription, *, is_answered: bool = False) -> None:
         sender = offer.maker_name
         if not offer.is_verified:
-            sender = _("{who} (perhaps not its maker)", who=sender)
+            sender = _("{who} (may not be the real maker)", who=sender)
         text = _("{maker} offers refills: {terms}.", maker=sender, terms=show_terms(offer.terms))
         notice = self._notice(_offer_key(offer), text, offer, "subscribe")
         self._notifications.add(replace(notice, told=is_answered, opened=is_answered))
@@ -196,7 +196,7 @@ class RefillMonitor:
             who=subscription.maker,
             thing=subscription.thing,
             link=f"/refills#refill-{subscription.id}",
-            command=f"passby refill {action} {subscription.id[:_SHORT_ID_CHARS]}",
+            command=f"passby item refill {action} {subscription.id[:_SHORT_ID_CHARS]}",
         )
 
 

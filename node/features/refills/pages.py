@@ -46,7 +46,7 @@ def _terms(refill: Refill) -> str:
         "{amount} for {price} from {who}",
         amount=formatting.amount(refill["amount"], refill["unit"]),
         price=formatting.money(refill["price_minor"], refill["currency"]),
-        who=maker if refill["is_verified"] else _("{who} (perhaps not its maker)", who=maker),
+        who=maker if refill["is_verified"] else _("{who} (may not be the real maker)", who=maker),
     )
 
 

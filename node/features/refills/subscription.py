@@ -126,9 +126,9 @@ def _by_mileage(
 def _by_level(threshold: int, readings: Readings, *, is_fresh: bool) -> Progress:
     if readings.percent is None:
         return Progress(is_due=False, text=_("The sensor has no reliable reading."))
-    text = _("{percent} % is left.", percent=readings.percent)
+    text = _("{percent}% left.", percent=readings.percent)
     if is_fresh or readings.percent <= threshold:
         return Progress(not is_fresh, text)
     if readings.days_left is not None and readings.days_left <= FORECAST_LEAD_DAYS:
-        return Progress(is_due=True, text=f"{text} {_('It will probably run out within days.')}")
+        return Progress(is_due=True, text=f"{text} {_('It will probably run out in a few days.')}")
     return Progress(is_due=False, text=text)

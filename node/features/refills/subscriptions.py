@@ -78,7 +78,7 @@ class Subscriptions:
         for subscription in self.every():
             if subscription.id == subscription_id:
                 return subscription
-        raise RefusedError(_("You have no such refill subscription."))
+        raise RefusedError(_("No matching refill subscription found."))
 
     async def offers(self) -> list[RefillOffer]:
         """Return the offers for items that the user has or has just used up.
@@ -203,7 +203,7 @@ class Subscriptions:
                 maker=subscription.maker_name,
             ),
             _(
-                "Ask {maker} for an invite link and join it, then order again.",
+                "Ask {maker} for an invite link, use it to join, then order again.",
                 maker=subscription.maker_name,
             ),
         )

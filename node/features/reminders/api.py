@@ -120,8 +120,8 @@ class Reminders:
             self._file.write,
             REMINDERS_MAX,
             what="reminders",
-            drop="passby reminder drop",
-            show="passby reminder list",
+            drop="passby alert reminder remove",
+            show="passby alert reminder list",
         )
         self._book = book
         self._clock = clock
@@ -133,7 +133,7 @@ class Reminders:
 
     def add(self, text: str, at_ms: int) -> Reminder:
         if at_ms <= self._clock():
-            raise UsageError(_("That time is over already."), "Give a time still to come.")
+            raise UsageError(_("That time is in the past."), "Enter a time in the future.")
         from passby.node.notifications.notice_store import shortened
 
         reminder = self._reminders.keep(Reminder(secrets.token_hex(4), shortened(text), at_ms))

@@ -18,48 +18,54 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from passby.node.features.reminders.api import ReminderJson
 
-reminder_command = CommandGroup("reminder", help="Be told something when it is time.")
-reminder_command.examples = ('passby reminder add bring back the ladder --when "friday 18:00"',)
+reminder_command = CommandGroup("reminder", help="Set and manage reminders.")
+reminder_command.examples = (
+    'passby alert reminder add bring back the ladder --when "friday 18:00"',
+)
 
 
-@reminder_command.add("add", 'passby reminder add bring back the ladder --when "friday 18:00"')
+@reminder_command.add(
+    "add", 'passby alert reminder add bring back the ladder --when "friday 18:00"'
+)
 @click.argument("words", nargs=-1, required=True)
-@click.option("--when", metavar="TIME", help="When to tell you; a day alone is in the morning.")
+@click.option(
+    "--when",
+    metavar="TIME",
+    help="When to remind you. Without a time of day, you are reminded in the morning.",
+)
 def reminder_add(session: Session, *, words: tuple[str, ...], when: str | None) -> None:
-    """Be told something at a moment, as you are told other news."""
+    """Set reminders, which arrive as notifications."""
     text, time_text = (" ".join(words), when) if when else _split_time(words)
-    time_text = time_text or session.ask("The time", '--when "friday 18:00"')
+    time_text = time_text or session.ask("Reminder time", '--when "friday 18:00"')
     reminder = session.call(RemindersFeature.add, text, _in_daytime(moment_option(time_text)))
     session.out(
         reminder,
         lambda: [
             _line(reminder),
-            f"  {_('to drop it')}  {session.line('reminder drop ' + reminder['id'])}",
+            f"  {_('to delete it')}  {session.line('alert reminder remove ' + reminder['id'])}",
         ],
     )
 
 
-@reminder_command.add("list", "passby reminder list")
+@reminder_command.add("list", "passby alert reminder list")
 def reminder_list(session: Session) -> None:
-    """Show what you will be told, the next first."""
+    """List your reminders, soonest first."""
     response = session.call(RemindersFeature.every)
     session.out(
         response,
         lambda: (
             [f"{reminder['id']}  {_line(reminder)}" for reminder in response["reminders"]]
-            or [_("You have asked to be reminded of nothing.")]
+            or [_("You have no reminders.")]
         ),
     )
 
 
-@reminder_command.add("drop", "passby reminder drop 3f2a")
+@reminder_command.add("drop", "passby alert reminder remove 3f2a")
 @click.argument("reminder")
 def reminder_drop(session: Session, *, reminder: str) -> None:
-    """Forget a reminder."""
+    """Delete a reminder."""
     dropped = session.call(RemindersFeature.drop, id=reminder)
-    session.out(
-        dropped, lambda: [_("You are not reminded of it: {text}", text=clean(dropped["text"]))]
-    )
+    session.out(dropped, lambda: [_("Deleted reminder: {text}", text=clean(dropped["text"]))])
 
 
 def _split_time(words: tuple[str, ...]) -> tuple[str, str | None]:
@@ -91,4 +97,4 @@ _DAYTIME_HOURS: Final = (9, 13, 18)
 
 def _line(one: ReminderJson) -> str:
     values = {"moment": formatting.hour(one["at_ms"]), "text": clean(one["text"])}
-    return _("At {moment} you are told: {text}", **values)
+    return _("Reminder for {moment}: {text}", **values)

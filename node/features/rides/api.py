@@ -58,7 +58,9 @@ class RidesFeature(NodeFeature):
         node.meant.knows(
             "ride",
             lambda: ((ride.id, f"ride {ride.id}") for ride in rides.planned()),
-            lambda: RefusedError("You have planned no rides.", "`passby ride` lists them."),
+            lambda: RefusedError(
+                "You have no planned rides.", "Run `passby ride` to list your rides."
+            ),
         )
 
     @route("GET /v1/rides")

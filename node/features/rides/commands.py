@@ -1,4 +1,4 @@
-"""The `passby ride` and `passby commute` commands, which find offers along routes."""
+"""The `passby ride` and `passby route frequent` commands, which find offers along routes."""
 
 from __future__ import annotations
 
@@ -62,25 +62,36 @@ _POSITION_FORMATS: Final = "latitude,longitude,heading,speed or latitude,longitu
 )
 @click.argument("words", nargs=-1)
 @click.option(
-    "--from", "start", metavar="PLACE", help="Where you start: a town, a postcode, degrees, home."
+    "--from",
+    "start",
+    metavar="PLACE",
+    help="Where you start: a town, a postcode, coordinates or home.",
 )
-@click.option("--to", "goal", metavar="PLACE", help="Where you go, in the same form.")
-@click.option("--via", multiple=True, metavar="PLACE", help="A place you pass. Give them in order.")
+@click.option(
+    "--to", "goal", metavar="PLACE", help="Your destination, in the same format as --from."
+)
+@click.option(
+    "--via",
+    multiple=True,
+    metavar="PLACE",
+    help="A place on the way. Repeat for several, in travel order.",
+)
 @click.option(
     "--at",
     "when",
     metavar="TIME",
-    help='When you leave: "17:40"; without it, now. With --heading, the place.',
+    help='The departure time, such as "17:40". Default: now. With --heading, your current'
+    " location instead.",
 )
-@click.option("--window", metavar="SPAN", help='You leave some time in this span: "17:00-19:00".')
+@click.option("--window", metavar="SPAN", help='The departure window, such as "17:00-19:00".')
 @click.option(
     "--heading",
     type=click.FloatRange(0, 360),
     metavar="DEGREES",
-    help="You are on the move, straight on from --from: 0 is north, 90 is east.",
+    help="Your direction of travel from --from, in degrees: 0 is north, 90 is east.",
 )
 @click.option(
-    "--speed", type=float, metavar="KMH", help="How fast you go; without it, as usual for --by."
+    "--speed", type=float, metavar="KMH", help="Your speed. Default: a typical speed for --by."
 )
 @click.option(
     "--follow", is_flag=True, help=f"You are on the move: read your positions, {_POSITION_FORMATS}."
@@ -89,7 +100,7 @@ _POSITION_FORMATS: Final = "latitude,longitude,heading,speed or latitude,longitu
     "--track",
     type=EXISTING_FILE,
     metavar="FILE",
-    help="A recorded way: a CSV file with lat, lon and time.",
+    help="A recorded track: a CSV file with the columns lat, lon and time.",
 )
 @click.option(
     "--by",
@@ -98,13 +109,13 @@ _POSITION_FORMATS: Final = "latitude,longitude,heading,speed or latitude,longitu
     type=click.Choice(VEHICLES),
     default="car",
     show_default=True,
-    help="How you travel.",
+    help="Your mode of transport.",
 )
 @click.option(
     "--capacity",
     multiple=True,
     metavar="AMOUNT",
-    help="How much room you have: 200l, 20kg, 2 pieces. Without it, there is always room.",
+    help="How much you can carry, such as 200l, 20kg or 2 pieces. Default: unlimited.",
 )
 @click.option(
     "--detour",
@@ -112,37 +123,47 @@ _POSITION_FORMATS: Final = "latitude,longitude,heading,speed or latitude,longitu
     default=5,
     show_default=True,
     metavar="MINUTES",
-    help="How much time a stop may cost you.",
+    help="The longest detour that you would make for a stop.",
 )
-@click.option("--category", metavar="PATH", help="Show only stops for this.")
+@click.option("--category", metavar="PATH", help="Show only stops for this category.")
 @click.option(
     "--likely",
     type=click.IntRange(0, 100),
     metavar="PERCENT",
-    help="How likely it must be that a stop lies within the detour.",
+    help="The minimum probability that a stop is within your detour limit.",
 )
 @click.option(
     "--publish",
     metavar="NAME",
-    help="Tell everybody along the way that you want this. Add --category, --amount, --price.",
+    help="Publish a request for this item along your route. Use with --category, --amount and"
+    " --price.",
 )
-@click.option("--amount", metavar="AMOUNT", help="How much of it; without it, one piece.")
-@click.option("--price", metavar="PRICE", help="The most you pay; without it, nothing.")
+@click.option("--amount", metavar="AMOUNT", help="The amount you want. Default: one piece.")
+@click.option("--price", metavar="PRICE", help="Your maximum price. Default: free items only.")
 @click.option(
-    "--offer-seats", "seats", type=click.IntRange(1, 99), metavar="N", help="Offer seats."
+    "--offer-seats", "seats", type=click.IntRange(1, 99), metavar="N", help="Offer this many seats."
 )
-@click.option("--seat-price", metavar="PRICE", help="For each seat; without it, free.")
-@click.option("--boot", metavar="LITRES", help="Offer room in the boot: 200l.")
-@click.option("--boot-price", metavar="PRICE", help="For all of it; without it, free.")
-@click.option("--ask", metavar="LOT", help="Ask in private where exactly this is, and when.")
-@click.option("--drop", "--stop", "end", metavar="ID", help="Delete a ride, and what it published.")
+@click.option("--seat-price", metavar="PRICE", help="The price per seat. Default: free.")
+@click.option("--boot", metavar="LITRES", help="Offer boot space, such as 200l.")
+@click.option(
+    "--boot-price", metavar="PRICE", help="The price for all the boot space. Default: free."
+)
+@click.option(
+    "--ask",
+    metavar="LOT",
+    help="Privately ask the seller of this offer for the exact pickup location and time.",
+)
+@click.option(
+    "--drop", "--stop", "end", metavar="ID", help="Delete a ride and withdraw its listings."
+)
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @limit_option(20)
 def ride_command(session: Session, **given: Any) -> None:
-    """Show what you can fetch or bring on your way. Without options, show your rides.
+    """Show what you can pick up or deliver along a journey.
 
-    A ride is private unless you offer seats in words ("2 seats") or use --offer-seats, --boot or
-    --publish. A private journey with recurring days ("every weekday") is saved as a route.
+    Without options, this lists your rides. A ride is private unless you offer seats in its
+    description ("2 seats") or use --offer-seats, --boot or --publish. A private journey with
+    recurring days ("every weekday") is saved as a route.
     """
     if (
         has_recurring_days(" ".join(given["words"]))
@@ -224,21 +245,17 @@ def _add_ride(session: Session, body: dict[str, Any], query: dict[str, int]) -> 
 def _ride_list_lines(session: Session, rides: list[RideJson]) -> list[str]:
     if not rides:
         line = session.line("ride --from home --to 52.31,4.94 --at 17:40")
-        return [_("You have planned no rides. Plan one: {line}", line=line)]
+        return [_("You have no planned rides. To plan one: {line}", line=line)]
     return [line for ride in rides for line in ride_lines(session, ride)]
 
 
 def _dropped_line(dropped: StoppedRideJson) -> str:
-    line = _("Ride {id} is deleted.", id=dropped["id"])
+    line = _("Deleted ride {id}.", id=dropped["id"])
     if not dropped["published"]:
         return line
     reserved = dropped["published"] - dropped["taken_back"]
-    line += _(
-        " {taken_back} of its offers are no longer on offer", taken_back=dropped["taken_back"]
-    )
-    return line + (
-        _("; {left} are set aside for somebody, and stay.", left=reserved) if reserved else "."
-    )
+    line += _(" Withdrew {taken_back} of its listings", taken_back=dropped["taken_back"])
+    return line + (_("; kept {left} with a reservation.", left=reserved) if reserved else ".")
 
 
 def _ask_exact_location(session: Session, options: dict[str, Any]) -> None:
@@ -246,12 +263,15 @@ def _ask_exact_location(session: Session, options: dict[str, Any]) -> None:
 
     The seller can respond with a price quote that includes the location.
     """
-    question = _("I pass by: where exactly is it, and when can I have it?")
+    question = _("I'll be passing by. Where exactly is it, and when could I pick it up?")
     body: BidFields = {"lot": which(session, "take", options["ask"]), "text": question}
     if options["amount"]:
         body["amount"] = amount_option(session, options["amount"], None).value
     bid = market_endpoints.send_bid(session, body)
-    line = _("Asked in private. If they answer with a price, `passby ride` uses the exact place.")
+    line = _(
+        "Sent a private message. If the seller replies with a quote, `passby ride` will use"
+        " the exact location."
+    )
     session.out(bid, lambda: [line])
 
 
@@ -267,7 +287,8 @@ def _follow_positions(session: Session, options: dict[str, Any], query: dict[str
     """
     if options["publish"] or options["seats"] or options["boot"]:
         raise UsageError(
-            "You cannot publish a way that changes as you go.", "Leave out --follow, or the rest."
+            "You can't publish a route that follows your live position.",
+            "Remove either --follow or the options that publish the ride.",
         )
     body, shown_ids = ride_body(session, options), set[str]()
     last: TrackPoint | None = None
@@ -277,7 +298,7 @@ def _follow_positions(session: Session, options: dict[str, Any], query: dict[str
         except (ValueError, IndexError, OverflowError):
             session.note(
                 _(
-                    "line {number} is no position: {position}",
+                    "line {number} is not a valid position: {position}",
                     number=number,
                     position=_POSITION_FORMATS,
                 )
@@ -354,7 +375,7 @@ def ride_lines(session: Session, ride: RideJson) -> list[str]:
     ]
     lines += _published_lines(ride)
     if not ride["stops"]:
-        return [*lines, _("  There is nothing along your way yet. Look again later.")]
+        return [*lines, _("  No offers along your route yet. Check again later.")]
     rows = [
         [
             formatting.short(stop["lot"]["id"]),
@@ -368,7 +389,7 @@ def ride_lines(session: Session, ride: RideJson) -> list[str]:
         ]
         for stop in ride["stops"]
     ]
-    headers = ["id", "what", ">amount", "price", "by", ">detour", _("you pass at"), ">likely"]
+    headers = ["id", "what", ">amount", "price", "by", ">detour", _("passing time"), ">likely"]
     lines += formatting.table(headers, rows, squeeze=1)
     first = ride["stops"][0]
     amount = formatting.amount(first["amount"], first["lot"]["unit"])
@@ -376,7 +397,7 @@ def ride_lines(session: Session, ride: RideJson) -> list[str]:
     return [
         *lines,
         _(
-            "  take one: {taking}",
+            "  To request one: {taking}",
             taking=taking(session, first["lot"], amount_flag, first["amount"]),
         ),
     ]
@@ -395,8 +416,8 @@ def _published_lines(ride: RideJson) -> list[str]:
         areas = formatting.count(len(requests), "area")
         lines.append(
             _(
-                "  everybody can read, under {key}: that you pass "
-                "{areas} of some 250 km², {span}; no points",
+                "  Public, signed with {key}: you pass through {areas} of about 250 km²,"
+                " {span}. Exact positions stay private.",
                 key=key,
                 areas=areas,
                 span=span,
@@ -404,8 +425,8 @@ def _published_lines(ride: RideJson) -> list[str]:
         )
     lines += [
         _(
-            "  everybody can read, under {key}: {name}, {id}, "
-            "from an area of 0.7 km² in or near {place}",
+            "  Public, signed with {key}: {name}, {id}, leaving from a 0.7 km² area in or"
+            " near {place}",
             key=key,
             name=clean(offer["name"]),
             id=formatting.short(offer["id"]),
@@ -426,10 +447,10 @@ _DAYS: Final = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 
 @command(
     "commute",
-    "passby commute --learn tracks.csv",
-    "passby commute --learn *.gpx",
-    "passby commute from home to Utrecht every weekday at 8",
-    "passby commute",
+    "passby route frequent --learn tracks.csv",
+    "passby route frequent --learn *.gpx",
+    "passby route frequent from home to Utrecht every weekday at 8",
+    "passby route frequent",
 )
 @click.argument("further", nargs=-1, type=_TRACK_PATH, metavar="[FILE]...")
 @click.option(
@@ -438,18 +459,19 @@ _DAYS: Final = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
     type=_TRACK_PATH,
     multiple=True,
     metavar="FILE",
-    help="Read your recorded trips: GPX, GeoJSON, OwnTracks, Google Timeline or CSV, also gzipped.",
+    help="Import recorded trips from GPX, GeoJSON, OwnTracks, Google Timeline or CSV files,"
+    " optionally gzipped.",
 )
-@click.option("--forget", is_flag=True, help="Forget all these ways.")
+@click.option("--forget", is_flag=True, help="Delete all learnt journeys.")
 def commute_command(
     session: Session, *, track: tuple[Path, ...], further: tuple[Path, ...], forget: bool
 ) -> None:
-    """Show the ways you make again and again.
+    """Show the journeys that you make regularly.
 
-    Your node looks for offers along them, as if you had typed each as a ride. Nobody else learns
-    of them. --learn takes several files, or a folder, and adds to what your node knows.
+    Your node looks for offers along them, as if you had entered each one as a ride. They stay
+    private. --learn accepts several files or a folder, and adds to the journeys already learnt.
 
-    A journey in words is saved as a route: see `passby route`.
+    A journey that you describe in words is saved as a route. See `passby route`.
     """
     if track or further or forget:
         trips = ways(_read_trip_files(session, (*track, *further)), POINTS_MAX)[-TRIPS_MAX:]
@@ -457,7 +479,7 @@ def commute_command(
         if trips and not response["commutes"]:
             session.note(
                 _(
-                    "{count} read; you made none of them 3 times.",
+                    "Read {count}, but found no route that you took at least 3 times.",
                     count=formatting.count(len(trips), "trip"),
                 )
             )
@@ -503,7 +525,7 @@ def _town_name(point: list[float]) -> str:
 
 def _commute_lines(session: Session, commutes: list[CommuteJson]) -> list[str]:
     if not commutes:
-        line = session.line("commute --learn tracks.csv")
+        line = session.line("route frequent --learn tracks.csv")
         return [
             _(
                 "To learn routes from your GPS tracks: {line}",

@@ -122,9 +122,9 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
         if not RIDE_SPEED_MIN_KM_H <= self.speed() <= RIDE_SPEED_MAX_KM_H:
             raise UsageError(
-                _("Nobody passes by at {speed:g} km/h.", speed=self.speed()),
+                _("A speed of {speed:g} km/h is out of range.", speed=self.speed()),
                 _(
-                    "Give a --speed of {ride_speed_min_km_h} to {ride_speed_max_km_h} km/h.",
+                    "Set --speed to between {ride_speed_min_km_h} and {ride_speed_max_km_h} km/h.",
                     ride_speed_min_km_h=RIDE_SPEED_MIN_KM_H,
                     ride_speed_max_km_h=RIDE_SPEED_MAX_KM_H,
                 ),
@@ -132,14 +132,17 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
         if self.track:
             return recorded(self.track)
         if not self.places:
-            raise UsageError("This ride has no way.", "Name its places with --from and --to.")
+            raise UsageError(
+                "This ride has no route.", "Set the start and destination with --from and --to."
+            )
         if self.heading_deg is not None:
             here = self.places[0]
             return ahead(here, self.heading_deg, self.speed(), self.depart_ms, RIDE_AHEAD_S)
         if len(set(self.places)) == 1:
             raise UsageError(
-                "A way needs two ends.",
-                "Name the other with --to; on the move, give --heading and --speed.",
+                "A route needs a destination that differs from its start.",
+                "Set the destination with --to. If you're already travelling, use --heading"
+                " and --speed.",
             )
         return planned(self.places, self.depart_ms, self.speed())
 

@@ -85,11 +85,11 @@ def _next_departure(session: Session, text: str, time_option: str | None) -> Nex
     """Return the next trip of a recurring journey, and tell the user that only it is published."""
     hook = next(command_hooks("next_departure"), None)
     if hook is None:
-        raise UsageError(_("Could not understand on which days you travel."))
+        raise UsageError(_("Could not understand which days you travel on."))
     trip: NextDeparture = hook(session, text, time_option)
     session.note(
         _(
-            "A public ride does not repeat. This is for the next departure only: {time}.",
+            "Public rides don't repeat. This one covers only the next departure: {time}.",
             time=formatting.hour(int(trip.at.timestamp() * 1000)),
         )
     )
@@ -103,7 +103,8 @@ def ride_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
         amount = amount_option(session, text, None)
         if amount.unit.value in capacity:
             raise UsageError(
-                _("You give room in this unit twice: {text!r}.", text=text), "Give it once."
+                _("The capacity is specified twice in the same unit: {text!r}.", text=text),
+                "Specify each unit only once.",
             )
         capacity[amount.unit.value] = amount.value
     body: dict[str, Any] = {
@@ -117,7 +118,8 @@ def ride_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
         body["wish"] = _published_request(session, given)
     elif given["amount"] or given["price"]:
         raise UsageError(
-            "--amount and --price work only with --publish.", "Say what you want: --publish Eggs"
+            "--amount and --price work only with --publish.",
+            "Name the item you need, for example: --publish Eggs",
         )
     offers = _space_offers(session, given)
     return {**body, "rooms": offers} if offers else body
@@ -149,7 +151,10 @@ def _space_offers(session: Session, options: dict[str, Any]) -> list[dict[str, A
             )
         )
     elif options["seat_price"]:
-        raise UsageError("There are no seats to pay for.", "Say how many: --offer-seats 2")
+        raise UsageError(
+            "You set a seat price but aren't offering any seats.",
+            "Add the number of seats, for example: --offer-seats 2",
+        )
     if options["boot"]:
         size = options["boot"].strip()
         size = f"{size} l" if size.isdecimal() else size
@@ -165,7 +170,10 @@ def _space_offers(session: Session, options: dict[str, Any]) -> list[dict[str, A
             )
         )
     elif options["boot_price"]:
-        raise UsageError("There is no boot to pay for.", "Say how large it is: --boot 200l")
+        raise UsageError(
+            "You set a price for boot space but aren't offering any.",
+            "Add the size of the boot, for example: --boot 200l",
+        )
     return offers
 
 
@@ -210,15 +218,20 @@ def way_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
     if given["heading"] is not None:
         if destination is not None or given["via"]:
             raise UsageError(
-                "With --heading you go straight on.", "Give --to or --heading, not both."
+                "--heading assumes a straight line, so it can't be combined with a"
+                " destination or stops.",
+                "Use either --to or --heading.",
             )
         if (start or when) is None:
-            raise UsageError("Where are you?", "Add --from latitude,longitude to --heading.")
+            raise UsageError(
+                "Your current position is missing.",
+                "Add --from latitude,longitude when you use --heading.",
+            )
         if given["speed"] is None:
             raise UsageError("--heading needs a speed.", "Add --speed in km/h.")
         return moving_body(_resolve_place(session, start or when), given["heading"], given["speed"])
     if start is None or destination is None:
-        raise UsageError("A ride has two ends.", "Give both --from and --to.")
+        raise UsageError("A ride needs a start and a destination.", "Specify both --from and --to.")
     body: dict[str, Any] = {
         "places": [_resolve_place(session, place) for place in (start, *given["via"], destination)]
     }
@@ -226,7 +239,8 @@ def way_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
         return {**body, "depart_ms": _depart_ms(when)}
     if when is not None:
         raise UsageError(
-            "A ride begins at one time, or some time in a span.", "Give --at or --window, not both."
+            "A ride can have a departure time or a time window, but not both.",
+            "Use either --at or --window.",
         )
     window = span_option(given["window"])
     depart_ms = max(window["from_ms"], formatting.now_ms())

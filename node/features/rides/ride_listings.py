@@ -76,7 +76,7 @@ class RideListings:
         slack_ms = ride.slack_ms(way)
         if wish is not None:
             if wish.side != "request":
-                raise UsageError("What is published along a way is a request.")
+                raise UsageError("Only requests can be published along a route.")
             rounded_slack_ms = -(-slack_ms // step_ms) * step_ms
             for crossing in wishes(way, step_ms):
                 window = ListingWindow(crossing.from_ms, crossing.until_ms + rounded_slack_ms)
@@ -86,7 +86,10 @@ class RideListings:
         if rooms:
             points = ride.track or ride.places
             if ride.is_moving or len(points) < 2:
-                raise UsageError("Room is offered to a place.", "Name it with --to.")
+                raise UsageError(
+                    "To offer seats or cargo space, the ride needs a destination.",
+                    "Set the destination with --to.",
+                )
             depart_ms = int(way.at_ms[0])
             cells = cell_at(*points[0][:2]), cell_at(*points[-1][:2])
             # Passengers may join along the route, so the offer lasts until the arrival.
@@ -94,7 +97,7 @@ class RideListings:
             start, destination = map(cell_text, cells)
             for offer in rooms:
                 if offer.side != "offer":
-                    raise UsageError("Room on a way is an offer.")
+                    raise UsageError("Seats and cargo space must be listed as offers.")
                 window = ListingWindow(depart_ms, until_ms)
                 listings.append(replace(offer, cell=start, carry_to=destination, window=window))
         now_ms = self._clock()

@@ -197,12 +197,17 @@ class Rides:
         new_ride = msgspec.structs.replace(ride, id=secrets.token_hex(4))
         start_ms, end_ms = (int(at_ms) for at_ms in new_ride.way().at_ms[[0, -1]])
         if end_ms < self._clock():
-            raise UsageError("This ride is over already.", "Give a time to come: --at 17:40.")
+            raise UsageError(
+                "This ride is in the past.", "Enter a time in the future, for example: --at 17:40"
+            )
         if new_ride.until_ms and new_ride.until_ms < end_ms:
             minutes = -(-(end_ms - start_ms) // _MINUTE_MS)
             raise UsageError(
-                _("This way takes {minutes} minutes, more than its window.", minutes=minutes),
-                "Give a longer --window, or another --by or --speed.",
+                _(
+                    "This route takes {minutes} minutes, which is longer than the time window.",
+                    minutes=minutes,
+                ),
+                "Use a longer --window, or change --by or --speed.",
             )
         if new_ride.is_moving:
             self._ride_list.check_room()  # `note` may store it

@@ -82,9 +82,9 @@ def _csv_trips(path: Path, data: bytes) -> Trips:
 def no_track(path: Path, reason: str) -> UsageError:
     """Build the error that says why a file is not a valid GPS track."""
     return UsageError(
-        _("{path} is no track: {reason}.", path=path, reason=reason),
-        "A track is GPX, GeoJSON, OwnTracks, Google Timeline, or CSV with the columns lat, lon and"
-        " time (2026-11-22T17:40:00+01:00).",
+        _("{path} is not a valid GPS track: {reason}.", path=path, reason=reason),
+        "Supported formats: GPX, GeoJSON, OwnTracks, Google Timeline, and CSV with the"
+        " columns lat, lon and time (2026-11-22T17:40:00+01:00).",
     )
 
 

@@ -288,7 +288,7 @@ class RoutesFeature(NodeFeature):
         if chosen is None:
             raise RefusedError(
                 _("This listing is not on your way at that time."),
-                _("`passby route pickups` lists what is."),
+                _("Run `passby route pickups` to see what's on your way."),
             )
         is_dearer = max_total_minor is not None and chosen.match.total_minor > max_total_minor
         if (
@@ -366,7 +366,7 @@ def _validated(saved: SavedRoute) -> SavedRoute:
     if not RIDE_SPEED_MIN_KM_H <= saved.speed_km_h() <= RIDE_SPEED_MAX_KM_H:
         raise UsageError(
             _(
-                "This route is about {km} km long, which does not fit that travel time.",
+                "This route is about {km} km long, so that travel time isn't plausible.",
                 km=round(saved.length_m() / 1000),
             ),
             _("Check the places, or leave the travel time out."),

@@ -28,12 +28,12 @@ def _next_departure(session: Session, text: str, time_option: str | None) -> Nex
     words = split_route_words(text)
     if words.days is None:
         raise UsageError(
-            _("Could not understand on which days you travel."),
+            _("Could not understand which days you travel on."),
             _("Write it like this: weekdays, daily, mon-thu, tue,fri"),
         )
     weekdays = weekdays_from(words.days)
     minute = minute_from(
-        time_option or words.departure or session.ask(_("The departure time"), "--at 7:30")
+        time_option or words.departure or session.ask(_("Departure time"), "--at 7:30")
     )
     now = datetime.fromtimestamp(formatting.now_ms() / 1000, local_zone())
     today = datetime.combine(now.date(), time(*divmod(minute, 60)), now.tzinfo)

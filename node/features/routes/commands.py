@@ -54,7 +54,7 @@ class _RouteGroup(CommandGroup):
 
 
 route_command = _RouteGroup(
-    "route", help="Save the routes that you travel, and get notified of wanted items on the way."
+    "route", help="Save your routes and get notified of wanted items along the way."
 )
 route_command.examples = (f"passby {EXAMPLE}", "passby route pickups")
 
@@ -69,12 +69,19 @@ route_command.examples = (f"passby {EXAMPLE}", "passby route pickups")
 @click.option("--to", "destination", metavar="PLACE", help="A town, a postcode or coordinates.")
 @click.option("--via", multiple=True, metavar="PLACE", help="A place on the way. Can be repeated.")
 @click.option(
-    "--days", metavar="DAYS", help="Such as mon-thu, tue,fri or daily. Default: weekdays."
+    "--days",
+    metavar="DAYS",
+    help="The days you travel, such as mon-thu, tue,fri or daily. Default: weekdays.",
 )
 @click.option("--at", "--leave", "departure", metavar="TIME", help="When you leave.")
-@click.option("--back", "--return", "return_time", metavar="TIME", help="When you start back.")
 @click.option(
-    "--by", "vehicle", type=click.Choice(("foot", "bicycle", "car")), help="Default: car."
+    "--back", "--return", "return_time", metavar="TIME", help="When you leave for the return trip."
+)
+@click.option(
+    "--by",
+    "vehicle",
+    type=click.Choice(("foot", "bicycle", "car")),
+    help="Your mode of transport. Default: car.",
 )
 @click.option(
     "--duration",
@@ -99,8 +106,8 @@ def _add(session: Session, *, words: tuple[str, ...], **options: Any) -> None:
         elif ends := _split_places(session, typed["start"]):
             typed["start"], typed["destination"] = ends
     typed |= {name: options[name] for name in typed if options[name]}
-    destination = typed["destination"] or session.ask(_("The destination"), "--to PLACE")
-    departure = minute_from(typed["departure"] or session.ask(_("The departure time"), "--at 7:30"))
+    destination = typed["destination"] or session.ask(_("Destination"), "--to PLACE")
+    departure = minute_from(typed["departure"] or session.ask(_("Departure time"), "--at 7:30"))
     places = (typed["start"] or "home", *typed["via"], destination)
     back = typed["return_time"]
     body = {
@@ -127,8 +134,11 @@ def _add(session: Session, *, words: tuple[str, ...], **options: Any) -> None:
 def _straight_line_hint(session: Session, saved: RouteJson) -> list[str]:
     command = session.line(f"route edit {saved['id']} --via TOWN")
     return [
-        _("With no road map, passby looks a few kilometres either side of a straight line."),
-        _("To cover a town that your road passes: {command}", command=command),
+        _(
+            "passby has no road map, so it searches a few kilometres either side of a"
+            " straight line."
+        ),
+        _("To include a town that you pass through: {command}", command=command),
     ]
 
 
@@ -185,12 +195,16 @@ def _list(session: Session) -> None:
 @click.option("--to", "destination", metavar="PLACE", help="A town, a postcode or coordinates.")
 @click.option("--via", multiple=True, metavar="PLACE", help="A place on the way. Can be repeated.")
 @click.option("--no-via", is_flag=True, help="Remove the places on the way.")
-@click.option("--days", metavar="DAYS", help="Such as mon-thu, tue,fri or daily.")
+@click.option(
+    "--days", metavar="DAYS", help="The days you travel, such as mon-thu, tue,fri or daily."
+)
 @click.option("--at", "--leave", "departure", metavar="TIME", help="When you leave.")
-@click.option("--back", "--return", "return_time", metavar="TIME", help="When you start back.")
+@click.option(
+    "--back", "--return", "return_time", metavar="TIME", help="When you leave for the return trip."
+)
 @click.option("--no-back", is_flag=True, help="Remove the return trip.")
 @click.option(
-    "--by", "vehicle", type=click.Choice(("foot", "bicycle", "car")), help="How you travel."
+    "--by", "vehicle", type=click.Choice(("foot", "bicycle", "car")), help="Your mode of transport."
 )
 @click.option(
     "--duration",
@@ -234,7 +248,7 @@ def _edit(session: Session, *, route: tuple[str, ...], **options: Any) -> None:
     if not changes:
         raise UsageError(
             _("Nothing to change."),
-            _("Pass the options that differ, such as --at 8:00."),
+            _("Pass the options you want to change, such as --at 8:00."),
         )
     saved: RouteJson = session.post(f"/v1/routes/{route_id}/edit", changes)
     session.out(saved, lambda: [_("Route saved."), *_route_lines(saved)])
@@ -281,7 +295,8 @@ def _request(
     if not pickup["trade"]:
         if not passings:
             raise RefusedError(
-                _("This listing is not on your way."), _("`passby route pickups` lists what is.")
+                _("This listing is not on your way."),
+                _("Run `passby route pickups` to see what's on your way."),
             )
         passing = passings[0]
         if when is not None:
@@ -299,7 +314,7 @@ def _request(
                 RoutesFeature.request, *terms, tuple(acknowledged), passing["amount"]
             )
     seller = formatting.who(lot["author_name"], lot["author"])
-    line = _("Requested. `passby news` shows when {who} accepts.", who=seller)
+    line = _("Requested. `passby notifications` shows when {who} accepts.", who=seller)
     session.out(pickup, lambda: [session.addressed(line)])
 
 
@@ -357,8 +372,11 @@ def _find_pickup(session: Session, text: str) -> str:
     ]
     if not matches:
         raise RefusedError(
-            _("None of your saved searches or requests has such a match on your way."),
-            _("`passby route pickups` lists the matches, and `passby wish save` adds a search."),
+            _("No such listing on your way matches your alerts or requests."),
+            _(
+                "Run `passby route pickups` to list the matches, or `passby alert add` to"
+                " add an alert."
+            ),
         )
     if len(matches) > 1:
         raise UsageError(
@@ -382,8 +400,8 @@ def _route_lines(saved: RouteJson) -> list[str]:
 
 def _next_step_lines(session: Session) -> list[str]:
     if not session.call(RoutesFeature.every)["wanted"]:
-        command = session.line('wish save "brake fluid"')
-        return [_("Next, save a search for what you need: {command}", command=command)]
+        command = session.line('alert add "brake fluid"')
+        return [_("Next, create an alert for what you need: {command}", command=command)]
     return pickup_lines(session, session.call(RoutesFeature.pickups)["pickups"]) or [
         _("You will be notified when something that you are looking for is on your way.")
     ]

@@ -114,7 +114,7 @@ class PickupRequests:
         recalls.require([offer.id], acknowledged_recalls)
         acknowledged = [recall["id"] for recall in recalls.of_offers([offer.id])]
         text = _(
-            "I pass by on {when} and could pick it up then.",
+            "I'll be passing by on {when} and could pick it up then.",
             when=passing_text(passing_ms, local_zone()),
         )
         until_ms = deadline_for_pickup(passing_ms)

@@ -89,7 +89,7 @@ def split_route_words(text: str) -> RouteWords:
         UsageError: the text is too long, or has words that belong to no part.
     """
     if len(text) > _TEXT_MAX:
-        raise UsageError(_("This is too long for a route."))
+        raise UsageError(_("This route description is too long."))
     rest = _with_numeric_times(_MORNING.sub("", _PURPOSE.sub("to", " ".join(text.split()))))
     rest, vehicle = _EVENING.sub(_in_the_evening, rest), None
 

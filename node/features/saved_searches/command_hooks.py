@@ -1,4 +1,4 @@
-"""Adds the matches of saved searches to the output of `passby matches`."""
+"""Adds the matches of saved searches to the output of `passby listing matches`."""
 
 from __future__ import annotations
 
@@ -23,14 +23,17 @@ def wish_lines(session: Session, wish: SavedSearch, *, has_others: bool = False)
     `has_others` means that matches along routes are shown too, so "no match" is left out.
     """
     lot = wish["lot"]
-    title = click.style(_("Wish {id}", id=wish["id"]), bold=True)
+    title = click.style(_("Alert {id}", id=wish["id"]), bold=True)
     amount_text = "" if is_single(lot) else f", {formatting.amount(lot['amount'], lot['unit'])}"
     auto_buy_note = _auto_buy_note(wish["buys_every_days"])
     lines = [f"{title}: {clean(lot['name'])}{amount_text}, {price_of(lot)}{auto_buy_note}"]
     if not wish["matches"] and has_others:
         return lines
     if not wish["matches"]:
-        return [*lines, _("  No match near your home yet. `passby news` shows new matches.")]
+        return [
+            *lines,
+            _("  No matches near you yet. New matches will appear in `passby notifications`."),
+        ]
     rows = [
         [
             formatting.short(match["offer"]["id"]),
@@ -45,11 +48,14 @@ def wish_lines(session: Session, wish: SavedSearch, *, has_others: bool = False)
     lines += formatting.table(["id", "what", ">amount", ">for", "by", ">away"], rows, squeeze=1)
     if wish["buys_every_days"] is not None:
         command = session.line("trade list")
-        return [*lines, _("  Your node sends the request. To see it: {command}", command=command)]
+        return [
+            *lines,
+            _("  Your node will send the request. To view it: {command}", command=command),
+        ]
     best = wish["matches"][0]
     amount = formatting.amount(best["amount"], best["offer"]["unit"])
     line = taking(session, best["offer"], f' --amount "{amount}"', best["amount"])
-    return [*lines, _("  take one: {line}", line=line)]
+    return [*lines, _("  To request one: {line}", line=line)]
 
 
 def matches_elsewhere(session: Session) -> list[str]:
@@ -62,12 +68,12 @@ def _auto_buy_note(every_days: int | None) -> str:
     if every_days is None:
         return ""
     if not every_days:
-        return _(", bought once without asking you")
-    return _(", bought without asking you, again after {days} days", days=every_days)
+        return _(", buys automatically once")
+    return _(", buys automatically every {days} days", days=every_days)
 
 
 def _match_lines(session: Session, response: Matches) -> list[str]:
-    """Return the text lines for the saved searches in a `passby matches` response."""
+    """Return the text lines for the saved searches in a `passby listing matches` response."""
     wishes = response["wishes"]
     has_others = bool(wishes and matches_elsewhere(session))
     return [line for wish in wishes for line in wish_lines(session, wish, has_others=has_others)]

@@ -49,14 +49,14 @@ class _WishGroup(CommandGroup):
         return super().parse_args(ctx, args)
 
 
-wish_command = _WishGroup("wish", help="Keep a secret wish, and learn when somebody offers it.")
-wish_command.examples = ('passby wish save "Ladder" --category tools/ladder --price 20EUR',)
+wish_command = _WishGroup("wish", help="Set up private alerts for items you're looking for.")
+wish_command.examples = ('passby alert add "Ladder" --category tools/ladder --price 20EUR',)
 
 
 class _GarageGroup(CommandGroup):
     """Command group for `garage`, the list of the user's vehicles and devices.
 
-    Runs `list` if no subcommand is given. For an unknown subcommand it suggests `thing add`, as the
+    Runs `list` if no subcommand is given. For an unknown subcommand it suggests `item add`, as the
     user probably wants to record an item that is kept in a real garage.
     """
 
@@ -72,29 +72,29 @@ class _GarageGroup(CommandGroup):
 
 
 garage_command = _GarageGroup(
-    "garage", help="List your cars and devices, to see which products fit them."
+    "garage", help="Add your cars and appliances to see which products fit them."
 )
-garage_command.examples = ("passby garage add VW Golf 2009", "passby garage list")
+garage_command.examples = ("passby item garage add VW Golf 2009", "passby item garage list")
 
 
 @wish_command.add(
-    "save", 'passby wish save "Ladder" --category tools/ladder --price 20EUR --radius 3km'
+    "save", 'passby alert add "Ladder" --category tools/ladder --price 20EUR --radius 3km'
 )
-@click.option("--buy", is_flag=True, help="Have your node buy it without asking you.")
+@click.option("--buy", is_flag=True, help="Buy matching offers automatically, without asking you.")
 @click.option(
     "--every",
     type=click.IntRange(1, 366),
     metavar="DAYS",
-    help="With --buy: as much again after so many days.",
+    help="With --buy: buy the same amount again every DAYS days.",
 )
-@click.option("--yes", is_flag=True, help="With --buy: do not ask me first.")
+@click.option("--yes", is_flag=True, help="With --buy: do not ask for confirmation.")
 @wanted_options
 def wish_save(
     session: Session, *, price: str | None, buy: bool, every: int | None, yes: bool, **given: Any
 ) -> None:
-    """Save a wish. It stays until --until, or until you drop it."""
+    """Create an alert, active until the --until date or until deleted."""
     if buy and price is None:
-        price = session.ask("The most that you pay", '--price "20 EUR"')
+        price = session.ask("Maximum price", '--price "20 EUR"')
     lot = lot_of(session, "request", price, given, otherwise=ANY)
     if buy and not yes:
         _confirm_auto_buy(session, lot, every or 0)
@@ -109,14 +109,16 @@ def _confirm_auto_buy(session: Session, lot: dict[str, Any], every_days: int) ->
         UsageError: prompting is not possible. The hint has the command line with `--yes`.
     """
     text = _(
-        "Your node buys this without asking you: {thing}, {much}, for {price} at most.",
+        "Your node will buy this automatically: {thing}, {much}, for up to {price}.",
         thing=clean(lot["name"]),
         much=formatting.amount(lot["amount"], lot["unit"]),
         price=price_of(lot),
     )
     if every_days:
         repeat_text = gettext_plural(
-            every_days, "As much again every day.", "As much again every {number} days."
+            every_days,
+            "The purchase repeats every day.",
+            "The purchase repeats every {number} days.",
         )
         text = f"{text} {repeat_text}"
     if not session.can_ask:
@@ -129,19 +131,19 @@ def _confirm_auto_buy(session: Session, lot: dict[str, Any], every_days: int) ->
     agree(_("Buy this automatically?"))
 
 
-@wish_command.add("list", "passby wish list")
+@wish_command.add("list", "passby alert list")
 def wish_list(session: Session) -> None:
-    """Show your wishes, and what fits them now."""
+    """List your alerts and their current matches."""
     response = session.call(SavedSearchesFeature.every)
     session.out(response, lambda: _search_lines(session, response["wishes"]))
 
 
-@wish_command.add("drop", "passby wish drop 3f2a")
+@wish_command.add("drop", "passby alert remove 3f2a")
 @click.argument("wish", nargs=-1)
 def wish_drop(session: Session, *, wish: tuple[str, ...]) -> None:
-    """Delete a wish."""
+    """Delete an alert."""
     response = session.call(SavedSearchesFeature.drop, which(session, "wish", wish))
-    session.out(response, lambda: [_("Wish {id} is deleted.", id=response["id"])])
+    session.out(response, lambda: [_("Deleted alert {id}.", id=response["id"])])
 
 
 _EXAMPLE_SEARCH = 'wish save "Ladder" --price 20EUR'
@@ -152,7 +154,7 @@ def _search_lines(session: Session, wishes: list[SavedSearch]) -> list[str]:
     if not wishes:
         return [
             _(
-                "You have saved no wishes yet. Save one: {command}",
+                "You have no alerts yet. To create one: {command}",
                 command=session.line(_EXAMPLE_SEARCH),
             )
         ]
@@ -163,16 +165,16 @@ def _search_lines(session: Session, wishes: list[SavedSearch]) -> list[str]:
     return lines + elsewhere
 
 
-@garage_command.add("add", "passby garage add VW Golf 2009")
+@garage_command.add("add", "passby item garage add VW Golf 2009")
 @click.argument("name", nargs=-1, required=True)
 def garage_add(session: Session, *, name: tuple[str, ...]) -> None:
-    """Add a vehicle or appliance, to hear of offers that fit it."""
+    """Add a vehicle or appliance to be notified of offers that fit it."""
     text = " ".join(name)
     if _has_details(text):
-        # `thing add` parses details such as the purchase date.
+        # `item add` parses details such as the purchase date.
         raise CommandSuggestionError(["thing", "add", *text.split()])
     item = session.call(SavedSearchesFeature.add, text)
-    session.out(item, lambda: [_("{name} is in your garage.", name=clean(item["name"]))])
+    session.out(item, lambda: [_("Added {name} to your garage.", name=clean(item["name"]))])
 
 
 def _has_details(text: str) -> bool:
@@ -186,9 +188,9 @@ def _has_details(text: str) -> bool:
     return bool(parsed.notes or parsed.product.keys() - {"brand", "model"})
 
 
-@garage_command.add("list", "passby garage list")
+@garage_command.add("list", "passby item garage list")
 def garage_list(session: Session) -> None:
-    """Show the things in your garage."""
+    """List the vehicles and appliances in your garage."""
     response = session.call(SavedSearchesFeature.garage)
 
     def lines() -> list[str]:
@@ -196,7 +198,7 @@ def garage_list(session: Session) -> None:
         if not items:
             return [
                 _(
-                    "Your garage is empty. Add a thing: {command}",
+                    "Your garage is empty. To add a vehicle or appliance: {command}",
                     command=session.line(_EXAMPLE_ITEM),
                 )
             ]
@@ -207,26 +209,29 @@ def garage_list(session: Session) -> None:
     session.out(response, lines)
 
 
-@garage_command.add("drop", "passby garage drop 7b1c")
+@garage_command.add("drop", "passby item garage remove 7b1c")
 @click.argument("thing", nargs=-1)
 def garage_drop(session: Session, *, thing: tuple[str, ...]) -> None:
-    """Remove a vehicle or appliance. If it has a history or notes, it stays in `thing list`."""
+    """Remove a vehicle or appliance.
+
+    If it has a history or notes, it stays in `item list`.
+    """
     response = session.call(SavedSearchesFeature.remove, which(session, "thing", thing))
     session.out(response, lambda: [_("Removed {id} from your garage.", id=response["id"])])
 
 
-@garage_command.add("alerts", "passby garage alerts off")
+@garage_command.add("alerts", "passby item garage alerts off")
 @click.argument("state", type=click.Choice(["on", "off"]), required=False)
 def _garage_alerts(session: Session, *, state: str | None) -> None:
-    """Show or switch the notifications about offers that fit."""
+    """Show or change whether you are notified of offers that fit."""
     if state is None:
         is_on = session.home.config().fits_alerts
     else:
         is_on = state == "on"
         admin_endpoints.change_setting(session, key="fits_alerts", value=str(is_on).lower())
     text = (
-        _("Notifications about offers that fit are on.")
+        _("Notifications about compatible offers are on.")
         if is_on
-        else _("Notifications about offers that fit are off.")
+        else _("Notifications about compatible offers are off.")
     )
     session.out({"fits_alerts": is_on}, lambda: [text])

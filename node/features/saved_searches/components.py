@@ -67,12 +67,14 @@ class WishParts:
         service.meant.knows(
             "wish",
             lambda: ((wish.id, wish.listed.name) for wish in wishes.held()),
-            lambda: RefusedError("You have saved no wishes.", "`passby wish save` saves one."),
+            lambda: RefusedError("You have no alerts.", "Create one with `passby alert add`."),
         )
         service.meant.knows(
             "thing",
             lambda: ((thing.id, thing.name) for thing in garage.held()),
-            lambda: RefusedError("Your garage is empty.", "`passby garage add` adds a thing."),
+            lambda: RefusedError(
+                "Your garage is empty.", "Add a vehicle or appliance with `passby item garage add`."
+            ),
         )
 
     def shown(self, limit: int) -> list[SavedSearch]:
@@ -89,7 +91,7 @@ class WishParts:
         node, lot = self._node, match.offer
         with use_catalogue(self._language):
             text = _(
-                "{who} offers {thing}, which fits your wish.",
+                "{who} is offering {thing}, which matches your alert.",
                 who=node.names.shown(lot.author),
                 thing=quoted_title(node, lot.id),
             )

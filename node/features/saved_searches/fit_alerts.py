@@ -100,7 +100,7 @@ class FitAlerts:
             return
         with use_catalogue(self._service.spoken):
             text = _(
-                "{who} offers {thing}, which fits your {owned}.",
+                "{who} is offering {thing}, which fits your {owned}.",
                 who=node.names.shown(lot.author),
                 thing=quoted_title(node, lot.id),
                 owned=", ".join(dict.fromkeys(map(model_name, items))),
@@ -113,7 +113,7 @@ class FitAlerts:
             who=lot.author.hex(),
             lot=original_id.hex(),
             link=f"/thing/{original_id.hex()}",
-            command=f"passby book {original_id.hex()[:8]}",
+            command=f"passby listing show {original_id.hex()[:8]}",
         )
         notices.add(notice, also=[notice_id("hint", original_id)])
 

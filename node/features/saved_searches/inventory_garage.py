@@ -47,8 +47,8 @@ class InventoryGarage(Garage):
             lambda _entries: None,  # used only for lookups and the size limit
             GARAGE_MAX,
             what="things",
-            drop="passby garage drop",
-            show="passby garage list",
+            drop="passby item garage remove",
+            show="passby item garage list",
         )
 
     def held(self) -> tuple[GarageItem, ...]:

@@ -86,10 +86,10 @@ def checked_name(name: str) -> str:
     """Return a normalised name for an entry. Raises `UsageError` if it is empty or too long."""
     normalised = without_ownership(" ".join(unicodedata.normalize("NFC", name).split()))
     if not any(not _YEAR.fullmatch(word) for word in words_of(normalised)):
-        raise UsageError("A thing needs a name.", 'passby garage add "VW Golf 2009"')
+        raise UsageError("The item needs a name.", 'passby item garage add "VW Golf 2009"')
     if len(normalised) > _NAME_MAX:
         raise UsageError(
-            _("A thing's name has at most {name_max} characters.", name_max=_NAME_MAX),
+            _("An item's name can have at most {name_max} characters.", name_max=_NAME_MAX),
             "Shorten it.",
         )
     return normalised
@@ -111,8 +111,8 @@ class Garage:
             self._file.write,
             GARAGE_MAX,
             what="things",
-            drop="passby garage drop",
-            show="passby garage list",
+            drop="passby item garage remove",
+            show="passby item garage list",
         )
 
     def held(self) -> tuple[GarageItem, ...]:

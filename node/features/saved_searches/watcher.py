@@ -59,8 +59,8 @@ class Wishes:
             self._file.write,
             WISHES_MAX,
             what="wishes",
-            drop="passby wish drop",
-            show="passby wish list",
+            drop="passby alert remove",
+            show="passby alert list",
         )
         self._market = market
         self.meanings = market.meanings
@@ -81,9 +81,9 @@ class Wishes:
 
     def save(self, listed: Listing, buys_every_days: int | None = None) -> Wish:
         if listed.side != "request":
-            raise UsageError("A wish is a request.")
+            raise UsageError("An alert must be a request, not an offer.")
         if buys_every_days is not None and listed.price.minor >= ANY_PRICE_MINOR:
-            raise UsageError(_("What is the most that you pay for it?"), '--price "20 EUR"')
+            raise UsageError(_("Automatic buying needs a maximum price."), '--price "20 EUR"')
         now_ms = self._clock()
         draft_of(listed, self._market.home, now_ms)  # raises if the request is invalid
         saved = self._search_list.keep(Wish(secrets.token_hex(4), now_ms, listed, buys_every_days))

@@ -114,14 +114,14 @@ class SensorsFeature(NodeFeature):
             quantity, title = quantity or discovered.quantity, title or discovered.name
         if not quantity and discovered is None:
             raise RefusedError(
-                _("There is no sensor {name}.", name=sensor),
-                "`passby sensor list` shows them.",
+                _("Sensor {name} not found.", name=sensor),
+                "Run `passby item sensor list` to see your sensors.",
             )
         item_id = self._inventory.find(thing).id if thing else None
         try:
             signer = bytes.fromhex(key) if key else None
         except ValueError:
-            raise UsageError("A device's key is written in hex.") from None
+            raise UsageError("The device key must be hexadecimal.") from None
         if existing is not None:
             item_id = existing.said.thing if thing is None else item_id
             signer = existing.said.key if key is None else signer
@@ -218,7 +218,7 @@ class SensorsFeature(NodeFeature):
             case "undo":
                 return draft_json(await self.drafts.undo(id))
             case _:
-                raise UsageError(_("There is no step {step}.", step=step))
+                raise UsageError(_("Unknown action: {step}.", step=step))
 
     @route("GET /v1/rules")
     async def rules(self, thing: str | None = None) -> InventoryRuleListJson:
@@ -273,7 +273,8 @@ class SensorsFeature(NodeFeature):
         )
         if match is None:
             raise RefusedError(
-                _("There is no sensor {name}.", name=number), "`passby sensor list` shows them."
+                _("Sensor {name} not found.", name=number),
+                "Run `passby item sensor list` to see your sensors.",
             )
         return match
 

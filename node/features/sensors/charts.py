@@ -150,15 +150,15 @@ def value_words(quantity: str, value: float) -> str:
 def measured_in(unit: str) -> Iterator[tuple[str, str]]:
     """Yield (key, translated label) for each selectable sensor quantity that fits `unit`."""
     names = {
-        "level": _("how full it is"),
-        "amount": _("how many millilitres are left"),
-        "weight": _("how heavy it is"),
-        "count": _("how many pieces there are"),
+        "level": _("fill level"),
+        "amount": _("volume left (ml)"),
+        "weight": _("measured weight"),
+        "count": _("number of pieces"),
         "fuel": _("fuel"),
         "distance": _("kilometres"),
         "temperature": _("temperature"),
         "humidity": _("humidity"),
-        "battery": _("its own battery"),
+        "battery": _("sensor battery"),
         "energy": _("electricity used"),
     }
     return ((key, name) for key, name in names.items() if converted(1, unit, key) is not None)

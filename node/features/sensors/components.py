@@ -116,8 +116,10 @@ def _action_text(draft: RuleDraft) -> str:
             "give": _("Give {amount} away?", amount=amount_text),
         }[draft.then]
     action_text = {
-        "ask": _("Your neighbours were asked for {amount}.", amount=amount_text),
-        "offer": _("{amount} of it is on offer now.", amount=amount_text),
-        "give": _("{amount} of it is given away now.", amount=amount_text),
+        "ask": _("Published a request for {amount}.", amount=amount_text),
+        "offer": _("Published an offer for {amount}.", amount=amount_text),
+        "give": _("Listed {amount} to give away.", amount=amount_text),
     }[draft.then]
-    return f"{action_text} {_('`passby rule undo` or your home page takes that back.')}"
+    return (
+        f"{action_text} {_('You can undo this on your home page or with `passby item rule undo`.')}"
+    )

@@ -21,25 +21,28 @@ if TYPE_CHECKING:
     from passby.node.market.inventory_rules import InventoryRule
 
 
-rule_command = CommandGroup("rule", help="Say what to do when something runs low or spoils.")
+rule_command = CommandGroup(
+    "rule", help="Set rules for when an item runs low or is about to expire."
+)
 rule_command.examples = (
-    'passby rule add "when the oil is under a litre, ask for more for at most 10 euro"',
-    "passby rule list",
-    "passby rule yes 3f2a",
+    'passby item rule add "when the oil is under a litre, ask for more for at most 10 euro"',
+    "passby item rule list",
+    "passby item rule yes 3f2a",
 )
 
 
 @rule_command.add(
     "add",
-    'passby rule add "when the oil is under a litre, ask for more for at most 10 euro"',
-    "passby rule add when milk expires in 2 days, give it away",
-    "passby rule add low",
+    'passby item rule add "when the oil is under a litre, ask for more for at most 10 euro"',
+    "passby item rule add when milk expires in 2 days, give it away",
+    "passby item rule add low",
 )
 @click.argument("words", nargs=-1, required=True)
 def rule_add(session: Session, *, words: tuple[str, ...]) -> None:
-    """Add a rule in your own words, or a ready one.
+    """Add a rule in your own words, or choose a preset.
 
-    It proposes, and you say yes; with "without asking, up to 20 euro a month" it acts by itself.
+    A rule makes suggestions for you to approve. To let it act automatically, add a phrase such
+    as "without asking, up to 20 euro a month".
     """
     text, path = " ".join(words), session.home.rules_path
     try:
@@ -53,7 +56,7 @@ def rule_add(session: Session, *, words: tuple[str, ...]) -> None:
         result,
         lambda: [
             clean(added["words"]),
-            _("It stands in {path}.", path=path),
+            _("Saved in {path}.", path=path),
             *_missing_item_hint(session, added),
             *_approval_hint(added),
         ],
@@ -66,7 +69,7 @@ def _approval_hint(added: InventoryRuleJson) -> list[str]:
 
     rule = tomllib.loads(added["rule"])["when"][0]
     if rule.get("alone") and rule.get("then") == "offer" and "price" not in rule:
-        return [_("The rule names no price, so you will be asked to approve each suggested one.")]
+        return [_("The rule has no price, so you'll be asked to approve each suggested price.")]
     return []
 
 
@@ -79,14 +82,14 @@ def _missing_item_hint(session: Session, added: InventoryRuleJson) -> list[str]:
         return []
     if can_be_done(session, "owned", thing.split()):
         return []
-    line = session.line(f"thing add {shell_text(thing)}")
-    return [_("It watches nothing yet. Write down what you have: {line}", line=line)]
+    line = session.line(f"item add {shell_text(thing)}")
+    return [_("The rule doesn't match any item yet. To add the item: {line}", line=line)]
 
 
-@rule_command.add("remove", "passby rule remove oil", "passby rule remove low")
+@rule_command.add("remove", "passby item rule remove oil", "passby item rule remove low")
 @click.argument("words", nargs=-1, required=True)
 def rule_remove(session: Session, *, words: tuple[str, ...]) -> None:
-    """Remove a rule, by its name or by words in it."""
+    """Remove a rule, identified by its name or by words in it."""
     from passby.node.features.sensors.rule_parser import builtin_name
     from passby.node.trade.automation_rules import read_rules
 
@@ -96,7 +99,8 @@ def rule_remove(session: Session, *, words: tuple[str, ...]) -> None:
     matches = matches or [rule for rule in rules if text in folded(_rule_text(rule))]
     if len(matches) != 1:
         raise UsageError(
-            _("{number} rules can be meant.", number=len(matches)), "`passby rule list` shows them."
+            _("{number} rules match. Specify exactly one.", number=len(matches)),
+            "Run `passby item rule list` to see your rules and their suggestions.",
         )
     try:
         removed = session.call(SensorsFeature.remove_rule, matches[0].id)
@@ -107,9 +111,9 @@ def rule_remove(session: Session, *, words: tuple[str, ...]) -> None:
     session.out(removed, lambda: [_("Removed: {rule}", rule=clean(removed["words"]))])
 
 
-@rule_command.add("list", "passby rule list")
+@rule_command.add("list", "passby item rule list")
 def rule_list(session: Session) -> None:
-    """Show your rules, and what they propose."""
+    """List your rules and their suggestions."""
     from passby.node.market.inventory_rules import READY
     from passby.node.trade.automation_rules import read_rules
 
@@ -127,10 +131,10 @@ def rule_list(session: Session) -> None:
             if draft["state"] in ("open", "done")[: 1 + bool(draft["lot"])]
         ]:
             output += [
-                _("They propose:"),
+                _("Suggestions from your rules:"),
                 *(f"  {_draft_line(draft)}" for draft in visible_drafts[:20]),
             ]
-        output.append(_("Ready ones, to add by their name:"))
+        output.append(_("Built-in rules that you can add by name:"))
         output += [
             f"  {name}: {_rule_text(rule)}" for name, rule in READY.items() if rule not in rules
         ]
@@ -165,8 +169,8 @@ def _act_on_draft(
         matches = matches[:1]
     if len(matches) != 1:
         raise UsageError(
-            _("{number} drafts can be meant.", number=len(matches)),
-            "`passby rule list` shows them.",
+            _("{number} suggestions match. Specify exactly one.", number=len(matches)),
+            "Run `passby item rule list` to see your rules and their suggestions.",
         )
     draft = matches[0]
     if step == "agree" and (label := draft.get("price_label")):
@@ -199,39 +203,41 @@ def _price_text(draft: RuleDraftJson) -> str:
     return f"{_('Suggested price: {price}.', price=price)} {reason}".strip()
 
 
-@rule_command.add("yes", "passby rule yes", "passby rule yes brake fluid")
+@rule_command.add("yes", "passby item rule yes", "passby item rule yes brake fluid")
 @click.argument("draft", nargs=-1)
 @accept_price_option
 def rule_yes(session: Session, *, draft: tuple[str, ...], accept_price: str | None) -> None:
-    """Agree to what a rule proposes to do."""
+    """Approve a rule's suggestion."""
     updated = _act_on_draft(session, draft, "agree", accept_price)
     thing = clean(updated["name"])
     session.out(
         updated,
         lambda: [
-            _("{thing} is on the market.", thing=thing)
+            _("Published a listing for {thing}.", thing=thing)
             if updated["lot"]
             else _("You will not be reminded of {thing} again for now.", thing=thing)
         ],
     )
 
 
-@rule_command.add("no", "passby rule no oil")
+@rule_command.add("no", "passby item rule no oil")
 @click.argument("draft", nargs=-1)
 def rule_no(session: Session, *, draft: tuple[str, ...]) -> None:
-    """Let be what a rule proposes."""
+    """Reject a rule's suggestion."""
     updated = _act_on_draft(session, draft, "refuse")
     session.out(
-        updated, lambda: [_("Nothing is done about {thing}.", thing=clean(updated["name"]))]
+        updated, lambda: [_("Dismissed the suggestion for {thing}.", thing=clean(updated["name"]))]
     )
 
 
-@rule_command.add("undo", "passby rule undo")
+@rule_command.add("undo", "passby item rule undo")
 @click.argument("draft", nargs=-1)
 def rule_undo(session: Session, *, draft: tuple[str, ...]) -> None:
-    """Take back what a rule has put on the market."""
+    """Withdraw a listing that a rule has published."""
     updated = _act_on_draft(session, draft, "undo")
-    session.out(updated, lambda: [_("{thing} is taken back.", thing=clean(updated["name"]))])
+    session.out(
+        updated, lambda: [_("Withdrew the listing for {thing}.", thing=clean(updated["name"]))]
+    )
 
 
 def _draft_line(draft: RuleDraftJson) -> str:
@@ -243,7 +249,7 @@ def _draft_line(draft: RuleDraftJson) -> str:
         "remind": clean(draft["name"]),
     }[draft["then"]]
     amount_text = f", {formatting.amount(lot['amount'], lot['unit'])}" if lot else ""
-    state = _("done") if draft["state"] == "done" else _("waits for your yes")
+    state = _("done") if draft["state"] == "done" else _("awaiting your approval")
     state = state if lot else _("a reminder")
     price = _price_text(draft) if draft.get("price_label") else ""
     explanation = " ".join(part for part in (draft["reason"], price, draft["link"]) if part)

@@ -56,7 +56,7 @@ async def switch(visit: RequestContext) -> Response:
     ready = (await visit.node.feature(SensorsFeature).rules())["ready"]
     rule = next((candidate for candidate in ready if candidate["name"] == name), None)
     if rule is None:
-        raise UsageError(_("There is no such rule."))
+        raise UsageError(_("Rule not found."))
     if visit.form.get("on") == "yes":
         await visit.node.feature(SensorsFeature).add_rule(name)
     elif rule["on"]:

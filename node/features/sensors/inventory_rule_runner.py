@@ -499,7 +499,7 @@ class RuleDrafts:
         self.reevaluate()
         draft = next(candidate for candidate in self.proposed() if candidate.id == draft_id)
         if draft.state != "open":
-            raise RefusedError(_("That is no longer needed, so nothing was done."))
+            raise RefusedError(_("This suggestion no longer applies, so nothing was done."))
         if draft.lot is None:
             return self._save_draft(msgspec.structs.replace(draft, state="done"))
         price = draft.lot["price"]
@@ -585,7 +585,12 @@ class RuleDrafts:
     def _find(self, draft_id: str, state: DraftState) -> RuleDraft:
         match = next((draft for draft in self.every() if draft.id == draft_id), None)
         if match is None or match.state != state or match.id in self._busy:
-            raise RefusedError(_("No draft {id} waits for that.", id=draft_id))
+            raise RefusedError(
+                _(
+                    "Suggestion {id} doesn't exist, or this action isn't available for it.",
+                    id=draft_id,
+                )
+            )
         return match
 
     def _save_draft(self, draft: RuleDraft, fired: str | None = None) -> RuleDraft:

@@ -222,10 +222,10 @@ class CarAdapter:
                     await self._poll(stream)
             except (OSError, LocalError, trio.BrokenResourceError) as error:
                 self.fault = (
-                    getattr(error, "strerror", None) or str(error) or _("the connection has ended")
+                    getattr(error, "strerror", None) or str(error) or _("the connection was lost")
                 )
             except trio.TooSlowError:
-                self.fault = _("the adapter does not answer")
+                self.fault = _("the adapter isn't responding")
             log.info("%s is away: %s", self._address.name, self.fault)
             await trio.sleep(CAR_AWAY_S)
 
@@ -244,7 +244,7 @@ class CarAdapter:
             supported |= known_values(response.messages, bitmap_pid)
             if bitmap_pid + 0x20 not in supported:
                 if not supported:
-                    self.fault = response.fault or _("the car does not answer")
+                    self.fault = response.fault or _("the car isn't responding")
                     return
                 break  # the car supports no higher PIDs
         pids = sorted(CAR_VALUES.keys() & supported)
@@ -254,7 +254,7 @@ class CarAdapter:
                 response = await self._send_command(stream, f"01{pid:02X}")
                 readings += readings_in(self._address.name, response.messages, self._clock())
             if not readings:
-                self.fault = _("the car does not answer")
+                self.fault = _("the car isn't responding")
                 return
             await self._store_readings(readings)
             self.fault = None

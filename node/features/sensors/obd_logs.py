@@ -87,11 +87,11 @@ def car_title(key: str) -> str:
     """Return the translated display name for a key of `CAR_QUANTITIES`."""
     return {
         "speed": _("Speed"),
-        "revolutions": _("Revolutions"),
+        "revolutions": _("Engine speed"),
         "coolant": _("Coolant"),
         "fuel": _("Fuel"),
-        "odometer": _("Kilometres of the car"),
-        "since_reset": _("Kilometres since faults were cleared"),
+        "odometer": _("Odometer"),
+        "since_reset": _("Distance since fault codes were cleared"),
     }[key]
 
 

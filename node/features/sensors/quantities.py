@@ -163,13 +163,15 @@ class Doubt(StrEnum):
     @property
     def words(self) -> str:
         return {
-            Doubt.RANGE: _("There is no such value."),
-            Doubt.UNIT: _("It was measured in a unit of something else."),
-            Doubt.JUMP: _("It changed faster than it can."),
-            Doubt.REPLAY: _("It is an old value, sent again."),
-            Doubt.AHEAD: _("It is dated in the future."),
-            Doubt.FROZEN: _("The sensor seems stuck: the value has not moved for a day."),
-            Doubt.UNSIGNED: _("The device did not sign it, as it usually does."),
+            Doubt.RANGE: _("The reading is outside the valid range."),
+            Doubt.UNIT: _("The reading is in the wrong kind of unit."),
+            Doubt.JUMP: _("The reading changed implausibly fast."),
+            Doubt.REPLAY: _("An old reading was sent again."),
+            Doubt.AHEAD: _("The reading's timestamp is in the future."),
+            Doubt.FROZEN: _("The sensor seems stuck: its reading hasn't changed for a day."),
+            Doubt.UNSIGNED: _(
+                "The reading is unsigned, although this device normally signs its readings."
+            ),
         }[self]
 
 

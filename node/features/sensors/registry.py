@@ -462,12 +462,12 @@ class Sensors:
         """
         if said.quantity not in QUANTITIES:
             raise UsageError(
-                _("Nothing is known that is called {name}.", name=said.quantity or "?"),
-                _("What can be measured: {all}.", all=", ".join(QUANTITIES)),
+                _("Unknown measurement type: {name}.", name=said.quantity or "?"),
+                _("Supported types: {all}.", all=", ".join(QUANTITIES)),
             )
         state = self._registered.get(sensor)
         if state is None and len(self._registered) >= SENSORS_MAX:
-            raise RefusedError(_("A home has at most {most} sensors.", most=SENSORS_MAX))
+            raise RefusedError(_("You can add at most {most} sensors.", most=SENSORS_MAX))
         previous = self._discovered.get(sensor) if state is None else state.said
         if previous is not None and self._names_by_id.get(previous.own_id, sensor) == sensor:
             said = msgspec.structs.replace(said, own_id=previous.own_id)
@@ -542,7 +542,8 @@ class Sensors:
         state = self._registered.get(sensor)
         if state is None:
             raise RefusedError(
-                _("There is no sensor {name}.", name=sensor), "`passby sensor list` shows them."
+                _("Sensor {name} not found.", name=sensor),
+                "Run `passby item sensor list` to see your sensors.",
             )
         return state
 

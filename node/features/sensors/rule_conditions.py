@@ -130,7 +130,7 @@ def judge_rule(
         unit = thing.life.product.unit if thing.life.product else Unit.PIECE
         minimum_text = show_amount(TypedAmount(thing.notes.least, unit))
         reasons.append(_describe_stock(left, thing, now_ms))
-        reasons.append(_("You want to have {amount} at least.", amount=minimum_text))
+        reasons.append(_("Your minimum stock is {amount}.", amount=minimum_text))
     if rule.reaches is not None:
         odometer = next((sensor for sensor in sensors if sensor.said.quantity == "distance"), None)
         if (
@@ -140,7 +140,7 @@ def judge_rule(
         ):
             return Verdict(holds=False)
         deciding_sensor = odometer
-        reasons.append(_("It has gone {number} km.", number=f"{odometer.value:,.0f}"))
+        reasons.append(_("The odometer reads {number} km.", number=f"{odometer.value:,.0f}"))
     time_reasons = _time_reasons(rule, thing, used_ms, now_ms, lasts)
     if time_reasons is None:
         return Verdict(holds=False)
@@ -155,7 +155,7 @@ def judge_rule(
         if not judge_rule(
             rule, thing, unsmoothed, used_ms, now_ms, also, lasts, has_fired=True
         ).holds:
-            doubt = _("Its latest value says that there is enough again.")
+            doubt = _("The latest reading shows that there is enough again.")
     return Verdict(not doubt, " ".join(reasons), doubt)
 
 
@@ -169,11 +169,11 @@ def _time_reasons(
     reasons: list[str] = []
     best_before_ms = thing.life.best_before_ms
     days_to_expiry = None if best_before_ms is None else (best_before_ms - now_ms) / _DAY_MS
-    expiry_text = _("It is good for {days} days more.", days=max(round(days_to_expiry or 0), 0))
+    expiry_text = _("It expires in {days} days.", days=max(round(days_to_expiry or 0), 0))
     if rule.is_open:
         if thing.life.opened_ms is None:
             return None
-        reasons.append(_("It is open."))
+        reasons.append(_("It has been opened."))
     if rule.best_before_days is not None:
         if days_to_expiry is None or days_to_expiry > rule.best_before_days:
             return None
@@ -189,14 +189,14 @@ def _time_reasons(
         idle_days = (now_ms - used_ms) // _DAY_MS
         if idle_days < rule.unused_days:
             return None
-        reasons.append(_("Nothing has happened to it for {days} days.", days=idle_days))
+        reasons.append(_("It hasn't been used for {days} days.", days=idle_days))
     return reasons
 
 
 def lasts_words(lasts: RunsOut) -> str:
     """Format a forecast of when an item runs out as a translated sentence."""
     return _(
-        "As it is used, it lasts for about {days} days more, {early} to {late}.",
+        "At the current rate of use, it will last about {days} more days ({early} to {late}).",
         days=round(lasts.likely),
         early=round(lasts.early),
         late=round(lasts.late),
@@ -213,7 +213,7 @@ def _unreliable_reason(sensor: SensorStatus | None) -> str:
         return ""
     if sensor.doubt is not None:
         return sensor.doubt.words
-    return _("The last value is over a day old.") if sensor.is_stale else ""
+    return _("The last reading is over a day old.") if sensor.is_stale else ""
 
 
 def _is_below(text: str, left: LeftNow, thing: OwnThing, *, has_fired: bool) -> bool:
@@ -248,7 +248,7 @@ def _describe_stock(left: LeftNow, thing: OwnThing, now_ms: int) -> str:
         written_unit(QUANTITIES[left.sensor.said.quantity].unit),
     )
     return _(
-        "{sensor} said {value} {unit} {minutes} minutes ago: {amount} is left.",
+        "{sensor} reported {value} {unit} {minutes} minutes ago: {amount} left.",
         sensor=left.sensor.said.title,
         value=f"{value:g}",
         unit=sensor_unit,
@@ -283,20 +283,20 @@ class MakerSuggestion(NamedTuple):
 def maker_way(thing: OwnThing, node: Lister) -> MakerSuggestion:
     """Suggest where to get more of an item from its maker: an offer, a link or the brand."""
     product = thing.life.product
-    no_answer_text = _("No neighbour has answered for three days.")
+    no_answer_text = _("No neighbour has replied in three days.")
     if product is None:
         return MakerSuggestion(no_answer_text)
-    maker = product.brand or _("Its maker")
+    maker = product.brand or _("The maker")
     for lot in node.market.offers.by(product.maker) if product.maker else ():
         payload = said_in(node.chains.reader.record(lot.id))
         if not isinstance(payload, Offer) or not lot.remaining:
             continue
         is_same = folded(payload.name) == folded(product.name)
         if is_same or (product.gtin and payload.gtin == product.gtin):
-            suggestion = _("{maker} offers it on this market.", maker=maker)
+            suggestion = _("{maker} offers it on passby.", maker=maker)
             return MakerSuggestion(f"{no_answer_text} {suggestion}", offer=lot.id.hex())
     if product.link and product.link.startswith("https://"):
-        suggestion = _("{maker} has a page about it.", maker=maker)
+        suggestion = _("{maker} has a product page for it.", maker=maker)
         return MakerSuggestion(f"{no_answer_text} {suggestion}", link=product.link)
     if product.brand:
         return MakerSuggestion(

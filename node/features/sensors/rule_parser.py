@@ -83,7 +83,7 @@ def read_when(text: str, currency: str) -> InventoryRule:
         UsageError: the sentence is too long or is not a valid rule.
     """
     if len(text) > TYPED_RULE_MAX:
-        raise UsageError(_("That is too long for a rule."))
+        raise UsageError(_("This rule is too long."))
     sentence = " ".join(text.split()).rstrip(".!")
     unattended = _WITHOUT_APPROVAL.search(sentence)
     if unattended is not None:
@@ -105,7 +105,7 @@ def read_when(text: str, currency: str) -> InventoryRule:
         check_when(rule, currency)
         return rule
     raise first_error or UsageError(
-        "This does not say what to do then.",
+        "The rule has no action, such as asking for more or offering the item.",
         'For example: "when the oil is under a litre, ask for more for at most 10 euro"',
     )
 
@@ -202,8 +202,8 @@ def _item_fields(watched: str | None, action_item: str, action: str) -> dict[str
     if action == "ask":
         return {"wanted": action_item}
     raise UsageError(
-        _("This watches {thing}, and offers {other}.", thing=watched, other=action_item),
-        _("A rule offers what it watches."),
+        _("This rule monitors {thing} but offers {other}.", thing=watched, other=action_item),
+        _("A rule can only offer the item it monitors."),
     )
 
 
@@ -240,23 +240,25 @@ def rule_words(rule: InventoryRule) -> str:
     if not rule.alone:
         return sentence
     if rule.per_month is None:
-        return f"{sentence} {_('Your node does it without asking.')}"
-    limit = _("Your node does it without asking, for {money} a month.", money=rule.per_month)
+        return f"{sentence} {_('Your node does this automatically.')}"
+    limit = _(
+        "Your node does this automatically, spending up to {money} a month.", money=rule.per_month
+    )
     return f"{sentence} {limit}"
 
 
 def _builtin_description(name: str) -> str:
     return {
         "low": _("Ask for more when only a fifth is left"),
-        "least": _("Never below what you said: neighbours first, then the maker"),
-        "spoils": _("Offer what is good for five weeks only"),
-        "food": _("Give food away two days before it spoils"),
-        "open": _("Offer what is open and good for five weeks only"),
-        "idle": _("Remind me of what was not touched for a year"),
-        "tools": _("Remind me of tools that lie idle for half a year"),
-        "service": _("Remind me when the car has gone 15,000 km"),
+        "least": _("Restock at your minimum: ask neighbours, then the maker"),
+        "spoils": _("Offer items that expire within five weeks"),
+        "food": _("Give food away two days before it expires"),
+        "open": _("Offer opened items that expire within five weeks"),
+        "idle": _("Remind me about items I haven't used for a year"),
+        "tools": _("Remind me about tools I haven't used for six months"),
+        "service": _("Remind me when the car reaches 15,000 km"),
         "battery": _("Ask for batteries when four are left"),
-        "medicine": _("Remind me of medicine two months before its end"),
+        "medicine": _("Remind me two months before medicine expires"),
     }[name]
 
 
@@ -264,16 +266,16 @@ def _describe_conditions(rule: InventoryRule) -> Iterator[str]:
     if rule.below is not None:
         yield _("is under {amount}", amount=rule.below)
     if rule.under_least:
-        yield _("is less than should be there")
+        yield _("is below your minimum stock")
     if rule.reaches is not None:
-        yield _("has gone {distance}", distance=rule.reaches)
+        yield _("reaches {distance}", distance=rule.reaches)
     if rule.is_open:
-        yield _("is open")
+        yield _("has been opened")
     if rule.best_before_days is not None:
         yield gettext_plural(
             rule.best_before_days,
-            "is good for {number} day at most",
-            "is good for {number} days at most",
+            "expires within {number} day",
+            "expires within {number} days",
         )
     if rule.runs_out_days is not None:
         yield gettext_plural(
@@ -281,7 +283,9 @@ def _describe_conditions(rule: InventoryRule) -> Iterator[str]:
         )
     if rule.unused_days is not None:
         yield gettext_plural(
-            rule.unused_days, "was not used for {number} day", "was not used for {number} days"
+            rule.unused_days,
+            "hasn't been used for {number} day",
+            "hasn't been used for {number} days",
         )
 
 
@@ -327,7 +331,7 @@ def add_when(path: Path, words: str, currency: str) -> InventoryRule:
     if rule in existing:
         return rule
     if len(existing) >= RULES_MAX:
-        raise RefusedError(_("There are {most} rules already.", most=RULES_MAX))
+        raise RefusedError(_("You can have at most {most} rules.", most=RULES_MAX))
     _write_checked(path, _read_text(path) + as_toml(rule), (*existing, rule))
     return rule
 
@@ -342,7 +346,10 @@ def remove_when(path: Path, rule_id: str) -> InventoryRule:
     existing = read_rules(path).when
     position = next((index for index, rule in enumerate(existing) if rule.id == rule_id), None)
     if position is None:
-        raise RefusedError(_("There is no such rule."), "`passby rule list` shows them.")
+        raise RefusedError(
+            _("Rule not found."),
+            "Run `passby item rule list` to see your rules and their suggestions.",
+        )
     lines = _read_text(path).splitlines(keepends=True)
     header_lines = [index for index, line in enumerate(lines) if _WHEN_HEADER.match(line)]
     if position < len(header_lines):
@@ -376,8 +383,8 @@ def _write_checked(path: Path, text: str, expected: tuple[InventoryRule, ...]) -
         parsed = None
     if parsed != expected:
         raise ConfigError(
-            _("{path} is written so that only you can change it.", path=path),
-            _("Open it in an editor, and write or delete the rule there."),
+            _("Could not edit {path} automatically because of how it is formatted.", path=path),
+            _("Open the file in an editor and add or delete the rule there."),
         )
     try:
         replace_private(path, text.encode())

@@ -97,14 +97,16 @@ class Absence:
         now_ms = self._node.clock()
         from_ms = max(from_ms, now_ms)
         if until_ms and until_ms <= from_ms:
-            raise UsageError(_("That time is over already."), _("Give a time still to come."))
+            raise UsageError(_("That time is in the past."), _("Enter a time in the future."))
         async with self._lock:
             days = self._file.read()
             if not days.has_begun:
                 await self._end()
                 days = DaysAway(from_ms)
             elif from_ms > max(now_ms, days.until_ms):
-                raise RefusedError(_("You are away now. Say the next days once you are back."))
+                raise RefusedError(
+                    _("You're currently away. You can schedule your next absence once you're back.")
+                )
             still_managed = {
                 lot: paused_until_ms
                 for lot, paused_until_ms in days.lots.items()

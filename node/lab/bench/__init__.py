@@ -1,4 +1,4 @@
-"""The benchmarks that `passby bench` runs.
+"""The benchmarks that `passby dev bench` runs.
 
 Most benchmarks measure a baseline in the same run, so that results can be compared across machines.
 Each module's docstring describes its workload and baseline, and docs/reference/benchmarks.md lists

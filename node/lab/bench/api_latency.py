@@ -1,4 +1,4 @@
-"""Benchmark of API response times while a node is under load (`passby bench answers`).
+"""Benchmark of API response times while a node is under load (`passby dev bench answers`).
 
 A daemon stores `LOTS` open offers from `LISTERS` sellers. `READERS` threads query the offers
 continuously: half of them fetch web pages, and the other half send the API requests that the CLI

@@ -1,4 +1,4 @@
-"""Benchmark of a node that hosts many guests (`passby bench guests`).
+"""Benchmark of a node that hosts many guests (`passby dev bench guests`).
 
 Main output fields:
 

@@ -1,4 +1,4 @@
-"""Benchmark of item history verification and serial number minting (`passby bench things`).
+"""Benchmark of item history verification and serial number minting (`passby dev bench things`).
 
 The test item has about `EVENTS` events and has had `OWNERS` owners, with a signed handover between
 each pair.

@@ -12,8 +12,8 @@ checked against it:
 The baseline is one SQLite scan over the open offers.
 
 The second part starts a daemon with `WISHED` open offers. It times a whole `passby request`
-process, which publishes a request and prints its matches. The baseline is `passby version`, which
-starts the interpreter and the CLI but does not contact the node.
+process, which publishes a request and prints its matches. The baseline is `passby node version`,
+which starts the interpreter and the CLI but does not contact the node.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Benchmark of the learning models against simple baselines (`passby bench learn`).
+"""Benchmark of the learning models against simple baselines (`passby dev bench learn`).
 
 Every model is evaluated on data that it was not trained on:
 

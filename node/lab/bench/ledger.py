@@ -1,4 +1,4 @@
-"""Benchmark of ingesting, appending and auditing ledger entries (`passby bench ledger`).
+"""Benchmark of ingesting, appending and auditing ledger entries (`passby dev bench ledger`).
 
 Each operation is compared with a baseline on the same machine. The two run alternately, so that a
 temporary slowdown affects both. For rates, the result is the median ratio of the pairs of runs.

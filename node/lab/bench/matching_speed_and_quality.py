@@ -1,4 +1,4 @@
-"""Benchmarks of matching speed and quality (`passby bench market`).
+"""Benchmarks of matching speed and quality (`passby dev bench market`).
 
 This module times order book queries, matching by product name and full-text search, each against a
 baseline in the same run. `run` also runs the `restart`, `route_matching` and `market_efficiency`

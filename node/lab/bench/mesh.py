@@ -1,4 +1,4 @@
-"""Benchmark of entry throughput and latency in a mesh of real nodes (`passby bench mesh`).
+"""Benchmark of entry throughput and latency in a mesh of real nodes (`passby dev bench mesh`).
 
 By default, 30 nodes with four peers each run in a few processes on this machine. They use libp2p
 over loopback and one ledger file each, and run everything that a daemon does except the API. Each

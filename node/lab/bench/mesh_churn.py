@@ -1,4 +1,4 @@
-"""Tests that a mesh of daemons loses no entries under churn (`passby bench mesh --churn`).
+"""Tests that a mesh of daemons loses no entries under churn (`passby dev bench mesh --churn`).
 
 Each node is a real daemon with its own data directory and four peers. Every `ROUND_S` seconds, a
 tenth of the nodes are killed without warning or frozen with SIGSTOP. Killed nodes restart from

@@ -1,4 +1,4 @@
-"""Benchmark of product name matching (`passby bench words --things FILE`).
+"""Benchmark of product name matching (`passby dev bench words --things FILE`).
 
 The input file lists products, each with the names that people use for it. One random name of each
 product is treated as an offer, and each of its other names as a query. Two names match if their

@@ -1,4 +1,4 @@
-"""Benchmark of recognising products in photos (`passby bench photos --data FOLDER`).
+"""Benchmark of recognising products in photos (`passby dev bench photos --data FOLDER`).
 
 The folder contains JPEG files and `photos.csv`. The column `file` names a photo. The column
 `things` lists the correct products, such as `tools/ladder`, separated by spaces, and is empty for a

@@ -1,4 +1,4 @@
-"""Benchmark of the CPU and disk cost of sensor readings (`passby bench sensors`).
+"""Benchmark of the CPU and disk cost of sensor readings (`passby dev bench sensors`).
 
 A local Mosquitto broker delivers `PER_S` messages a second for `SECONDS` seconds, a quarter of them
 signed by their devices. Each message is verified, stored and aggregated before it is acknowledged.

@@ -1,4 +1,4 @@
-"""Soak test that sends a million entries through a node that prunes (`passby bench soak`).
+"""Soak test that sends a million entries through a node that prunes (`passby dev bench soak`).
 
 Two daemons connect over libp2p on loopback. In each round, the feeder receives more entries of many
 authors, all with old timestamps, and serves them. It also acts as a witness. The node under test

@@ -1,4 +1,4 @@
-"""Benchmark of a node's start-up time and memory use (`passby bench small`).
+"""Benchmark of a node's start-up time and memory use (`passby dev bench small`).
 
 Times are medians of `STARTS` runs:
 

@@ -1,4 +1,4 @@
-"""Benchmark of sync between two real daemons (`passby bench sync`).
+"""Benchmark of sync between two real daemons (`passby dev bench sync`).
 
 Both daemons run on this machine and connect over libp2p on loopback. Both follow `AUTHORS` authors.
 The sender stores `ENTRIES` entries by these authors, and the receiver none. The timing covers the

@@ -287,7 +287,7 @@ def _training_cost(home: Path, now_ms: int) -> dict[str, float]:
     _, status, usage = os.wait4(process.pid, 0)
     process.returncode = os.waitstatus_to_exitcode(status)
     if process.returncode:
-        raise LocalError("Nothing could be learnt.", "See what was printed above.")
+        raise LocalError("Training failed.", "See what was printed above.")
     units_per_mib = 2**20 if sys.platform == "darwin" else 2**10
     return {
         "s": round(time.perf_counter() - started, 1),

@@ -1,4 +1,4 @@
-"""Benchmark of the web app's response times and page sizes (`passby bench pages`).
+"""Benchmark of the web app's response times and page sizes (`passby dev bench pages`).
 
 A daemon stores `LOTS` open offers from `LISTERS` sellers. The output fields are:
 

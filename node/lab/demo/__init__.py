@@ -1,4 +1,4 @@
-"""`passby demo`: real nodes on this machine play passby's main story, with the user as the driver.
+"""`dev demo`: real nodes on this machine play passby's main story, with the user as the driver.
 
 `demo_script` is the script. It plays `founding_story`, then short scenes from `trade_scenes` and
 `inventory_scenes`. Afterwards, `scripted_sellers` answers the user's own requests. `local_cluster`
@@ -134,7 +134,7 @@ def _wait_interactively(story: Story, tell: Tell, *, open_browser: bool) -> None
 
 # --- A stand-alone interactive trade -------------------------------------------------------------
 #
-# Deprecated: `passby demo` uses `ScriptedSellers` instead. This remains for existing callers.
+# Deprecated: `passby dev demo` uses `ScriptedSellers` instead. This remains for existing callers.
 
 STEP_S: Final = 4.0
 """Seconds between scripted steps of the user's trade, so the user can read each page."""

@@ -65,7 +65,7 @@ class Story:
     Attributes:
         nodes: the five households in Amsterdam.
         cast: the nodes of the main story, which adds the user and a neighbour in Utrecht.
-        result: the output of `demo --json`.
+        result: the output of `dev demo --json`.
     """
 
     def __init__(

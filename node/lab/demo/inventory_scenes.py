@@ -309,7 +309,7 @@ class Mosquitto:
             time.sleep(_POLL_INTERVAL_S)
         self.stop()
         log_text = (self._folder / "log").read_text(errors="replace")
-        raise LocalError(_("Mosquitto does not start: {why}", why=log_text), "", Exit.IO)
+        raise LocalError(_("Mosquitto failed to start: {why}", why=log_text), "", Exit.IO)
 
     def stop(self) -> None:
         """Stop the broker if it is running. Its queued messages remain on disk."""

@@ -1,4 +1,4 @@
-"""`passby simulate`: many nodes in one process, running production code on virtual time.
+"""`passby dev simulate`: many nodes in one process, running production code on virtual time.
 
 The seed determines every random choice, so the same seed reproduces the same run. See
 docs/reference/simulator.md for usage.

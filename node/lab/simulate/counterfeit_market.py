@@ -1,4 +1,4 @@
-"""The second-hand fraud scenario (`passby simulate market`).
+"""The second-hand fraud scenario (`passby dev simulate market`).
 
 Three makers sell items with serial numbers, households resell them, and four cheats each try one
 fraud:

@@ -233,7 +233,9 @@ class MemoryNetwork:
         self._running()
         peer = _parse_peer_id(address)
         if peer == self.peer_id:
-            raise UsageError("That is this node's own address.", "give a neighbour's")
+            raise UsageError(
+                "That is this node's own address.", "use a neighbour's address instead"
+            )
         self._check_gate(peer)
         if peer not in self.links:
             await self._dial(address)

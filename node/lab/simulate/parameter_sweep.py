@@ -1,7 +1,7 @@
 """Scaling charts: runs a scenario with varying node counts, cell counts and entry rates.
 
-This implements `passby simulate --plots`. It also fits a simple cost model to the results and draws
-them with `line_chart`.
+This implements `passby dev simulate --plots`. It also fits a simple cost model to the results and
+draws them with `line_chart`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The product recall scenario (`passby simulate recall`).
+"""The product recall scenario (`passby dev simulate recall`).
 
 Households in several towns own items from one maker. The maker is on another continent and is
 connected to a few households that own nothing of the affected batch. Some owners are offline when
@@ -213,7 +213,7 @@ class _Recall:
         makers = self.makers[home.name]
         (concern,) = await makers.concerned.every()
         item = next(iter(concern.things))
-        await makers.answers.give(concern.notice, item, "Where can I bring it?")
+        await makers.answers.give(concern.notice, item, "Where can I return it?")
 
     def _slowest(self, since_s: float, names: set[str]) -> float:
         return max(

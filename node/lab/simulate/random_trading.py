@@ -1,4 +1,4 @@
-"""The random trading scenario (`passby simulate people`).
+"""The random trading scenario (`passby dev simulate people`).
 
 A few users take random actions on full nodes, on virtual time. After each burst of actions,
 `invariants` checks that their views agree. A failing run is shrunk by replaying it with fewer
@@ -320,7 +320,7 @@ class VirtualHome:
 # The nodes may be simulated or real. A run is recorded as a list of moves, which can be printed and
 # replayed with some moves left out.
 
-BROKEN: Final = "Something is wrong in passby itself."
+BROKEN: Final = "An internal error occurred in passby."
 BURST_MAX: Final = 3
 """Maximum number of moves between two pauses. Moves in one burst race with each other."""
 _TIME_JUMPS: Final = {

@@ -47,7 +47,7 @@ async def put_up(visit: RequestContext) -> Response:
         preview = preview._replace(faults={"what": field_error})
     if lot is not None and "price" not in lot:
         if deal.name == "sell":
-            field_error = {"message": _("What does it cost?"), "hint": ""}
+            field_error = {"message": _("What is the price?"), "hint": ""}
             preview = preview._replace(faults={**preview.faults, "price": field_error})
         lot["price"] = {"minor": 0, "per_amount": lot["amount"], "currency": "EUR"}
     if preview.suggestion and fields.get("shown_price") != preview.suggestion.label:

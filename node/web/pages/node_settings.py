@@ -182,7 +182,7 @@ async def step(visit: RequestContext) -> Response:
         case "take-back":
             await visit.call(visit.node.own_home.take_back, visit.form.get("pass", ""))
         case _:
-            raise UsageError(_("There is no such page here."))
+            raise UsageError(_("Page not found."))
     return visit.redirect("/node")
 
 

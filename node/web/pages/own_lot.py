@@ -127,7 +127,7 @@ def _format_pause_start(visit: RequestContext, at_ms: int) -> str:
 def _end_reason(ended: EndedListing) -> str:
     if ended["why"] == "gone":
         return _("lent out") if ended["lot"].get("lent_s") else _("all of it has gone")
-    return _("its time was over") if ended["why"] == "over" else _("taken back")
+    return _("its time was over") if ended["why"] == "over" else _("withdrawn")
 
 
 _EXTENSION_MS: Final = 30 * 24 * 3600 * 1000

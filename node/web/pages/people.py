@@ -265,7 +265,7 @@ async def change(visit: RequestContext) -> Response:
         case "show":
             await visit.call(visit.node.peering.change, who=author, blocks=False)
         case _:
-            raise UsageError(_("There is no such page here."))
+            raise UsageError(_("Page not found."))
     return visit.redirect("/people" if step in {"hide", "show"} else f"/person/{author}")
 
 

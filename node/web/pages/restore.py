@@ -79,7 +79,7 @@ def _takes_over_this_device(visit: RequestContext, uploaded: UploadedBackup) -> 
 def _refuse_if_hosted(visit: RequestContext) -> None:
     """Reject hosted guests, whose host could read a recovery phrase that is sent in a form."""
     if visit.is_hosted:
-        raise UsageError(_("There is no such page here."))
+        raise UsageError(_("Page not found."))
 
 
 def _refuse_for_guests(visit: RequestContext) -> None:
@@ -129,7 +129,7 @@ async def take_over(visit: RequestContext) -> Response:
             )
         last = visit.node.entries.log(author=remains["device"], limit=1)["entries"]
         if not last:
-            raise RefusedError("That device has written nothing.", "There is nothing to take over.")
+            raise RefusedError("That device has no entries.", "There is nothing to take over.")
         seq, entry = last[0]["seq"], bytes.fromhex(last[0]["id"])
         revocation = Revocation.issue(
             root, bytes.fromhex(remains["device"]), seq, entry, visit.now_ms
@@ -144,7 +144,7 @@ def _verified_root_key(visit: RequestContext) -> SigningKey:
         typed_words(visit.form.get("words", "").strip() or _stored_phrase(visit))
     )
     if root.public.hex() != visit.node.health.identity()["root"]:
-        raise UsageError("These words are of another person than this device.")
+        raise UsageError("This recovery phrase doesn't belong to the owner of this device.")
     return root
 
 

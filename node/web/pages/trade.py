@@ -123,7 +123,7 @@ async def words_page(visit: RequestContext) -> Response:
 async def step(visit: RequestContext) -> Response:
     """Perform the trade action that a form submits, then redirect to the trade's page."""
     if visit.part("step") not in _FORM_STEPS:
-        raise UsageError(_("There is no such page here."))
+        raise UsageError(_("Page not found."))
     api_step, fields = _FORM_STEPS[visit.part("step")]
     body: dict[str, Any] = {key: visit.form[key] for key in fields if visit.form.get(key)}
     trade_id = visit.part("id")

@@ -179,7 +179,7 @@ def test_every_route_answers(ann: LocalNode, ben: LocalNode) -> None:
     assert ann.get("/v1/notify") == {
         "ways": [],
         "ok": True,
-        "detail": "nowhere but in `passby news`",
+        "detail": "only in `passby notifications`",
     }
     assert ann.post("/v1/notify/test") == {"told": []}
 
@@ -930,7 +930,7 @@ def test_who_joined_by_invite_is_vouched_for_and_a_vouch_can_be_taken_back(
     [
         ("nobody", "No author"),
         ("", "No author"),
-        ("ann", "Nobody says that of themselves"),
+        ("ann", "You can't vouch for yourself"),
         ("0" * 64, "nobody's key"),
         ("z" * 64, "No author"),
     ],

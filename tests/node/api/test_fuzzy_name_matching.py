@@ -57,7 +57,7 @@ def test_the_question_names_what_tells_them_apart() -> None:
     assert question([DRILL], "dril") == "Did you mean “Drill” from Bo?"
     many = [DRILL._replace(name=f"Thing {number}") for number in range(9)]
     assert question(many, "").endswith("or 5 more?")
-    assert known([SOFA]) == "There is “Sofa” from Anna."
+    assert known([SOFA]) == "You can choose from “Sofa” from Anna."
 
 
 def test_a_name_of_several_lines_stays_in_one() -> None:

@@ -1,4 +1,4 @@
-"""Checks on two real nodes that `passby read` reports exactly what a sentence then does.
+"""Checks on two real nodes that `passby dev read` reports exactly what a sentence then does.
 
 python -m tests.node.cli.read_property    checks every sentence of the test corpora
 """

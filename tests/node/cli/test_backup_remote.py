@@ -59,7 +59,7 @@ def test_a_lost_home_comes_back_from_the_neighbour_who_kept_its_backup(
     try:
         for one in (anna, bo):
             assert one.up()[0] == 0
-        assert "passby mailbox serve" in anna.shows(capsys, "status")
+        assert "passby community mailbox serve" in anna.shows(capsys, "status")
         assert anna.says(capsys, "status")["backup"]["kept"] == []
         lot = anna.says(capsys, "offer", "Drill", "--category", "tools", "--price", "10EUR")["id"]
         bo.says(capsys, "mailbox", "serve")

@@ -20,10 +20,10 @@ passby init --name Anna --at 52.375,4.884 --listen /ip4/127.0.0.1/tcp/0 --no-mdn
 passby up >&2 & up=$!
 until passby status >"$2/status" 2>/dev/null; do kill -0 $up || exit 98; sleep 0.1; done
 cat /dev/zero >"$1/fill" 2>/dev/null
-passby place add school 52.37,4.89 --json >&2; echo "place $?"
+passby config place add school 52.37,4.89 --json >&2; echo "place $?"
 passby config set currency GBP >&2; echo "config $?"
 rm "$1/fill"
-passby place add school 52.37,4.89 >&2; echo "place $?"
+passby config place add school 52.37,4.89 >&2; echo "place $?"
 passby down >&2
 wait $up; echo "up $?"
 cat /dev/zero >"$1/fill" 2>/dev/null

@@ -86,7 +86,9 @@ def test_neighbours_vouch_for_each_other_by_joining_and_by_hand(
 
 def test_whom_one_blocks_is_shown_and_let_in_again(street: Pair, capsys: Capture) -> None:
     anna, bo = street
-    assert anna.shows(capsys, "block").startswith("You have blocked nobody: passby block ")
+    assert anna.shows(capsys, "block").startswith(
+        "You have blocked nobody: passby neighbour block "
+    )
     assert "no subnet" in anna.refuses(capsys, 2, "block", "192.0.2.0/99")
     assert anna.says(capsys, "block", "203.0.113.0/24")["kind"] == "subnet"
     assert anna.says(capsys, "block", "203.0.113.77/24")["changed"] is False
@@ -128,7 +130,7 @@ def test_an_author_is_followed_by_name_key_or_lot_while_the_node_runs(
     wanted = ["book", "--wanted"]
     until(lambda: any(one["id"] == lot["id"] for one in bo.says(capsys, *wanted)["lots"]))
     me = anna.says(capsys, "id")["author"]
-    assert bo.shows(capsys, "follow", lot["id"][:10]) == "You follow Anna.\n"
+    assert bo.shows(capsys, "follow", lot["id"][:10]) == "You are now following Anna.\n"
     assert bo.says(capsys, "follow", "anna") == {
         "author": me,
         "name": "Anna",
@@ -180,7 +182,7 @@ def test_a_trade_by_hand_from_offer_to_receipt(neighbours: Pair, capsys: Capture
     match = until(lambda: bo.says(capsys, "matches", wish["id"][:8])["matches"])[0]
     assert match["offer"]["id"] == lot["id"]
     assert match["amount"] == 473
-    assert "take it: passby propose" in bo.shows(capsys, "matches")
+    assert "take it: passby trade propose" in bo.shows(capsys, "matches")
     assert "Brake fluid DOT 4" in bo.shows(capsys, "book")
     until(lambda: "473 ml" in anna.shows(capsys, "book", "--wanted", "--category", "fluids"))
 
@@ -232,7 +234,7 @@ def test_the_status_tells_of_a_wish_that_something_fits(neighbours: Pair, capsys
     assert "1 wish\n" in bo.shows(capsys, "status")
     anna.says(capsys, "give", "Step ladder", "--category", "tools/step-ladder")
     until(lambda: bo.says(capsys, "status")["wishes_met"])
-    assert "1 wish, 1 on offer now: passby wish list" in bo.shows(capsys, "status")
+    assert "1 wish, 1 on offer now: passby alert list" in bo.shows(capsys, "status")
 
 
 def test_who_asks_for_more_than_one_gives_hears_how_to_take_all_at_once(

@@ -195,9 +195,9 @@ def test_no_home_is_bad_configuration(tmp_path: Path, capsys: Capture) -> None:
     [
         (["statsu"], "Did you mean `passby status`?"),
         (["sel", "Eggs"], "Did you mean `passby offer`?"),
-        (["undo"], "`passby cancel`, `passby close` or `passby resume`?"),
+        (["undo"], "`passby trade cancel`, `passby listing remove` or `passby listing resume`?"),
         (["frobnicate"], "See all commands"),
-        (["pospone", "5c77aa01"], "Did you mean `passby later`?"),
+        (["pospone", "5c77aa01"], "Did you mean `passby trade reschedule`?"),
         (["config", "set"], "passby config set currency GBP"),
         (["bench", "mesh", "--nodes", "1"], "x>=2"),
         (["status", "--nonsense"], "passby status --help"),
@@ -451,5 +451,5 @@ def test_whoever_goes_back_hears_first_what_an_old_version_cannot_do(
 def test_an_option_without_its_value_is_shown_with_one(home: Path, capsys: Capture) -> None:
     assert run(["--home", str(home), "report", "ladder", "--take-down"]) == 2
     told = capsys.readouterr().err
-    assert "Something is missing behind --take-down." in told
-    assert 'passby report ladder --take-down "A rung is broken."' in told
+    assert "Option --take-down needs a value." in told
+    assert 'passby listing report ladder --take-down "A rung is broken."' in told

@@ -86,7 +86,7 @@ def test_offers_rest_while_somebody_is_away(pair: Pair, capsys: Capture) -> None
 
 def test_a_name_and_a_new_home_hold_at_once(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
-    assert told(anna, capsys, "call me Bobby") == "You are called Bobby now.\n"
+    assert told(anna, capsys, "call me Bobby") == "Your name is now Bobby.\n"
     assert anna.says(capsys, "status")["name"] == "Bobby"
     told(bo, capsys, "lend tent for 3 days")
     told(bo, capsys, "pause tent for 2 weeks")
@@ -114,7 +114,7 @@ def test_who_has_waited_is_not_blamed_and_a_reason_goes_along(pair: Pair, capsys
     told(anna, capsys, "yes")
     until(lambda: anna.says(capsys, "trade", "show")["legs"][0]["committed"])
     # What is promised is no longer in the book that a node reads when it begins anew.
-    assert told(anna, capsys, "call me Annie") == "You are called Annie now.\n"
+    assert told(anna, capsys, "call me Annie") == "Your name is now Annie.\n"
     told(anna, capsys, "call me Anna")
     join(anna, bo)
     told(anna, capsys, "later olive oil tomorrow, I am ill today")
@@ -142,4 +142,4 @@ def test_what_begins_with_no_command_does_what_is_meant(
     assert "index.html" in told(bo, capsys, "export all my things")
     assert "Written to passby-" in told(bo, capsys, "backup my things")
     _, command = refused(bo, capsys, "leave")
-    assert command == f"  passby leave --yes --home {bo.path}"
+    assert command == f"  passby node leave --yes --home {bo.path}"

@@ -1,4 +1,4 @@
-"""`passby logs` on a stopped node."""
+"""`passby node logs` on a stopped node."""
 
 from __future__ import annotations
 

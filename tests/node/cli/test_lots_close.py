@@ -1,4 +1,4 @@
-"""`passby close` with several ids."""
+"""`passby listing remove` with several ids."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Each side hears of what the other does, by a command of its own and by `passby news`."""
+"""Each side hears of what the other does, by a command of its own and by `passby notifications`."""
 
 from __future__ import annotations
 

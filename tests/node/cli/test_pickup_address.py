@@ -126,7 +126,7 @@ def test_an_edit_of_fits_alerts_the_owner(pair: Pair, capsys: Capture) -> None:
     shown = seller.shows(capsys, "edit", own(seller, "jack")["id"], "--fits", "Volvo V70")
     assert "fits Volvo V70" in shown
     until(lambda: any(n["kind"] == "fits" for n in get(driver, "/v1/news")["notices"]))
-    assert "passby garage alerts off" in told(driver, capsys, "news")
+    assert "passby item garage alerts off" in told(driver, capsys, "news")
 
 
 def test_wish_accepts_the_usual_verbs(pair: Pair, capsys: Capture) -> None:

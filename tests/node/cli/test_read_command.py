@@ -1,4 +1,4 @@
-"""`passby read` shows the request that a sentence leads to, and sends nothing."""
+"""`passby dev read` shows the request that a sentence leads to, and sends nothing."""
 
 from __future__ import annotations
 

@@ -44,7 +44,7 @@ def test_a_yes_or_no_told_to_who_waits_for_it_is_shown_as_the_step(
     until(lambda: "60.00 EUR" in told(anna, capsys, "prices"))
     until(lambda: "apples" in told(anna, capsys, "trades"))
     question, *lines = refused(anna, capsys, "tell Bo no, the apples are for my mother")
-    assert question == "passby: What do you mean?"
+    assert question == "passby: What do you want to do?"
     assert "cancel" in lines[0]
     assert "--reason=no, the apples are for my mother" in lines[0]
     assert " say " in lines[1]
@@ -91,14 +91,14 @@ def test_less_that_came_is_confirmed_and_money_goes_back_for_it(
     until(lambda: bo.says(capsys, "trade", "show", "eggs")["legs"][0]["handed_over"])
     for typed in ("I got only three eggs", "I only got 3 eggs from Anna, not 4"):
         question, line, *_ = refused(bo, capsys, typed)
-        assert question == "passby: What do you mean?"
+        assert question == "passby: What do you want to do?"
         assert "--amount '3 pieces'" in line
     assert run(shlex.split(line, comments=True)[1:]) == 0
     assert bo.says(capsys, "trade", "show", "eggs")["legs"][0]["received_amount"] == 3
     until(lambda: anna.says(capsys, "trade", "show", "eggs")["legs"][0]["received"])
     told(anna, capsys, "receive eggs --money")
     said = told(anna, capsys, "I gave Bo 50 cents back for the missing egg")
-    assert "I have given you 0.50 EUR back for “eggs”. (missing egg)" in said
+    assert "I've refunded you 0.50 EUR for “eggs”. (missing egg)" in said
 
 
 def test_a_price_that_is_asked_about_can_be_offered(pair: Pair, capsys: Capture) -> None:
@@ -125,7 +125,7 @@ def test_another_day_that_is_told_can_be_asked_for(pair: Pair, capsys: Capture) 
     when = (datetime.now(UTC) + timedelta(days=3)).date()
     typed = f"tell Anna {when} at 10:00 suits me for the firewood"
     question, later, only = refused(bo, capsys, typed)
-    assert question == "passby: What do you mean?"
+    assert question == "passby: What do you want to do?"
     assert " say " in only
     assert run(shlex.split(later.split(f"  ask for another day: {when}")[0])[1:]) == 0
     capsys.readouterr()
@@ -176,7 +176,7 @@ def test_whose_thing_it_is_and_what_it_goes_for_is_heeded(pair: Pair, capsys: Ca
     until(lambda: "pressure washer" in told(bo, capsys, "book --wanted"))
     typed = "Anna can have my pressure washer until Sunday evening"
     question, lend, only = refused(bo, capsys, typed)
-    assert question == "passby: What do you mean?"
+    assert question == "passby: What do you want to do?"
     assert " lend " in lend
     assert run(shlex.split(only, comments=True)[1:]) == 0
     until(lambda: "until Sunday evening" in told(anna, capsys, "messages"))
@@ -192,7 +192,7 @@ def test_a_price_that_is_told_is_shown_as_the_change_it_may_be(pair: Pair, capsy
     until(lambda: "is it white" in told(anna, capsys, "messages"))
     said = "I would let the wall paint go for 8 euros"
     question, change, *_, only = refused(anna, capsys, said)
-    assert question == "passby: What do you mean?"
+    assert question == "passby: What do you want to do?"
     assert " say " in only
     assert run(shlex.split(change, comments=True)[1:]) == 0
     assert "8.00 EUR" in told(anna, capsys, "book --own")
@@ -215,7 +215,7 @@ def test_a_day_that_names_nobody_may_be_for_who_has_written_last(
             told(gert, capsys, "ask wheelbarrow can I come tomorrow at 18:00?")
             until(lambda: "can I come" in told(eva, capsys, "messages"))
             question, *lines = refused(eva, capsys, "tomorrow at 18:00 is fine")
-    assert question == "passby: What do you mean?"
+    assert question == "passby: What do you want to do?"
     assert any("only a message, wheelbarrow, Gert" in line for line in lines)
     assert any(" later " in line and "radishes, Finn" in line for line in lines)
 

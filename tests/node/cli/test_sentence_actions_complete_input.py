@@ -23,7 +23,7 @@ def test_what_ends_on_another_day_does_not_end_now(pair: Pair, capsys: Capture) 
         refused(anna, capsys, typed)
         assert "tricycle" in told(anna, capsys, "mine"), typed
     _, line = refused(anna, capsys, "remove the tricycle in 3 days")
-    assert "passby edit " in line
+    assert "passby listing edit " in line
     assert "change your offer until" in line
     told(anna, capsys, "remove the tricycle today")
     assert "tricycle" not in told(anna, capsys, "mine")
@@ -51,7 +51,7 @@ def test_what_is_lent_until_a_day_is_shown_with_it_whatever_the_taker_says(
     finds(bo, capsys, "ladder")
     said = " ".join(refused(bo, capsys, f"borrow the ladder until {later}"))
     assert "It is to borrow until " in said
-    assert "only after the hand-over. Then ask: passby later ladder 20" in said
+    assert "only after the hand-over. Then ask: passby trade reschedule ladder 20" in said
     assert "It is lent for" in told(anna, capsys, "lend my drill for free until 23:58")
 
 
@@ -66,7 +66,7 @@ def test_who_borrows_for_other_days_is_told_what_holds_and_what_to_type(
     assert "you may bring it back early" in said
     assert "--price '4.00 EUR'" in said
     said = " ".join(refused(bo, capsys, "borrow the sander for 3 days"))
-    assert "passby later sander '3 days'" in said
+    assert "passby trade reschedule sander '3 days'" in said
     assert "--price '15.00 EUR'" in said
 
 
@@ -227,7 +227,7 @@ def test_a_node_buys_by_itself_what_it_was_told_and_nothing_dearer(
     told(anna, capsys, "sell zither for 50 euro")
     until(lambda: "zither" in told(anna, capsys, "trades"))
     assert anna.says(capsys, "trade", "show", "zither")["legs"][0]["total_minor"] == 5000
-    assert "The most that you pay is missing" in refused(bo, capsys, "buy a tuba automatically")[0]
+    assert "Maximum price is missing" in refused(bo, capsys, "buy a tuba automatically")[0]
 
 
 def test_a_rule_asks_for_what_belongs_into_the_thing_that_it_watches(

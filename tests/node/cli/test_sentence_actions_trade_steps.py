@@ -72,7 +72,7 @@ def test_a_sentence_is_for_one_trade_only_if_no_other_can_be_meant(
         assert refused(eva, capsys, typed)[0].endswith("?"), typed
     question, line = refused(ida, capsys, "Sorry, I can't take the tent after all")
     assert "Call off tent" in question
-    assert line.startswith("  passby cancel ")
+    assert line.startswith("  passby trade cancel ")
     told(eva, capsys, "give bookshelf")
     finds(ida, capsys, "bookshelf")
     told(ida, capsys, "buy bookshelf --yes")
@@ -89,8 +89,8 @@ def test_what_is_less_sure_is_shown_with_the_line_to_copy(pair: Pair, capsys: Ca
     finds(ida, capsys, "mirror")
     told(ida, capsys, "buy mirror --yes")
     question, line = refused(ida, capsys, "I changed my mind about the mirror")
-    assert question == "passby: Take back that you asked Eva for mirror?"
-    assert line.startswith("  passby cancel ")
+    assert question == "passby: Withdraw your request to Eva for mirror?"
+    assert line.startswith("  passby trade cancel ")
     capsys.readouterr()
     assert run(shlex.split(line)[1:]) == 0
 

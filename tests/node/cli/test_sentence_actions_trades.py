@@ -33,8 +33,8 @@ def test_a_chest_is_asked_about_haggled_for_paid_and_complained_about(
     code = code_of(bo, capsys, "kommode")
     until(lambda: anna.says(capsys, "trade", "show")["legs"][0]["committed"])
     question, line = refused(anna, capsys, "cancel")
-    assert question == "passby: Call off Kommode with Bo? You two have agreed on it."
-    assert "passby cancel " in line
+    assert question == "passby: Cancel your agreed trade with Bo for Kommode?"
+    assert "passby trade cancel " in line
     assert "handed over" in told(anna, capsys, f"handover bo {code}")
     until(lambda: bo.says(capsys, "trade", "show")["legs"][0]["handed_over"])
     told(bo, capsys, "got the Kommode")
@@ -42,7 +42,7 @@ def test_a_chest_is_asked_about_haggled_for_paid_and_complained_about(
         assert "You owe Anna 50.00 EUR for Kommode." in told(bo, capsys, line)
     said = told(bo, capsys, "dispute Kommode a leg is broken")
     assert "You told Anna: a leg is broken" in said
-    assert "to give it back: passby return" in said
+    assert "to give it back: passby trade return" in said
     assert "arrived broken" in told(bo, capsys, "Kommode arrived broken")
     until(lambda: "arrived broken" in told(anna, capsys, "messages bo"))
     back = told(anna, capsys, "return Kommode").rpartition(": ")[2]

@@ -106,7 +106,7 @@ def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, 
     assert "7.00 EUR" in told(tom, capsys, "read 6 is too little, I could do 7")
     says(tom, "6 is too little, I could do 7", "7.00 EUR")
     until(lambda: "7.00 EUR" in told(ida, capsys, "prices"))
-    says(ida, "ok 7 is fine and I will take the magazines", "Say yes to 7.00 EUR?", "Ask for")
+    says(ida, "ok 7 is fine and I will take the magazines", "Accept 7.00 EUR?", "Ask for")
     until(
         lambda: (
             len(tom.says(capsys, "trade", "list")["trades"]) >= 2

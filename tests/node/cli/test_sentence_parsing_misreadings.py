@@ -29,7 +29,7 @@ def test_who_looks_sees_what_there_is_and_how_to_ask_around(pair: Pair, capsys: 
         said = told(bo, capsys, typed)
         assert "40.00 EUR" in said, typed
         assert "passby request" in said, typed
-    assert "passby wish save" in told(bo, capsys, "looking for a kayak")
+    assert "passby alert add" in told(bo, capsys, "looking for a kayak")
 
 
 def test_words_go_where_the_thing_is_spoken_of(pair: Pair, capsys: Capture) -> None:
@@ -128,7 +128,7 @@ def test_a_reason_goes_along_with_a_no_and_what_is_agreed_asks_first(
     until(lambda: bo.says(capsys, "trade", "show", "aquarium")["state"] == "CONFIRMED")
     question, line = refused(bo, capsys, "sorry anna, I found another aquarium")
     assert question.startswith("passby: Call off aquarium")
-    assert line.startswith("  passby cancel")
+    assert line.startswith("  passby trade cancel")
 
 
 def test_talk_is_never_put_on_offer(pair: Pair, capsys: Capture) -> None:

@@ -17,13 +17,13 @@ def test_a_loan_is_found_asked_for_and_handed_over_by_plain_words(
 ) -> None:
     anna, bo = pair
     said = told(anna, capsys, "lend ladder for 3 days")
-    assert said.startswith("On offer: ladder, to borrow for 3 days, free.")
+    assert said.startswith("Listed: ladder, to borrow for 3 days, free.")
     finds(bo, capsys, "ladder")
     message, hint = refused(bo, capsys, "buy ladder")
     assert "free, from Anna" in message
-    assert "To ask for it: passby propose" in hint
+    assert "To ask for it: passby trade propose" in hint
     assert "You get ladder from Anna: asked" in told(bo, capsys, "buy ladder --yes")
-    assert "Nobody waits for your yes" in refused(bo, capsys, "accept")[0]
+    assert "You have no trades to accept" in refused(bo, capsys, "accept")[0]
     until(lambda: "ladder" in told(anna, capsys, "trades"))
     told(anna, capsys, "yes")
     code = until(lambda: bo.says(capsys, "trade", "show", "ladder")["code"])
@@ -60,7 +60,7 @@ def test_of_several_each_gets_a_command_to_copy(pair: Pair, capsys: Capture) -> 
     assert run(typed[1:]) == 0
     assert "30.00 EUR" in capsys.readouterr().out
     assert "“drill”" in refused(anna, capsys, "close drill")[0]
-    assert "“sofa” is no longer on offer" in at_terminal(anna, "delete sofa", "1\ny")
+    assert "“sofa” is no longer listed" in at_terminal(anna, "delete sofa", "1\ny")
     told(anna, capsys, "delete sofa")
 
 
@@ -76,7 +76,7 @@ def test_what_may_mean_two_things_is_shown_as_two_commands(pair: Pair, capsys: C
         f"  passby give old chair {home}",
     ]
     shown = at_terminal(anna, "sell cargo bike 2.500 EUR", "1\ny")
-    assert "On offer: cargo bike, 2500.00 EUR." in shown
+    assert "Listed: cargo bike, 2500.00 EUR." in shown
     assert "cargo bike, 2000.00 EUR" in told(anna, capsys, "edit bike to 2000 euro")
     told(anna, capsys, "remove cargo bike")
 
@@ -84,7 +84,7 @@ def test_what_may_mean_two_things_is_shown_as_two_commands(pair: Pair, capsys: C
 def test_a_request_needs_no_price_and_options_win_over_words(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     told(anna, capsys, "give half a bottle of oil")
-    assert "You ask for: drill, any price." in told(bo, capsys, "request drill")
+    assert "Request posted: drill, any price." in told(bo, capsys, "request drill")
     assert "any price" in told(bo, capsys, "book --own --wanted")
     jam = told(anna, capsys, "sell 3 jars of jam for 2 euro each --price 3EUR --category food/jam")
     assert "jam, 3 pc, 3.00 EUR each" in jam
@@ -99,6 +99,6 @@ def test_a_guess_is_asked_about_and_never_taken(pair: Pair, capsys: Capture) -> 
     told(anna, capsys, "give wheelbarrow")
     message, hint = refused(anna, capsys, "close weelbarow")
     assert message == "passby: Did you mean “wheelbarrow”?"
-    assert hint.startswith("  passby close ")
+    assert hint.startswith("  passby listing remove ")
     assert "wheelbarrow" in told(anna, capsys, "mine")
     told(anna, capsys, "close wheelbarrow")

@@ -44,13 +44,13 @@ def test_a_trade_by_quote_with_place_words_rating_and_receipt(
     assert "One person" in bo.refuses(capsys, 4, "propose", lot, "--amount", "946 ml")
     bo.says(capsys, "bid", lot, "--price", "1.20", "--amount", "473 ml")
     until(lambda: "1.20 EUR" in anna.shows(capsys, "quotes"))
-    assert f"answer: passby quote {lot} --price" in anna.shows(capsys, "quotes")
-    assert "1 price to answer: passby quotes" in anna.shows(capsys, "status")
+    assert f"answer: passby trade quote {lot} --price" in anna.shows(capsys, "quotes")
+    assert "1 price to answer: passby trade quotes" in anna.shows(capsys, "status")
     anna.says(capsys, "quote", lot, "--lot", lot, "--price", "1.50", "--valid", "2 hours")
     assert "to answer" not in anna.shows(capsys, "status")
     assert "Nobody waits" in anna.shows(capsys, "quotes")
     quote = until(lambda: bo.says(capsys, "quotes")["quotes"])[0]
-    assert "1 price to take: passby quotes" in bo.shows(capsys, "status")
+    assert "1 price to take: passby trade quotes" in bo.shows(capsys, "status")
     assert f"--quote {quote['id'][:8]}" in bo.shows(capsys, "quotes")
     mark = bo.says(capsys, "propose", lot, "--quote", quote["id"][:8])["id"][:8]
 
@@ -110,7 +110,7 @@ def test_another_day_is_agreed_on_and_whoever_calls_off_is_seen_by_both(
     asked = bo.shows(capsys, "later", mark, "2 weeks", "--text", "I have a cold")
     assert "another day  you have asked for" in asked
     (day_asked,) = until(lambda: anna.says(capsys, "trade", "show", mark)["asked_later"])
-    yes = f"passby later {mark} {day(day_asked['until_ms'])} --home {anna.path}"
+    yes = f"passby trade reschedule {mark} {day(day_asked['until_ms'])} --home {anna.path}"
     until(lambda: f"you: {yes} (to move it to" in anna.shows(capsys, "trade", "list"))
     shown = anna.shows(capsys, "trade", "show", mark)
     assert "another day  Bo asks for" in shown
@@ -172,7 +172,7 @@ def test_an_offer_is_changed_paused_and_offered_again_under_its_first_id(
     bo.says(capsys, "cancel", taken)
     until(lambda: f"{lot}  Brown eggs  12 pc" in bo.shows(capsys, "book"))
     assert "Paused until" in anna.shows(capsys, "pause", lot, "--until", "2 weeks")
-    again = f"Brown eggs. Offer it again: passby resume {lot} --home {anna.path}"
+    again = f"Brown eggs. Offer it again: passby listing resume {lot} --home {anna.path}"
     assert again in anna.shows(capsys, "book", "--own")
     until(lambda: lot not in bo.shows(capsys, "book"))
     assert "Now: Brown eggs, 12 pc" in anna.shows(capsys, "resume", lot)
@@ -190,7 +190,7 @@ def test_a_request_can_be_withdrawn_by_hand(pair: Pair, capsys: Capture) -> None
     wish = bo.says(capsys, *need)["id"][:8]
     until(lambda: wish in anna.shows(capsys, "book", "--wanted"))
     assert "yours" in anna.refuses(capsys, 4, "close", wish)
-    assert "You no longer ask for “Eggs”" in bo.shows(capsys, "close", wish)
+    assert "Closed your request for “Eggs”" in bo.shows(capsys, "close", wish)
     until(lambda: wish not in anna.shows(capsys, "book", "--wanted"))
 
 
@@ -304,8 +304,8 @@ def test_nothing_is_proposed_to_whom_one_has_blocked(pair: Pair, capsys: Capture
     until(lambda: lot in bo.shows(capsys, "book"))
     told = bo.shows(capsys, "block", "Anna")
     assert (
-        f"You still say that you know them: passby vouch {anna.says(capsys, 'id')['author'][:8]}"
-        in told
+        f"You still say that you know them: passby neighbour vouch"
+        f" {anna.says(capsys, 'id')['author'][:8]}" in told
     )
     assert bo.shows(capsys, "reputation", "Anna").startswith("You have blocked Anna")
     refused = bo.refuses(capsys, 4, "propose", lot)

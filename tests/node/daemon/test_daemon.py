@@ -244,7 +244,7 @@ def test_a_wrong_line_in_the_rules_keeps_no_node_from_starting(daemon: Daemon) -
 
 def test_an_invite_that_is_none_is_refused(daemon: Daemon) -> None:
     code, message, _ = daemon.refusal("--join", "passby://join/garbage")
-    assert (code, message) == (Exit.USAGE, "This invite cannot be read.")
+    assert (code, message) == (Exit.USAGE, "This invite link is incomplete or invalid.")
 
 
 def test_kill_9_loses_nothing_that_was_acknowledged(daemon: Daemon) -> None:

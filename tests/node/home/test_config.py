@@ -91,7 +91,7 @@ def test_a_setting_of_another_version_is_passed_over_and_named_once(
     path = tmp_path / "config.toml"
     path.write_text(LEAST + 'colour = "red"\n')
     assert load(path) == load(path) == parse(LEAST)
-    assert caplog.text.count("there is no key 'colour'. It is ignored.") == 1
+    assert caplog.text.count("there is no key 'colour'. Expected ignored.") == 1
     with pytest.raises(ConfigError, match="colour"):
         load(path, strict=True)
     changed = with_value(path.read_text(), "currency", "GBP")

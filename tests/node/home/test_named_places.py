@@ -43,7 +43,7 @@ def test_the_station_is_the_middle_of_the_town_until_somebody_says_better(
 ) -> None:
     found = places.find("the station")
     assert apart_km(found.at, HAARLEM) < 1
-    assert "passby place add station" in found.note
+    assert "passby config place add station" in found.note
     places.add("station", "52.3876,4.6385")
     assert places.find("the station").at == (52.3876, 4.6385)
 

@@ -58,10 +58,13 @@ def test_a_text_comes_in_the_language_that_is_spoken() -> None:
 
 
 def test_what_is_refused_is_said_in_that_language_wherever_it_is_shown() -> None:
-    text = "Nothing is left of this."
+    text = "You can choose from none of this item left."
     with use_catalogue(catalogue("de")):
         refusal = RefusedError(text, "Take less.")
-    assert (refusal.message, refusal.hint) == ("Davon ist nichts mehr da.", "Nimm weniger.")
+    assert (refusal.message, refusal.hint) == (
+        "Von diesem Artikel ist nichts mehr übrig.",
+        "Nimm weniger.",
+    )
 
 
 def test_a_language_that_nobody_has_written_is_english() -> None:

@@ -20,7 +20,7 @@ from passby.node.parsing.listing_cues import take_verb
 from passby.protocol.errors import UsageError
 
 ADS = json.loads(Path(__file__).with_name("ads.json").read_text("utf-8"))
-"""Model-labelled classified ads, with the fields that `passby read` reports."""
+"""Model-labelled classified ads, with the fields that `passby dev read` reports."""
 
 
 def listing(text: str, currency: str = "EUR") -> Listing:

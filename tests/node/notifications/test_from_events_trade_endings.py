@@ -30,7 +30,7 @@ async def test_who_has_lent_hears_that_it_is_back_and_not_on_offer() -> None:
         anns, bens = news_of(ann), news_of(ben)
         await bring_back(ann, ben, await lent(ann, ben))
         await eventually(lambda: bool(ends(anns)))
-        assert ends(anns) == ["“Ladder” is back. It is on offer again when you say so."]
+        assert ends(anns) == ["“Ladder” is back. Expected on offer again when you say so."]
         assert ends(bens) == []
 
 

@@ -291,7 +291,7 @@ async def test_a_node_that_starts_before_the_desktop_tells_it_what_came_meanwhil
         nursery.start_soon(teller.run)
         book.add(notice("Early"))
         await eventually(lambda: "desktop" in teller.faults)
-        assert teller.check() == (True, "nowhere but in `passby news`")
+        assert teller.check() == (True, "only in `passby notifications`")
         monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", f"unix:path={tmp_path / 'bus'}")
         async with gnome() as shown:
             await eventually(lambda: not teller.faults)

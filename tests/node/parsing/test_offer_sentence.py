@@ -203,7 +203,7 @@ def test_what_neighbours_write_is_understood() -> None:
     ("text", "note"),
     [
         ("eggs every Saturday, six a person", "30 pc are enough for 5 people"),
-        ("sofa 150 € VB", '"VB" is left out: everybody can offer less'),
+        ("sofa 150 € VB", '"VB" was left out, because buyers can always offer less'),
         ("sofa, 150 euro, fixed price", '"fixed price" is left out: you can say no'),
         ("French lessons, Tuesdays and Thursdays, 20 euro", "Make another one for Thursdays"),
     ],

@@ -79,7 +79,7 @@ async def test_a_newcomer_sees_the_newest_open_listings_and_never_a_closed_one(
     assert_audit_is_clean(ben)
     (note,) = partial_chain_notes(ben.participant)
     assert note.startswith("ann: 64 of 3,000 entries stored.")
-    assert note.endswith(f"`passby vouch {ann.author.hex()[:12]}`")
+    assert note.endswith(f"`passby neighbour vouch {ann.author.hex()[:12]}`")
 
     await ben.vouch(ann)
     await eventually(lambda: len(ben.participant.market.offers) == 2995)

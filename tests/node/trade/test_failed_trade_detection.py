@@ -111,7 +111,7 @@ async def test_no_answer_in_time_is_an_answer(lane: Street) -> None:
     await ask(bo, kim)
     await kim.stop()
     lane.pass_time(DAY_MS + 1000, bo)
-    said = "No answer from kim to your request for “Drill” came in time."
+    said = "kim didn't respond in time to your request for “Drill”."
     assert await at_bos.hears() == ("unanswered", said)
     # It is still told on the next day, also after a restart, and then no more.
     await bo.restart()
@@ -130,7 +130,7 @@ async def test_what_is_taken_back_or_goes_to_somebody_else_is_told_to_who_waits(
     at_bos = Listener(bo)
     desk, _ = await ask(bo, kim, name="Desk")
     await close(kim.participant.chains, record_of(kim, desk))
-    assert await at_bos.hears() == ("gone", "“Desk” is no longer on offer.")
+    assert await at_bos.hears() == ("gone", "“Desk” is no longer listed.")
     drill, _ = await ask(bo, kim)
     cems = await ask_for(cem, kim, drill)
     await kim.participant.desk.accept(cems)
@@ -155,7 +155,7 @@ async def test_what_is_only_changed_is_not_gone_and_what_comes_back_is_no_ending
     await bo.sees(trade, TradeState.CONFIRMED)
     assert at_bos.heard() == []
     await close(kim.participant.chains, record_of(kim, cheaper))
-    assert await at_bos.hears() == ("gone", "“Lamp” is no longer on offer.")
+    assert await at_bos.hears() == ("gone", "“Lamp” is no longer listed.")
 
 
 @pytest.mark.slow
@@ -193,7 +193,7 @@ async def test_a_yes_that_is_taken_back_is_told_and_one_that_nobody_confirms(lan
     await bo.stop()
     await kim.participant.desk.accept(trade)
     lane.pass_time(DAY_MS + 1000, kim)
-    words = "Nothing more came from bo in time: “Drill” is free again."
+    words = "bo didn't respond in time, so “Drill” is available again."
     assert await at_kims.hears() == ("unanswered", words)
     await bo.start()
     await bo.join(kim)

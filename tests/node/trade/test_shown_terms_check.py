@@ -62,19 +62,19 @@ def test_what_is_no_worse_goes_through(now: dict[str, Any]) -> None:
 @pytest.mark.parametrize(
     ("now", "said"),
     [
-        ({"total_minor": 601}, "“Jam” costs 6.01 EUR now, not 6.00 EUR."),
-        ({"currency": "GBP"}, "“Jam” costs 6.00 GBP now, not 6.00 EUR."),
-        ({"amount": 4}, "It is about 4 pc of “Jam” now, not 3 pc."),
-        ({"amount": 2}, "It is about 2 pc of “Jam” now, not 3 pc."),
-        ({"unit": "GRM"}, "It is about 3 g of “Jam” now, not 3 pc."),
+        ({"total_minor": 601}, "The price of “Jam” has changed from 6.00 EUR to 6.01 EUR."),
+        ({"currency": "GBP"}, "The price of “Jam” has changed from 6.00 EUR to 6.00 GBP."),
+        ({"amount": 4}, "The amount of “Jam” has changed from 3 pc to 4 pc."),
+        ({"amount": 2}, "The amount of “Jam” has changed from 3 pc to 2 pc."),
+        ({"unit": "GRM"}, "The amount of “Jam” has changed from 3 pc to 3 g."),
         ({"window": {"from_ms": 2_001, "until_ms": 3_000}}, "fetched at another time now"),
         ({"window": {"from_ms": 2_000, "until_ms": 2_999}}, "fetched at another time now"),
-        ({"lent_s": 599}, "“Jam” is only lent now, for 9 minutes."),
-        ({"lent_s": None}, "“Jam” is not lent any more."),
+        ({"lent_s": 599}, "“Jam” can now only be borrowed for 9 minutes."),
+        ({"lent_s": None}, "“Jam” is no longer offered as a loan."),
         ({"cell": "881969516bfffff"}, "at another place now: in"),
         ({"carry_to": "881969516bfffff"}, "goes somewhere else now:"),
-        ({"name": "Mustard"}, "It is called “Mustard” now, not “Jam”."),
-        ({"lot": "77aa01bc"}, "It would be another offer now: Jam."),
+        ({"name": "Mustard"}, "“Jam” has been renamed to “Mustard”."),
+        ({"lot": "77aa01bc"}, "This now refers to a different offer: Jam."),
     ],
 )
 def test_what_is_worse_is_said_and_refused(now: dict[str, Any], said: str) -> None:

@@ -111,8 +111,8 @@ async def test_a_late_loan_is_told_to_both_and_put_right_by_bringing_it_back(
     assert marks(ann, trade) == marks(ben, trade) == []
     lane.pass_time(5 * DAY_MS, ann, ben)
     mark = trade.hex()[:8]
-    remind = f'passby say {mark} "Can you bring it back?"'
-    for household, command in ((ann, remind), (ben, f"passby return {mark}")):
+    remind = f'passby message send {mark} "Can you bring it back?"'
+    for household, command in ((ann, remind), (ben, f"passby trade return {mark}")):
         (late,) = marks(household, trade)
         assert (late["kind"], late["put_right"], late["command"]) == ("late", False, command)
         assert late["parties"] == [{"party": ben.author.hex(), "name": "ben"}]
@@ -191,7 +191,7 @@ async def test_another_day_that_the_lender_agrees_to_leaves_no_mark(lane: Street
     await eventually(lambda: days[ann].asked(found) == {ben.author: until_ms})
     assert len(marks(ann, trade)) == 1
     row = trade_row(Session(None, as_json=False), shown_trade(ann.participant, found))
-    assert f"you: passby later {trade.hex()[:8]}" in row[-1]
+    assert f"you: passby trade reschedule {trade.hex()[:8]}" in row[-1]
     days[ann].ask(found, until_ms, "Yes.")
     await eventually(lambda: marks(ann, trade) == marks(ben, trade) == [])
     assert counted(ann, ben) == {}
@@ -212,7 +212,7 @@ async def test_where_nobody_came_the_goods_are_free_and_the_two_can_meet_again(
     trade = await agreed(ann, ben, lot)
     lane.pass_time(8 * DAY_MS, ann, ben)
     await eventually(lambda: ben.remaining(lot) == 12)
-    for household, command in ((ann, None), (ben, f"passby propose {lot.hex()[:8]}")):
+    for household, command in ((ann, None), (ben, f"passby trade propose {lot.hex()[:8]}")):
         (mark,) = marks(household, trade)
         assert (mark["kind"], mark["command"]) == ("nobody_came", command)
         assert {one["name"] for one in mark["parties"]} == {"ann", "ben"}
@@ -239,7 +239,7 @@ async def test_a_lister_is_told_how_to_offer_again_what_nobody_fetched(lane: Str
     desk = ann.participant.desk
     await eventually(lambda: desk.trade(trade).legs[0].release is not None)
     (mark,) = marks(ann, trade)
-    assert mark["command"] == f'passby edit {lot.hex()[:8]} --until "2 weeks"'
+    assert mark["command"] == f'passby listing edit {lot.hex()[:8]} --until "2 weeks"'
     await eventually(lambda: [each.id for each in desk.open_trades()] == [trade])
     row = trade_row(Session(None, as_json=False), shown_trade(ann.participant, desk.trade(trade)))
     assert mark["command"] in row[-1]
@@ -299,7 +299,7 @@ async def test_a_gift_of_which_nothing_came_is_for_the_giver_to_judge(lane: Stre
     node = ann.participant
     accept = f"passby accept {trade.hex()[:8]}"
     (turn,) = shown_trade(node, node.desk.trade(trade))["your_turn"]
-    assert (turn["command"], turn["words"]) == (accept, "to agree that less came")
+    assert (turn["command"], turn["words"]) == (accept, "to confirm the short delivery")
     assert marks(ann, trade)[0]["command"] == accept
     assert not marks(ben, trade)[0]["put_right"]
     await node.desk.accept(trade)

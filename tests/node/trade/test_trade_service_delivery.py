@@ -178,7 +178,7 @@ async def test_each_party_is_told_whose_turn_it_is_and_where_the_goods_are(lane:
     assert told["custody"][0]["holder"] == cyd.author.hex()
     assert {turn["words"] for turn in told["your_turn"]} == {
         "to hand over to ben",
-        "to say that it arrived",
+        "to confirm receipt",
         "to give it back to ann, if nobody takes it",
     }
     assert delivery.shown(ann)["return_code"] is not None

@@ -237,6 +237,6 @@ async def test_where_nobody_came_it_says_so_and_waits_for_nobody(
     tell(Session(None, as_json=False), shown)
     words = capsys.readouterr().out
     assert "You get Brake fluid DOT 4 from ann: nobody came" in words
-    assert "no longer set aside" in words
+    assert "no longer reserved" in words
     assert f"you may    passby receive {trade.hex()[:8]} --amount AMOUNT" in words
     assert "your turn" not in words

@@ -154,7 +154,7 @@ async def test_a_policy_that_cannot_be_read_confirms_nothing(lane: Street) -> No
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
 
     def broken() -> Policy:
-        raise ConfigError("Line 1 of the policy: nonsense.")
+        raise ConfigError("Witness policy, line 1: nonsense.")
 
     ben.participant.quorum._read_policy = broken
     trade = await reserved(ann, ben)

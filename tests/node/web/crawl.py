@@ -34,7 +34,7 @@ from passby.protocol.root_statements import Revocation, parse_statement
 VECTORS: Final = Path(__file__).parents[2] / "vectors"
 ENGLISH: Final = re.compile(r"\b(?:the|you|your|and|with|this|there|nothing|are|have|of|what)\b")
 """Words that no German text has, and nobody's things are called."""
-NOTED: Final = frozenset({"There is nothing left."})
+NOTED: Final = frozenset({"You can choose from nothing left."})
 """Why a rule asks is written down when it does, in the language of its node."""
 PASSER_BY: Final = "Someone passing through your area on "
 """Start of a notification that is stored in the node's language, whatever the browser's is."""

@@ -154,10 +154,13 @@ def test_a_phone_is_told_until_its_pass_is_taken_back(
     assert tell("https://else.test/phone") == 422
     assert tell(browser.address.endpoint) == 303
     assert json.loads(phone.ask("/told", Cookie=held)[2])["told"]
-    assert "Etwas wartet auf dich" in phone.ask("/worker.js", Cookie=held, Accept_Language="de")[2]
+    assert (
+        "Du hast eine neue Benachrichtigung"
+        in phone.ask("/worker.js", Cookie=held, Accept_Language="de")[2]
+    )
     assert anna.post("/v1/notify/test")["told"] == [{"way": "phones", "fault": None}]
     (pushed,) = service.came
-    assert browser.read(pushed) == {"text": "Etwas wartet auf dich"}
+    assert browser.read(pushed) == {"text": "Du hast eine neue Benachrichtigung"}
     (given,) = (one for one in anna.get("/v1/passes")["passes"] if one["name"] == "Phone")
     anna.post(f"/v1/passes/{given['id']}/take-back")
     assert anna.get("/v1/phones")["told"] == []

@@ -58,14 +58,16 @@ def read_file(
         case _:
             raise UsageError(
                 f"{path.name} is of a kind that passby does not read",
-                "give a table (.csv, .xlsx, .ods), schema.org JSON-LD (.jsonld) or a feed (.xml)",
+                "use a spreadsheet (.csv, .xlsx, .ods), schema.org JSON-LD (.jsonld) or a"
+                " product feed (.xml)",
             )
 
 
 def written_ms(path: Path, now_ms: int) -> int:
     """Return a file's modification time in Unix milliseconds, but no later than `now_ms`.
 
-    Relative times in the file, such as "5 weeks", count from this time, except with `passby import
+    Relative times in the file, such as "5 weeks", count from this time, except with `passby listing
+    import
     --again`.
     """
     return min(path.stat().st_mtime_ns // 1_000_000, now_ms)

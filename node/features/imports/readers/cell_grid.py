@@ -119,7 +119,9 @@ def text_grid(path: Path, known: Callable[[Sequence[GridRow]], int]) -> TableSou
             yield from file
 
     separator_name = _SEPARATORS.get(separator, f'"{separator}"')
-    form = _("{letters}, {parted} between columns", letters=encoding.name, parted=separator_name)
+    form = _(
+        "{letters}, columns separated by {parted}", letters=encoding.name, parted=separator_name
+    )
     return TableSource(rows, form, lines=lines, letters=encoding.name)
 
 

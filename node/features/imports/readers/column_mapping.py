@@ -297,7 +297,9 @@ def _join_headers(titles: Sequence[ColumnHeader]) -> str:
 
 
 def _inventory_hint() -> str:
-    return _("If they are not for sale: `passby thing import` writes down what you have.")
+    return _(
+        "If these items aren't for sale, add them to your inventory with `passby item import`."
+    )
 
 
 def _missing_field_hint(
@@ -313,7 +315,7 @@ def _missing_field_hint(
         if title.text and column_cells
     ]
     if not non_empty:
-        return _("give one for all: --set {example}", example=example)
+        return _("set one value for all rows: --set {example}", example=example)
     plausible = (
         title
         for title, column_cells in zip(titles, cells, strict=True)
@@ -321,8 +323,8 @@ def _missing_field_hint(
     )
     likely = next((title for title in plausible if title in non_empty), non_empty[0])
     return _(
-        'say which of {titles} it is, as in --map "{field}={column}", or one for all: '
-        "--set {example}",
+        'choose one of the columns {titles}, for example with --map "{field}={column}", or'
+        " set one value for all rows: --set {example}",
         titles=_join_headers(non_empty[:_HINT_COLUMNS_MAX]),
         field=field,
         column=shown(likely.text),
@@ -349,7 +351,7 @@ def _mapped_columns(
         else:
             raise UsageError(
                 _('{file} has no column "{name}"', file=path.name, name=name),
-                _("its columns are {titles}", titles=_join_headers(titles)),
+                _("available columns: {titles}", titles=_join_headers(titles)),
             )
         columns[field] = Column(index, titles[index], is_own=True)
     return columns

@@ -376,13 +376,13 @@ def unpacked(path: Path) -> Iterator[zipfile.ZipFile]:
                         file=path.name,
                         most=SHEET_XML_MAX,
                     ),
-                    "save only the table, as CSV",
+                    "save just the table as CSV",
                 )
             yield packed
     except (*DAMAGED_ZIP, expat.ExpatError) as error:
         raise UsageError(
-            _("{file} is no spreadsheet that can be read: {why}", file=path.name, why=error),
-            "open it, take away its password if it has one, and save it again, or as CSV",
+            _("{file} is not a readable spreadsheet: {why}", file=path.name, why=error),
+            "open the file, remove any password, and save it again or export it as CSV",
         ) from None
 
 

@@ -89,7 +89,7 @@ def object_in(value: Any, name: str) -> Mapping[str, Any]:
     """Return `value` if it is a JSON object, or else raise a `UsageError` that mentions `name`."""
     if isinstance(value, Mapping):
         return value
-    raise UsageError(f"{name} is not an object", "write it as {...}, with an @type")
+    raise UsageError(f"{name} is not an object", "use an object {...} with an @type")
 
 
 def maybe_object(value: Any, name: str) -> Mapping[str, Any]:
@@ -118,10 +118,10 @@ def number_in(text: str) -> Fraction:
     """
     digits = plain_number(text)
     if len(digits) > _DIGITS_MAX or not re.fullmatch(r"[0-9]+(?:\.[0-9]+)?", digits):
-        raise UsageError(f'"{shown(text)}" is not a number', 'write it like "value": 0.5')
+        raise UsageError(f'"{shown(text)}" is not a number', 'use a format like "value": 0.5')
     number = Fraction(digits)
     if number > AMOUNT_MAX:
-        raise UsageError(f'"{shown(text)}" is more than passby can count', "give less")
+        raise UsageError(f'"{shown(text)}" is more than passby can count', "use a smaller amount")
     return number
 
 
@@ -157,7 +157,7 @@ def scripts_in(text: str) -> str | None:
 
 
 _REFERENCE: Final = re.compile(
-    r'\{\s*(?:"@type"\s*:\s*"[^"]*"\s*,\s*)?"@id"\s*:\s*"[^"]*"\s*(?:,\s*"@type"\s*:\s*"[^"]*"\s*)?\}'
+    '\\{\\s*(?:"@type"\\s*:\\s*"[^"]*"\\s*,\\s*)?"@id"\\s*:\\s*"[^"]*"\\s*(?:,\\s*"@type"\\s*:\\s*"[^"]*"\\s*)?\\}'
 )
 _LISTING_TYPES: Final = frozenset({"offer", "demand", "offerforpurchase", "offerforlease"})
 _CONTAINER_PROPERTIES: Final = (

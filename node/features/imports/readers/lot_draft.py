@@ -58,7 +58,9 @@ def reading_of(path: Path) -> Iterator[None]:
         yield
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else str(error)
-        raise UsageError(f"{path} cannot be read: {reason}", "check its name and mode") from None
+        raise UsageError(
+            f"{path} cannot be read: {reason}", "check the file name and permissions"
+        ) from None
 
 
 TEXT_MAX: Final = 1500
@@ -90,7 +92,7 @@ class LotDraft(msgspec.Struct, frozen=True, kw_only=True):
         place: a place name or H3 cell as written, for the caller to resolve. If `at` is also given,
             this is a cell and is used only if it contains `at`.
         who: the household or person that the listing belongs to, if the file names one.
-        exported: the ID of the listing from which `passby export` wrote this entry.
+        exported: the ID of the listing from which `passby listing export` wrote this entry.
         photos: the names of photo files in the table's folder.
     """
 
@@ -155,11 +157,13 @@ def draft_lot(
     try:
         from_value(to_value(payload), payload_type)
     except RemoteError as error:
-        raise UsageError(f"out of bounds: {error.detail}", "bring it within them") from None
+        raise UsageError(
+            f"out of bounds: {error.detail}", "use a value within the limits"
+        ) from None
     if (len(payload.text or "") > _SAFE_TEXT_CHARS or fields.get("fits")) and len(
         encode_payload(payload)
     ) > PAYLOAD_MAX - _CELL_BYTES:
-        raise UsageError(f"the text takes it over {PAYLOAD_MAX} bytes", "use fewer words")
+        raise UsageError(f"the text takes it over {PAYLOAD_MAX} bytes", "shorten the text")
     end_times = [until_ms]
     if payload.window is not None:
         end_times.append(payload.window.until_ms)
@@ -271,7 +275,7 @@ def name_of(text: str) -> str:
     """
     name = clean(text, NAME_MAX)
     if not name:
-        raise UsageError("the name is empty", "say what it is in a few words")
+        raise UsageError("the name is empty", "enter a short name for the item")
     return name
 
 
@@ -341,7 +345,7 @@ def latlon_of(lat: str, lon: str) -> LatLon:
     if not (-90 <= point.lat <= 90 and -180 <= point.lon <= 180):
         raise UsageError(
             f'"{shown(lat)},{shown(lon)}" is not a place',
-            "give degrees, latitude before longitude: 52.375,4.884",
+            "use degrees, latitude first: 52.375,4.884",
         )
     return point
 
@@ -388,7 +392,7 @@ def swap_of(text: str, measure: Measure | None) -> tuple[Swapped, ...]:
         if not separator:
             raise UsageError(
                 f'"{shown(part)}" names no amount of something',
-                'write it like "6 pieces of food/eggs"',
+                'use a format like "6 pieces of food/eggs"',
             )
         amount = parse_amount(amount_text, measure)
         swaps.append(Swapped(category_of(category), amount.unit, amount.value))
@@ -414,7 +418,7 @@ time, as on the command line. Multiple values of `fits` or `swap` are separated 
 DEFAULTS: Final = {"amount": "1", "category": UNSAID_CATEGORY, "side": "offer"}
 
 
-# The URN that `passby export` writes to identify the listing that a row was exported from.
+# The URN that `passby listing export` writes to identify the listing that a row was exported from.
 
 _EXPORT_URN: Final = re.compile(r"urn:passby:([0-9a-f]{64})")
 

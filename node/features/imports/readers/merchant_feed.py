@@ -122,7 +122,9 @@ def _draft(
     with naming("quantity"):
         number = parse_number(count, ".")
         if number.denominator != 1:
-            raise UsageError(f"{shown(count)} is not a whole number", "count the pieces")
+            raise UsageError(
+                f"{shown(count)} is not a whole number", "enter a whole number of pieces"
+            )
     gone_reason, hint = why_gone(fields.get("availability", "")), ""
     expiry = fields.get("expiration_date", "")
     with naming("expiration_date"):
@@ -163,7 +165,7 @@ def _price(fields: Mapping[str, str], reading: ReadOptions) -> tuple[str, int | 
     """Return a product's current price, and the Unix milliseconds when it changes or None."""
     price, sale = fields.get("price", ""), fields.get("sale_price", "")
     if not (price or sale):
-        raise UsageError("price: there is none", "a feed needs <g:price>")
+        raise UsageError("price: no value given", "a feed needs <g:price>")
     dates = fields.get("sale_price_effective_date", "")
     if not sale or not dates:
         return sale or price, None

@@ -1,4 +1,4 @@
-"""Conversion of the tables written by `passby export everything` to importable listings.
+"""Conversion of the tables written by `passby listing export everything` to importable listings.
 
 These tables include closed listings and use informal headers.
 """
@@ -25,7 +25,7 @@ _FIELD_BY_HEADER: Final = {"thing": "name", "kind": "category", "left": "amount"
 
 
 def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, str]:
-    """Adapt a table from `passby export everything` for import. Returns `(table, warning)`.
+    """Adapt a table from `passby listing export everything` for import. Returns `(table, warning)`.
 
     A table of listings is reduced to the open ones and given standard headers. Any other table is
     returned unchanged. The warning is "" unless the table is a private record of trades or
@@ -47,16 +47,18 @@ def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, 
     line, titles = next(header_rows, (0, []))
     if set(titles) == _LISTING_HEADERS | {"unit"}:
         raise UsageError(
-            "These are your wishes, which nobody else hears of.",
-            "Save each again with `passby wish save`.",
+            "This file contains your private alerts, not listings.",
+            "Recreate each alert with `passby alert add`.",
         )
     if not (
         (_LISTING_HEADERS | {"id"}).issubset(titles) or _has_states(titles, folded_rows.values())
     ):
-        warning = _("This is your own record of things or trades, and no list of offers.")
+        warning = _("This is a private record of your items or trades, not a list of offers.")
         return grid, warning if any(headers <= set(titles) for headers in _PRIVATE_HEADERS) else ""
     if not {"thing", "name"}.intersection(titles):
-        raise UsageError(_('This table has lost its column "thing", which has the names.'))
+        raise UsageError(
+            _('This table is missing the "thing" column, which contains the item names.')
+        )
     is_offered = _OFFER_HEADERS.intersection(titles) or (
         "state" in titles and "margin" not in titles
     )
@@ -82,7 +84,7 @@ def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, 
 
 
 def _has_states(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> bool:
-    """Return whether a table has the open/closed status column that `passby export` writes.
+    """Return whether a table has the open/closed status column that `passby listing export` writes.
 
     The column is recognised even if the user has removed other columns.
     """

@@ -134,8 +134,8 @@ def read_list(
             sentence = _parse_line(text, line_reading, is_bare=has_bare_prices)
             if has_bullets and not is_item and sentence.price is None:
                 raise UsageError(
-                    _('"{text}" stands outside the list', text=shown(text)),
-                    "put a dash before it if you offer it",
+                    _('"{text}" is not part of the list', text=shown(text)),
+                    "to offer it, start the line with a dash",
                 )
             cells = _to_cells(sentence, reading)
         except UsageError as error:

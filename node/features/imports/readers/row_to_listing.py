@@ -163,7 +163,7 @@ class RowReader:
             if any(cell.strip() for cell in row.cells[self._layout.width :]):
                 raise UsageError(
                     _(
-                        "{number} fields, where the header has {width}",
+                        "{number} fields, but the header has {width}",
                         number=len(row.cells),
                         width=self._layout.width,
                     ),
@@ -172,8 +172,8 @@ class RowReader:
             for text in values.values():
                 if text[:1] == "#" and _FORMULA_ERROR.fullmatch(text):
                     raise UsageError(
-                        _('a formula of the spreadsheet has failed: "{text}"', text=text),
-                        "correct it there, and save the file again",
+                        _('a spreadsheet formula returned an error: "{text}"', text=text),
+                        "fix the formula and save the file again",
                     )
             skipped = self._labelled_total(row, values) or self._gone_row(
                 row, values, is_off=is_off
@@ -323,7 +323,9 @@ class RowReader:
         if side is None and column and not column.is_own and not column.title.fields:
             return "offer"  # such as "rental" or "gift" in a column with "wanted"
         if side is None:
-            raise UsageError(_('"{text}" is not a side', text=shown(text)), "use offer or request")
+            raise UsageError(
+                _('"{text}" is not a listing type', text=shown(text)), 'use "offer" or "request"'
+            )
         return side
 
     def _unit(self, word: str) -> Unit:
@@ -374,12 +376,14 @@ class RowReader:
             return self._cell(values, field)
 
         if normalise_cell(cell("format")) in AUCTIONS:
-            raise UsageError("it is in an auction, and its price only a bid", "offer it by hand")
+            raise UsageError("this is an auction, so the price is only a bid", "list it manually")
         parse = self._parsers
         with naming("amount"):
             amount, pack_text = self._parts(values)
         if amount.unit is Unit.PIECE and is_there(cell("weighed")):
-            raise UsageError("it is sold by weight, and has no unit", "write how much: 2 kg")
+            raise UsageError(
+                "the item is sold by weight, but has no unit", "include a unit, such as 2 kg"
+            )
         if left and amount.unit is Unit.PIECE and (left < amount.value or not values.get("amount")):
             amount = TypedAmount(left, Unit.PIECE)
         with naming("price"):
@@ -456,7 +460,7 @@ class RowReader:
         field = "sale_price" if is_reduced else "price"
         price_cell, currency = self._cell(values, field), self._cell(values, "currency")
         if not price_cell:
-            raise UsageError("there is none", 'give one, or write "free"')
+            raise UsageError("no value given", 'enter a price, or "free"')
         title = self._titles.get(field, _UNTITLED) if values.get(field) else _UNTITLED
         text, unit = plain_price(price_cell), self._cell(values, "unit")
         rent = self._rent(values, text, amount)
@@ -530,8 +534,8 @@ class RowReader:
         if title.is_rent and not lend and amount.unit is Unit.PIECE:
             if not (title.per or self._prices.span):
                 raise UsageError(
-                    "nothing says for how long it is lent",
-                    'name the column "rent per day", or whatever it is for',
+                    "the loan period is missing",
+                    'put the rental period in the column name, such as "rent per day"',
                 )
             lend = f"1 {title.per}" if title.per else self._prices.span
         return span_s_of(lend, self._parsers.moment, self._parsers.now_ms)

@@ -128,7 +128,7 @@ def read_schemaorg(path: Path, reading: ReadOptions) -> Iterator[LotDraft | BadR
     if embedded is None:
         raise UsageError(
             f"{path.name} is a page without schema.org data",
-            "ask the shop for a product feed, or write a table",
+            "ask the shop for a product feed, or create a spreadsheet",
         )
     return _drafts(embedded, reading)
 
@@ -210,7 +210,7 @@ def _parse_offer(
     """Convert an offer or demand to a listing draft, or to a `BadRow` that explains the error."""
     try:
         if "" in offered.terms:
-            raise UsageError("the entry is not an object", "write it as {...}, with an @type")
+            raise UsageError("the entry is not an object", "use an object {...} with an @type")
         if not offered.terms:
             type_names = shown(" ".join(map(text_in, many(offered.item.get("@type")))))
             label = shown(text_in(offered.item.get("name")))
@@ -386,7 +386,7 @@ def _quantity(
             minimum = converted(minimum, amount.unit) or minimum
             amount = converted(amount, minimum.unit) or amount
         if minimum is not None and minimum.unit is not amount.unit:
-            raise UsageError("minValue is in another kind of unit", "use one unit for both")
+            raise UsageError("minValue uses an incompatible unit", "use the same unit for both")
     return amount, minimum.value if minimum else 1
 
 
@@ -487,7 +487,7 @@ def _window(offer: Mapping[str, Any], reading: ReadOptions) -> Window | None:
         start_ms = parse_moment(starts, reading.now_ms, reading.tz)
         end_ms = parse_until(ends, reading.now_ms, reading.tz)
         if end_ms < start_ms:
-            raise UsageError("it ends before it starts", "exchange the two")
+            raise UsageError("it ends before it starts", "swap the start and end")
         return Window(start_ms, end_ms)
 
 

@@ -105,8 +105,8 @@ def deal_of(terms: Mapping[str, Any], item: Mapping[str, Any]) -> OfferDeal:
     match function:
         case "leaseout" | "lease" | "rent" if is_demand:
             raise UsageError(
-                "somebody wants to borrow it, and passby has requests only for good",
-                "ask for it in words: passby want",
+                "requests to borrow an item can't be imported",
+                "post the request manually: passby want",
             )
         case "leaseout" | "lease" | "rent":
             return OfferDeal("offer", is_lent=True)
@@ -117,7 +117,7 @@ def deal_of(terms: Mapping[str, Any], item: Mapping[str, Any]) -> OfferDeal:
         ):
             raise UsageError(
                 f'its businessFunction is "{function}", not a sale',
-                "name the service in itemOffered, with the @type Service",
+                "describe the service in itemOffered, with @type Service",
             )
         case _:
             return OfferDeal("request" if is_demand else "offer", is_lent=False)
@@ -142,7 +142,7 @@ def current_price(
     from_spec = bool(spec) and (not offer_price or _overrides_offer_price(spec, terms))
     price = _price_text(spec, deal) if from_spec else offer_price or _price_text(terms, deal)
     if not price:
-        raise UsageError("there is none", 'give a price, for a gift "price": 0')
+        raise UsageError("no value given", 'add a price, or "price": 0 if it is free')
     currency = text_in(terms.get("priceCurrency")).upper()
     if from_spec:
         currency = text_in(spec.get("priceCurrency")).upper() or currency
@@ -176,12 +176,12 @@ def _price_text(terms: Mapping[str, Any], deal: OfferDeal) -> str:
         if number_in(low) != number_in(high):
             raise UsageError(
                 f"it is from {shown(low)} to {shown(high)}",
-                "name what is sold at each price, as an Offer of its own",
+                "use a separate Offer for each price",
             )
     elif not (low and high) and text_in(terms.get("offerCount")) != "1":
         raise UsageError(
             f"it only says {f'from {shown(low)}' if low else f'up to {shown(high)}'}",
-            "name what is sold at each price, as an Offer of its own",
+            "use a separate Offer for each price",
         )
     return low or high
 
@@ -287,9 +287,7 @@ def _lent_s(
             lend = text_in(value)
             break
     if not lend:
-        raise UsageError(
-            "nothing says for how long it is lent", 'add "eligibleDuration", such as 1 DAY'
-        )
+        raise UsageError("the loan period is missing", 'add "eligibleDuration", such as 1 DAY')
     return said_lent_s(lend, reading)
 
 

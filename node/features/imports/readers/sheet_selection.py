@@ -179,8 +179,8 @@ def sheet_grid(
         )
     if not rows_by_sheet:
         raise UsageError(
-            _("{file} has no header line", file=path.name),
-            "name the columns in a row, such as name",
+            _("{file} has no header row", file=path.name),
+            'add a row of column names, such as "name"',
         )
     name = max(rows_by_sheet, key=lambda sheet: known(rows_by_sheet[sheet][:_SAMPLE_ROWS]))
     rows = rows_by_sheet[name]

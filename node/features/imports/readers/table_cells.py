@@ -111,8 +111,11 @@ class CellParsers:
                 and _THOUSANDS_SEPARATOR.search(text)
             ):
                 raise UsageError(
-                    _('"{text}" may be thousands, or have decimals', text=shown(text)),
-                    "write it without a mark between thousands",
+                    _(
+                        '"{text}" is ambiguous: the separator could mark thousands or decimals',
+                        text=shown(text),
+                    ),
+                    "remove the thousands separator",
                 )
             if is_measuring_unit(unit):
                 return parse_amount(f"{text} {unit.strip(' .')}", reading.measure, mark)
@@ -138,7 +141,7 @@ class CellParsers:
                     text, of, reading.now_ms, reading.tz, table_reading, reading.measure, mark
                 )
             except UnclearCurrency as error:
-                hint = _("say it for all rows: --set currency={code}", code=error.code)
+                hint = _("set the currency for all rows: --set currency={code}", code=error.code)
                 raise UsageError(error.message, hint) from None
 
         def swap(text: str) -> tuple[Swapped, ...]:
@@ -197,7 +200,7 @@ class CellParsers:
         if step is None:
             raise UsageError(
                 _(
-                    "{field}: {text} is of another kind than the amount",
+                    "{field}: the unit of {text} doesn't match the amount",
                     field=field,
                     text=shown(text),
                 ),

@@ -6,7 +6,7 @@ The work is divided among these modules:
     sheets, excel        unpack .xlsx and .ods files within size limits
     column_headers       finds the header row and interprets each header
     unrelated_tables     detects tables that are not lists of goods
-    passby_export        adapts the tables of `passby export everything`
+    passby_export        adapts the tables of `passby listing export everything`
     column_mapping       assigns columns to listing fields
     status_columns       interprets the columns that say whether a product is on sale
     unit_columns         finds the columns with the unit and the pack size
@@ -144,8 +144,8 @@ def read_csv(path: Path, reading: ReadOptions, columns: Columns) -> TableLots:
     for field in (*columns.names, *columns.constants):
         if field not in FIELDS:
             raise UsageError(
-                _('"{field}" is not a field of a lot', field=field),
-                _("use {fields}", fields=", ".join(FIELDS)),
+                _('"{field}" is not a listing field', field=field),
+                _("valid fields: {fields}", fields=", ".join(FIELDS)),
             )
     mapped = frozenset(" ".join(name.split()) for name in columns.names.values())
 
@@ -162,8 +162,8 @@ def read_csv(path: Path, reading: ReadOptions, columns: Columns) -> TableLots:
         first_row = next((row for row in sample if not row.is_blank), None)
         if first_row is None:
             raise UsageError(
-                _("{file} has no header line", file=path.name),
-                "name the columns in a row, such as name",
+                _("{file} has no header row", file=path.name),
+                'add a row of column names, such as "name"',
             )
         # The first row could be headers or data, so rely on the user's mapping alone.
         titles = (read_title(cell)._replace(is_other=True) for cell in first_row.cells)
@@ -182,7 +182,7 @@ def read_csv(path: Path, reading: ReadOptions, columns: Columns) -> TableLots:
     except UsageError as error:
         if not doubt:
             raise
-        hint = _("{doubt} Only if it is goods after all:", doubt=doubt)
+        hint = _("{doubt} If it really is a list of goods:", doubt=doubt)
         raise UsageError(error.message, f"{hint}\n{error.hint}") from None
     rows_max = IMPORT_ROWS_MAX if reading.rows_max is None else reading.rows_max
     cells, mistyped, count = _scan_cells(grid, heading, layout, rows_max)
@@ -244,7 +244,7 @@ def _read_plain_list(
     habits = TableConventions(reading.habits, reading.habits, frozenset())
     _check_constants(columns.constants, reading, habits)
     notes = [
-        _("{form}, one thing on each line", form=grid.letters),
+        _("{form}, one item per line", form=grid.letters),
         *_dollar_note(dollar_in(lines, reading), lines, reading),
     ]
     lots = read_list(lines, reading, columns.constants)
@@ -269,7 +269,7 @@ def find_table(
         signature = file.read(4)
     if signature == _XLS_SIGNATURE:
         raise UsageError(
-            _("{file} is of an old kind of spreadsheet", file=path.name),
+            _("{file} uses an old, unsupported spreadsheet format", file=path.name),
             "save it as .xlsx or .csv",
         )
     if signature != _ZIP_SIGNATURE:
@@ -350,9 +350,9 @@ def _format_notes(
 ) -> list[str]:
     """Return phrases that tell the user the table's format, column mapping and conventions."""
     notes = [
-        _("{form}, titles on line {line}", form=source.form, line=heading.line)
+        _("{form}, header on line {line}", form=source.form, line=heading.line)
         if heading.line
-        else _("{form}, no titles", form=source.form)
+        else _("{form}, no header", form=source.form)
     ]
     fields = [
         _("{field} in {column}", field=field.replace("_", " "), column=_column_label(column))
@@ -370,13 +370,15 @@ def _format_notes(
         if column.place not in described
     ]
     if layout.deposit:
-        fields.append(_("{column} in the text", column=_column_label(layout.deposit)))
+        fields.append(_("{column} added to the description", column=_column_label(layout.deposit)))
     notes += [", ".join(fields)] if fields else []
     mark, month_first = habits.money.mark, habits.money.month_first
     if mark and not source.is_sheet:
         notes.append(_("decimals like {number}", number=f"2{mark}50"))
     if month_first is not None and {"until", "best_before"} & layout.columns.keys():
-        notes.append(_("months before days") if month_first else _("days before months"))
+        notes.append(
+            _("dates with the month first") if month_first else _("dates with the day first")
+        )
     return notes
 
 
@@ -389,9 +391,9 @@ def _price_notes(
     lacks_unit = price and not (price.title.per or price.title.share)
     if lacks_unit and _is_measured(layout, cells) and any(map(is_bare, cells["price"])):
         notes.append(
-            _("a bare price is for one kilogram or litre")
+            _("prices without a unit are per kilogram or litre")
             if prices.large and not prices.is_for_all
-            else _("a bare price is for all that is weighed")
+            else _("prices without a unit are for the whole quantity")
         )
     money_cells = (*cells.get("price", ()), *cells.get("sale_price", ()), *cells["currency"])
     return [*notes, *_dollar_note(prices.dollar, money_cells, reading)]
@@ -401,7 +403,7 @@ def _dollar_note(dollar: str | None, money: Iterable[str], reading: ReadOptions)
     """Return a note on which currency "$" was taken to be, unless it is the user's own."""
     if not dollar or dollar == reading.currency or not has_dollars(money):
         return []
-    return [_('"$" is {currency}', currency=dollar)]
+    return [_('"$" means {currency}', currency=dollar)]
 
 
 def _ignored_notes(layout: Layout, mistyped: Sequence[str], discounts: Iterable[str]) -> list[str]:
@@ -410,16 +412,16 @@ def _ignored_notes(layout: Layout, mistyped: Sequence[str], discounts: Iterable[
     if mistyped:
         codes = _abbreviate(mistyped)
         notes.append(
-            _("bar codes that a spreadsheet has shortened, left out: {codes}", codes=codes)
+            _("ignored barcodes that a spreadsheet truncated: {codes}", codes=codes)
             if SHORTENED.fullmatch(mistyped[0])
-            else _("bar codes with a wrong digit, left out: {codes}", codes=codes)
+            else _("ignored barcodes with an incorrect digit: {codes}", codes=codes)
         )
     if layout.discount and any(discount.strip("0.,% ") for discount in discounts):
         notes.append(
-            _("the discount in {column} is not taken off", column=_column_label(layout.discount))
+            _("the discount in {column} is not applied", column=_column_label(layout.discount))
         )
     if layout.unused:
-        notes.append(_("not used: {columns}", columns=_abbreviate(layout.unused)))
+        notes.append(_("ignored columns: {columns}", columns=_abbreviate(layout.unused)))
     return notes
 
 

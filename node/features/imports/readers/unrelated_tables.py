@@ -78,12 +78,14 @@ def not_goods_warning(heading: HeaderRow, rows: Sequence[GridRow]) -> str:
     for kind in ("payments", "appointments", "readings"):
         points[kind] += is_journal or any(_suggests("days", title, ()) for title in dates)
     warnings = {
-        "payments": _("This looks like payments, as in a bank statement, and not like goods."),
-        "orders": _("This looks like orders that were made, and not like goods that are there."),
-        "passwords": _("This looks like passwords, and not like goods."),
-        "contacts": _("This looks like people and their addresses, and not like goods."),
-        "appointments": _("This looks like appointments, and not like goods."),
-        "readings": _("This looks like readings of a meter or a sensor, and not like goods."),
+        "payments": _(
+            "This looks like a bank statement or a list of payments, not a list of goods."
+        ),
+        "orders": _("This looks like a list of orders, not goods in stock."),
+        "passwords": _("This looks like a list of passwords, not goods."),
+        "contacts": _("This looks like a list of contacts, not goods."),
+        "appointments": _("This looks like a list of appointments, not goods."),
+        "readings": _("This looks like meter or sensor readings, not a list of goods."),
     }
     kind = max(warnings, key=points.__getitem__)
     return warnings[kind] if points[kind] >= _EVIDENCE_MIN + len(goods_fields) else ""

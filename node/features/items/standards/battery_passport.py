@@ -104,55 +104,55 @@ _UNITS: Final = {
 
 def _field_labels() -> dict[str, str]:
     return {
-        "kind": _("Kind of battery"),
+        "kind": _("Battery category"),
         "manufacturer": _("Made by"),
-        "made_at": _("Made at"),
-        "extinguisher": _("If it burns, put it out with"),
+        "made_at": _("Place of manufacture"),
+        "extinguisher": _("Suitable extinguishing agent"),
         "chemistry": _("Chemistry"),
-        "hazardous": _("Dangerous substances"),
+        "hazardous": _("Hazardous substances"),
         "critical_materials": _("Critical raw materials"),
         "footprint_g_per_kwh": _("Carbon footprint"),
-        "footprint_class": _("Class of its carbon footprint"),
-        "sourcing": _("Where its materials come from"),
+        "footprint_class": _("Carbon footprint class"),
+        "sourcing": _("Sourcing of materials"),
         "recycled": _("Recycled metals"),
         "renewable_percent": _("Renewable materials"),
-        "capacity_mah": _("Capacity when new"),
-        "minimal_mv": _("Least voltage"),
+        "capacity_mah": _("Rated capacity"),
+        "minimal_mv": _("Minimum voltage"),
         "nominal_mv": _("Nominal voltage"),
-        "maximal_mv": _("Highest voltage"),
-        "power_w": _("Power when new"),
-        "power_limit_w": _("Limit of its power"),
-        "lifetime_cycles": _("Charges that it is made for"),
-        "lifetime_test": _("How that was tested"),
-        "exhausted_at_percent": _("Used up at a capacity of"),
-        "idle_from_c": _("Coldest place to keep it"),
-        "idle_to_c": _("Hottest place to keep it"),
-        "warranty_months": _("Months of warranty"),
-        "efficiency_percent": _("Energy that comes back"),
-        "efficiency_at_half_life_percent": _("The same at half of its life"),
-        "cell_resistance_mohm": _("Resistance of a cell"),
-        "pack_resistance_mohm": _("Resistance of the whole"),
-        "test_rate_percent_per_hour": _("Charged in the test at"),
-        "markings": _("Marks on it"),
+        "maximal_mv": _("Maximum voltage"),
+        "power_w": _("Original power"),
+        "power_limit_w": _("Power limit"),
+        "lifetime_cycles": _("Expected lifetime in charge cycles"),
+        "lifetime_test": _("Lifetime test method"),
+        "exhausted_at_percent": _("End-of-life capacity threshold"),
+        "idle_from_c": _("Minimum storage temperature"),
+        "idle_to_c": _("Maximum storage temperature"),
+        "warranty_months": _("Warranty in months"),
+        "efficiency_percent": _("Round-trip efficiency"),
+        "efficiency_at_half_life_percent": _("Round-trip efficiency at mid-life"),
+        "cell_resistance_mohm": _("Internal cell resistance"),
+        "pack_resistance_mohm": _("Internal pack resistance"),
+        "test_rate_percent_per_hour": _("Charge rate in the lifetime test"),
+        "markings": _("Markings"),
         "conformity": _("EU declaration of conformity"),
-        "waste_advice": _("What to do with it when it is waste"),
+        "waste_advice": _("Disposal instructions"),
         "cathode": _("Cathode"),
         "anode": _("Anode"),
         "electrolyte": _("Electrolyte"),
-        "part_numbers": _("Numbers of its parts"),
-        "spare_parts": _("Where there are spare parts"),
-        "dismantling": _("How to take it apart"),
-        "safety": _("How to do that safely"),
+        "part_numbers": _("Part numbers"),
+        "spare_parts": _("Spare part suppliers"),
+        "dismantling": _("Dismantling instructions"),
+        "safety": _("Safety measures"),
         "test_reports": _("Test reports"),
-        "remaining_capacity_mah": _("Capacity now"),
-        "remaining_power_w": _("Power now"),
+        "remaining_capacity_mah": _("Remaining capacity"),
+        "remaining_power_w": _("Remaining power"),
         "health_percent": _("State of health"),
-        "status": _("What has become of it"),
-        "full_cycles": _("Times charged"),
-        "accidents": _("What it went through"),
-        "coldest_c": _("Coldest it has been"),
-        "hottest_c": _("Hottest it has been"),
-        "charge_percent": _("Charged to"),
+        "status": _("Battery status"),
+        "full_cycles": _("Charge cycles"),
+        "accidents": _("Accidents and incidents"),
+        "coldest_c": _("Lowest recorded temperature"),
+        "hottest_c": _("Highest recorded temperature"),
+        "charge_percent": _("State of charge"),
     }
 
 
@@ -175,10 +175,10 @@ def battery_by_reader(fields: Mapping[str, Any]) -> list[tuple[str, list[tuple[s
     its Article 77(2) defines. Empty groups are left out.
     """
     readers = (
-        (_("Everybody may know"), 1),
-        (_("For who mends or recycles it, and for authorities"), 2),
+        (_("Public information"), 1),
+        (_("For repairers, recyclers and authorities"), 2),
         (_("For authorities"), 3),
-        (_("For who buys, mends or recycles it"), 4),
+        (_("For buyers, repairers and recyclers"), 4),
     )
     groups = [
         (title, battery_words({name: fields[name] for name in fields if PARTS.get(name) == part}))
@@ -207,10 +207,10 @@ def _format_element(element: Any) -> str:
 
 
 _STATUS_LABELS: Final[dict[str, Callable[[], str]]] = {
-    "original": lambda: _("as it was made"),
-    "repurposed": lambda: _("serves another purpose"),
-    "re-used": lambda: _("used again"),
-    "remanufactured": lambda: _("made as new"),
+    "original": lambda: _("in original state"),
+    "repurposed": lambda: _("repurposed"),
+    "re-used": lambda: _("reused"),
+    "remanufactured": lambda: _("remanufactured"),
     "waste": lambda: _("waste"),
 }
 
@@ -266,8 +266,8 @@ def battery_draft(document: Mapping[str, Any]) -> ThingDraft:
     """
     if _GENERAL_PART_FIELD not in document:
         raise UsageError(
-            "This is one part of a battery passport, and does not say of which battery.",
-            "Import it together with the file of its general product information.",
+            "This is only part of a battery passport and doesn't identify the battery.",
+            "Import it together with the general product information file.",
         )
     leaves = dict(_leaves(document, "", _DEPTH_MAX))
     candidates: dict[str, Any] = {

@@ -133,7 +133,7 @@ def read_linkset(document: Any) -> list[WebLink]:
     """
     contexts = document.get("linkset") if isinstance(document, Mapping) else None
     if not isinstance(contexts, list) or not all(isinstance(item, Mapping) for item in contexts):
-        raise UsageError("This is no list of links.", 'It has no "linkset" in it.')
+        raise UsageError("This is not a link set.", 'The document needs a "linkset" list.')
     links: list[WebLink] = []
     for context in contexts:
         for relation, targets in context.items():

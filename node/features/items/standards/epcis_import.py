@@ -95,17 +95,17 @@ def _event_list(document: Any) -> list[Json]:
         events = [events]
     if not isinstance(events, list) or not all(isinstance(event, dict) for event in events):
         raise UsageError(
-            "This is no EPCIS document: it has no list of events.",
+            "This is not an EPCIS document: it has no event list.",
             "passby reads EPCIS 2.0 in JSON, and EPCIS 1.x and 2.0 in XML.",
         )
     if len(events) > EPCIS_EVENTS_MAX:
         raise UsageError(
             _(
-                "This document has {count} events; at most {most} are read.",
+                "This document has {count} events, but the limit is {most}.",
                 count=len(events),
                 most=EPCIS_EVENTS_MAX,
             ),
-            "Divide it into several files.",
+            "Split it into several files.",
         )
     return events
 
@@ -133,18 +133,17 @@ def _embedded_history(events: Sequence[Json], namespaces: Mapping[str, str]) -> 
         expected_ids = {event[STEP]: event["eventID"] for event in _reexported_events(steps)}
     except (RemoteError, ValueError):
         raise UsageError(
-            "The history in this document is not whole: part of it is missing or was changed.",
-            "Export it again where it comes from.",
+            "The history in this document is incomplete or has been altered.",
+            "Export it again from the original source.",
         ) from None
     for number, event in enumerate(events, 1):
         if event_id(event, namespaces) != expected_ids[event[STEP]]:
             raise UsageError(
                 _(
-                    "Event {number} says something else than the history that it belongs to:"
-                    " somebody has changed it.",
+                    "Event {number} has been altered: it doesn't match the item's history.",
                     number=number,
                 ),
-                "Export it again where it comes from.",
+                "Export it again from the original source.",
             )
     return steps
 
@@ -179,7 +178,7 @@ def _read_proof(document: Mapping[str, Any], steps: Sequence[LifeStep]) -> Thing
     except (RemoteError, ValueError, TypeError):
         raise UsageError(
             "The signatures in this document cannot be read.",
-            "Export it again where it comes from.",
+            "Export it again from the original source.",
         ) from None
 
 
@@ -217,11 +216,11 @@ def draft_of(steps: Sequence[LifeStep]) -> ThingDraft:
     try:
         life = replay_item_events(steps)
     except RemoteError as error:
-        raise UsageError(_("The history of this is false: {why}.", why=error.detail)) from None
+        raise UsageError(_("This item's history is invalid: {why}.", why=error.detail)) from None
     if not life.amount:
-        raise UsageError("Nothing is left of this thing.")
+        raise UsageError("There is none of this item left.")
     if life.product is None:
-        raise UsageError("Its owner does not say what this thing is.")
+        raise UsageError("The owner didn't include a description of this item.")
     events = []
     for step in steps:
         if step.event.kind in _COPIED_KINDS:
@@ -301,7 +300,7 @@ def unwrapped(document: Any) -> Unwrapped:
     """
     credentials = listed(mapping(document).get("verifiableCredential"))
     if credentials[1:]:
-        raise UsageError("This file holds several credentials.", "Import them one by one.")
+        raise UsageError("This file contains more than one credential.", "Import them one by one.")
     document = credentials[0] if credentials else document
     if _ENVELOPED in _types(document):
         document = str(document.get("id")).partition(",")[2]
@@ -310,10 +309,10 @@ def unwrapped(document: Any) -> Unwrapped:
     if unsupported := _NON_ITEM_TYPES & (_types(result.document) | _types(subject)):
         raise UsageError(
             _(
-                "This is about a certificate, a company or a factory ({kind}), and no thing.",
+                "This document describes a certificate, company or factory ({kind}), not an item.",
                 kind=min(unsupported),
             ),
-            "Ask for the passport of the product.",
+            "Ask for the product passport instead.",
         )
     return result
 
@@ -336,7 +335,8 @@ def _unwrap_jwt(token: str) -> Unwrapped:
         signed = from_base64(signature) + f"{header_text}.{claims_text}".encode()
     except (ValueError, RecursionError):
         raise UsageError(
-            "The token in this file is cut off, or is none.", "Get it again where it comes from."
+            "The token in this file is truncated or invalid.",
+            "Get a new copy from the original source.",
         ) from None
     key = key_of(header.get("kid")) if header.get("alg") in ("EdDSA", "Ed25519") else None
     return _with_signature_status(
@@ -346,7 +346,7 @@ def _unwrap_jwt(token: str) -> Unwrapped:
 
 def _with_signature_status(document: Any, key: bytes | None, *, is_right: bool) -> Unwrapped:
     if key is None:
-        return Unwrapped(document, _("It has a signature that passby cannot check."))
+        return Unwrapped(document, _("passby can't verify this document's signature."))
     if is_right:
         return Unwrapped(document, _("Signed by {key}.", key=did_of(key)))
     return broken(document)
@@ -354,7 +354,9 @@ def _with_signature_status(document: Any, key: bytes | None, *, is_right: bool) 
 
 def broken(document: Any) -> Unwrapped:
     """Return an `Unwrapped` that marks the document's signature as invalid, with a warning."""
-    warning = _("Its signature is broken: it was changed after it was signed. Do not rely on it.")
+    warning = _(
+        "The signature is invalid: the document was changed after it was signed. Don't rely on it."
+    )
     return Unwrapped(document, warning, is_broken=True)
 
 
@@ -396,7 +398,7 @@ def traced_events(document: Any) -> list[Json] | None:
     ]
     if any("eventType" in subject for subject in events):
         raise UsageError(
-            "These events are of an early draft of UNTP.", "passby reads version 0.3 and later."
+            "These events use an early draft of UNTP.", "passby reads version 0.3 and later."
         )
     return [_untp_to_epcis(subject) for subject in events] or None
 

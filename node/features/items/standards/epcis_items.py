@@ -129,7 +129,7 @@ def things_in(
         try:
             if retracted and not retracted.isdisjoint(_event_keys(event)):
                 raise UsageError(
-                    "The document itself takes this event back as a mistake."
+                    "The document marks this event as an error."
                 )  # reported like any other invalid event
             at_ms = _at_ms(event)
             references = list(_items_in_event(event))
@@ -177,28 +177,28 @@ def _items_in_event(event: Json) -> Iterator[tuple[_ItemReference, ItemEventKind
             is_empty = False
             yield _quantity(amount), role
     if is_empty:
-        raise UsageError("This event names no thing.")
+        raise UsageError("This event doesn't refer to any item.")
 
 
 def _uri(value: Any) -> str:
     if not isinstance(value, str) or not value:
-        raise UsageError("This event names a thing by something else than a text.")
+        raise UsageError("This event has an item identifier that is empty or not a string.")
     return canonical_link(value) or value
 
 
 def _quantity(value: Any) -> _ItemReference:
     if not isinstance(value, Mapping):
-        raise UsageError("This event has an amount without a thing.")
+        raise UsageError("This event has a quantity but no item.")
     uri, code, amount = _uri(value.get("epcClass")), value.get("uom"), value.get("quantity", 1)
     if code is not None and str(code) not in TO_BASE:
-        raise UsageError(_('"{unit}" is no unit in which passby counts things.', unit=str(code)))
+        raise UsageError(_('"{unit}" is not a supported unit.', unit=str(code)))
     try:
         exact = Fraction(str(amount))
     except (ValueError, ZeroDivisionError):
-        raise UsageError(_('"{amount}" is no amount.', amount=str(amount))) from None
+        raise UsageError(_('"{amount}" is not a valid quantity.', amount=str(amount))) from None
     unit, base_amount = to_base(str(code or "H87"), exact.numerator, exact.denominator)
     if not 0 < base_amount <= AMOUNT_MAX:
-        raise UsageError(_('"{amount}" is no amount.', amount=str(amount)))
+        raise UsageError(_('"{amount}" is not a valid quantity.', amount=str(amount)))
     return _ItemReference(uri, unit, base_amount, is_one=False)
 
 
@@ -213,10 +213,13 @@ def _new_report(reference: _ItemReference, count: int) -> _ItemReport:
     path = link_path(reference.uri)
     if path and path[0][0] in _NON_ITEM_KEYS:
         raise UsageError(
-            _("{code} is a parcel, a paper, a place or a person, and no thing.", code=path[0][1])
+            _(
+                "{code} identifies a parcel, document, place or person, not an item.",
+                code=path[0][1],
+            )
         )
     if count == EPCIS_THINGS_MAX:
-        raise UsageError(_("Only the first {most} things are read.", most=EPCIS_THINGS_MAX))
+        raise UsageError(_("Only the first {most} items are imported.", most=EPCIS_THINGS_MAX))
     return _ItemReport(reference)
 
 
@@ -227,9 +230,9 @@ def _at_ms(event: Json) -> int:
             moment = datetime.fromisoformat(f"{event['eventTime']}{event['eventTimeZoneOffset']}")
         at_ms = to_ms(moment)
     except (KeyError, TypeError, ValueError, OverflowError):
-        raise UsageError("This event does not say when it happened.") from None
+        raise UsageError("This event has no valid timestamp.") from None
     if not 0 <= at_ms <= AT_MS_MAX:
-        raise UsageError("This event happened before 1970.")
+        raise UsageError("This event is dated before 1970.")
     return at_ms
 
 
@@ -243,7 +246,7 @@ def _apply_event(
 ) -> None:
     """Apply one EPCIS event to the accumulated record of an item."""
     if reference.unit is not report.named.unit:
-        raise UsageError("This event counts a thing in another unit than the one before.")
+        raise UsageError("This event uses a different unit for the item than the previous event.")
     step, action = term(event.get("bizStep")), term(event.get("action"))
     _collect_attributes(report, event, is_input=role is ItemEventKind.USED)
     report.amount = max(report.amount, reference.amount)
@@ -380,7 +383,7 @@ def _draft(report: _ItemReport, names: Mapping[str, str], zone: tzinfo) -> Thing
     notes = [_("Recalled!")] if report.is_recalled else []
     notes += report.lines[-EARLIER_LINES_MAX:]
     product = Product(
-        name=short_text(name or _("Thing with the number {code}", code=gtin or code), 120) or "?",
+        name=short_text(name or _("Item number {code}", code=gtin or code), 120) or "?",
         unit=report.named.unit,
         brand=short_text(facts.get("brand")) or None,
         model=short_text(facts.get("model")) or None,

@@ -127,7 +127,7 @@ def read_code(text: str, now_ms: int, zone: tzinfo) -> ScannedCode:
     """
     code = _SYMBOLOGY.sub("", text.strip())
     if not code or len(code) > LINK_MAX:
-        raise UsageError("This is no product code.", "Scan or type the code on the thing.")
+        raise UsageError("This is not a product code.", "Scan or type the code on the item.")
     if _LINK.match(code):
         elements = _parse_link(code)
         if isinstance(elements, ScannedCode):
@@ -149,8 +149,8 @@ def _parse_link(code: str) -> dict[str, str] | ScannedCode:
     id_match = re.search(re.escape(OWN_PATH) + r"([0-9a-f]{64})/?(?:[?#]|$)", url)
     if id_match is None:
         raise UsageError(
-            "This link names no product by its number.",
-            "It may be shortened. Scan the bar code instead, or type the digits under it.",
+            "This link doesn't contain a product number.",
+            "It may be a shortened link. Scan the barcode instead, or type the digits under it.",
         )
     return ScannedCode(thing=bytes.fromhex(id_match[1]))
 
@@ -216,8 +216,8 @@ def _element_format(text: str) -> _ElementFormat | None:
 
 def _malformed_error(text: str) -> UsageError:
     return UsageError(
-        _('"{text}" is no part of a product code', text=shown(text)),
-        "scan it again, or type the digits under the bar code",
+        _('"{text}" is not valid in a product code', text=shown(text)),
+        "scan it again, or type the digits under the barcode",
     )
 
 
@@ -231,8 +231,8 @@ def _from_elements(elements: dict[str, str], year: int, zone: tzinfo) -> Scanned
         return ScannedCode(serial=asset and asset[:64], numbers=elements)
     if not digits:
         raise UsageError(
-            "This code names no product.",
-            "It may be that of a parcel, a place, a paper or a person. Scan the thing itself.",
+            "This code doesn't identify a product.",
+            "It may be for a parcel, place, document or person. Scan the code on the item itself.",
         )
     expiry_times = [
         _parse_date_ms(elements[ai], year, zone) for ai in _EXPIRY_AIS if ai in elements
@@ -277,8 +277,8 @@ def _parse_date_ms(text: str, year: int, zone: tzinfo) -> int:
         return to_ms(datetime(full_year, numbers[1], day, hour, minute, 59, 999_000, tzinfo=zone))
     except ValueError:
         raise UsageError(
-            _('"{text}" is no day as product codes have it', text=shown(text)),
-            "scan it again, or type the digits under the bar code",
+            _('"{text}" is not a valid date in a product code', text=shown(text)),
+            "scan it again, or type the digits under the barcode",
         ) from None
 
 
@@ -403,11 +403,12 @@ def read_minted_code(text: str) -> ThingDraft:
     except (RemoteError, ValueError) as error:
         if isinstance(error, RemoteError) and error.code is Code.BAD_SIGNATURE:
             raise UsageError(
-                "This code is not from the maker whom it names.",
-                "Somebody has copied or changed it. Ask whoever has sold you the thing.",
+                "This code wasn't issued by the maker it names.",
+                "It has been copied or altered. Contact the person who sold you the item.",
             ) from error
         raise UsageError(
-            "This code is cut off, or was not read whole.", "Scan it again, with the camera closer."
+            "This code is incomplete or wasn't scanned fully.",
+            "Move the camera closer and scan it again.",
         ) from error
     return ThingDraft(product=product, amount=product.content or 1, mint=mint)
 

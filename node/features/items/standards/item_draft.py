@@ -38,7 +38,8 @@ class ThingNotes(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
         is_equipment: whether the item is a vehicle or appliance for which the user wants compatible
             offers. None means that its name decides.
         garage_id: the id that the item had in the `garage.json` of an older release.
-        garage_name: the make and model given to `passby garage add`, if the item's name differs.
+        garage_name: the make and model given to `passby item garage add`, if the item's name
+            differs.
     """
 
     place: tuple[str, ...] = ()

@@ -209,7 +209,7 @@ def read_passport(document: Any) -> Product:
     name = short_text(subject.get("name"), 120)
     if not name:
         raise UsageError(
-            "This is no product passport: it names no product.",
+            "This is not a product passport: it doesn't name a product.",
             "passby reads those of the UN Transparency Protocol, version 0.3 and later.",
         )
     path = dict(link_path(canonical_link(str(subject.get("id"))) or "") or ())
@@ -271,7 +271,7 @@ def _battery(fields: Any) -> Battery | None:
         return msgspec.convert(fields, Battery | None)
     except msgspec.ValidationError as error:
         raise UsageError(
-            _("This passport says of its battery what cannot be: {error}.", error=error)
+            _("This passport has invalid battery data: {error}.", error=error)
         ) from None
 
 

@@ -221,7 +221,7 @@ def test_an_own_chain_that_ends_before_its_last_entry_is_incomplete(
     guard.close()
     assert town.run("audit", "--json") == 3
     (finding,) = said(capsys)["findings"]
-    assert finding["text"] == "the own chain ends at entry 0, though 7 were written"
+    assert finding["text"] == "this device's chain ends at entry 0, but 7 entries were written"
     assert (finding["severity"], finding["author"]) == ("incomplete", own.hex())
     assert town.run("audit", "--author", town.smith.public.hex()) == 0
     capsys.readouterr()

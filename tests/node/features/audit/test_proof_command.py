@@ -1,4 +1,4 @@
-"""passby proof, and passby audit --bundle on a machine that has nothing but the file."""
+"""passby ledger proof, and passby audit --bundle on a machine that has nothing but the file."""
 
 from __future__ import annotations
 

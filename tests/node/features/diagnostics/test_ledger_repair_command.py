@@ -124,7 +124,7 @@ def test_a_rebuild_succeeds_if_the_restart_cuts_off_the_response(
         response = real_call(session, handler, *arguments, **fields)
         if handler is DiagnosticsFeature.repair_ledger and fields not in cut_off:
             cut_off.append(fields)
-            raise BrokenOffError("The node stopped before it could answer.")
+            raise BrokenOffError("The node stopped before it could respond.")
         return response
 
     monkeypatch.setattr(Session, "call", call)
@@ -155,7 +155,7 @@ def test_all_commands_agree_during_and_after_a_rebuild(tmp_path: Path, capsys: C
 
         assert ben.up("--join", anna.says(capsys, "id")["addresses"][0])[0] == 0
         until(lambda: anna.says(capsys, "status")["read_only"] is None)
-        assert anna.shows(capsys, "health").startswith("Your node works.\n")
+        assert anna.shows(capsys, "health").startswith("Your node is healthy.\n")
         assert (anna.code("audit"), anna.code("doctor")) == (0, 0)
         assert "kept as passby.db.damaged-1" in anna.shows(capsys, "doctor")
         assert "cannot read" not in anna.shows(capsys, "status")

@@ -32,7 +32,7 @@ class Operator(LocalNode):
         self.guests = Guests(folder)
 
     def command(self, *words: str) -> Any:
-        """Return what `passby host` prints for programs; its error if it refuses."""
+        """Return what `passby community host` prints for programs; its error if it refuses."""
         done = run_passby("host", *words, "--json", "--home", str(self.home.path))
         return json.loads((done.stdout or done.stderr).splitlines()[-1])
 

@@ -45,10 +45,10 @@ def test_a_link_makes_one_guest_whose_node_knows_the_operator_alone(ada: Operato
     near, _ = call(f"{link}/places?text=Haarlem")
     assert near["places"][0]["name"] == "Haarlem"
     other, _ = call(f"{link}/device", {"certificate": "00", "name": "Marta"})
-    assert other["error"]["message"] == "This is no certificate."
+    assert other["error"]["message"] == "This is not a valid certificate."
     marta = move_in(link, "Marta K.", "Haarlem")
     again, _ = call(f"{link}/device")
-    assert again["error"]["message"] == "This link is used up, or too old."
+    assert again["error"]["message"] == "This link has expired or has already been used."
     wait_for("her pages", lambda: "Marta K." in marta.get("/node").page)
 
     node = ada.node("Marta")

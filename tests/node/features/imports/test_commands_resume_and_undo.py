@@ -1,4 +1,4 @@
-"""`passby import` as people type it: its node is killed in the middle, and it is taken back."""
+"""`listing import` as people type it: its node is killed in the middle, and it is taken back."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What `passby export --csv` has written comes back from LibreOffice as the same offers.
+"""What `passby listing export --csv` has written comes back from LibreOffice as the same offers.
 
 The files in `libreoffice` are `exported.csv`, opened and saved there under English and German
 settings. Where LibreOffice is installed, it does that again.

@@ -1,4 +1,4 @@
-"""`passby thing import` as people type it, from files and from a program that runs."""
+"""`passby item import` as people type it, from files and from a program that runs."""
 
 from __future__ import annotations
 

@@ -80,7 +80,7 @@ async def shop() -> Shop:
 
 
 async def bring(shop: Shop, lots: Sequence[dict[str, Any]], run: str = "") -> list[str]:
-    """Import rows in parts of two, as `passby import` does in parts of five hundred."""
+    """Import rows in parts of two, as `passby listing import` does in parts of five hundred."""
     rows = list(zip(keys_of(lots), lots, strict=True))
     done: list[str] = []
     for at in range(0, len(rows), 2):
@@ -201,7 +201,7 @@ async def test_what_was_closed_since_does_not_come_back(shop: Shop) -> None:
     assert lot is not None
     await close(shop.node.chains, lot)
     done = await ImportUndo(shop.stock, shop.node).take_back(is_dry=False)
-    assert [one["why"] for one in done["kept"]] == ["It has ended since."]
+    assert [one["why"] for one in done["kept"]] == ["The listing has been closed since the import."]
     assert not market(shop)
 
 

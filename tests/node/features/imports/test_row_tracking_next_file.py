@@ -26,7 +26,7 @@ async def shop() -> Shop:
 
 
 async def bring(shop: Shop, file: str, *lots: dict[str, Any]) -> list[dict[str, Any]]:
-    """Import a file as `passby import` does, after a dry run that must tell the same."""
+    """Import a file as `passby listing import` does, after a dry run that must tell the same."""
     keys = keys_of(lots)
     begun = await shop.stock.begin(file, keys)
     rows = list(zip(keys, lots, strict=True))

@@ -98,7 +98,7 @@ def test_what_is_left_says_how_much_was_used(pair: Pair, capsys: Capture) -> Non
     anna.says(capsys, "thing", "add", "12 marbles")
     assert "used 7 pc" in told(anna, capsys, "thing only 5 marbles left")
     assert "used 7 pc" in told(anna, capsys, "thing marbles 5 left")
-    assert "Of marbles only 5 pc is left" in refused(anna, capsys, "thing 6 marbles left")[0]
+    assert "You only have 5 pc of marbles left" in refused(anna, capsys, "thing 6 marbles left")[0]
 
 
 def test_whoever_fills_a_garage_is_shown_where_things_are_written_down(

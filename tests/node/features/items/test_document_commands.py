@@ -29,7 +29,7 @@ def test_a_thing_goes_from_home_to_home_in_a_file(
     came = bo.shows(capsys, "thing", "import", str(file))
     assert "One thing is written down." in came
     assert "new chain" in bo.shows(capsys, "thing", "show", "bicycle")
-    assert "One was here already." in bo.shows(capsys, "thing", "import", str(file))
+    assert "One was already in your inventory." in bo.shows(capsys, "thing", "import", str(file))
 
     bo.says(capsys, "thing", "import", "--undo")
     assert not bo.says(capsys, "thing", "list")["things"]

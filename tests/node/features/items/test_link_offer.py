@@ -24,7 +24,7 @@ def test_a_plain_offer_gets_its_history_only_on_request(tmp_path: Path, capsys: 
 
         capsys.readouterr()
         assert run(["sell", "air", "purifier", "90", "euro", "--home", str(anna.path)]) == 0
-        assert "passby thing link" in capsys.readouterr().err
+        assert "passby item link" in capsys.readouterr().err
         finds(bo, capsys, "air purifier")
         assert bo.says(capsys, "book")["lots"][0]["thing"] is None
         assert "on offer already" in refused(anna, capsys, "thing offer air purifier 90 euro")[0]

@@ -131,7 +131,7 @@ def test_what_went_without_an_offer_is_noted_and_its_offer_taken_back(
     assert ("than is left" in shown, "On offer" in shown) == (False, True)
     anna.post(f"{lamps}/happened", kind="handed_on", word="To my sister")
     assert "Sold or given away" in anna.read(lamps)
-    assert "It is still on offer." in anna.read(lamps)
+    assert "Expected still on offer." in anna.read(lamps)
     anna.post(f"{lamps}/withdraw")
     shown = anna.read(lamps)
     assert ("still on offer" in shown, "On offer" in shown) == (False, False)
@@ -173,7 +173,7 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     anna, bo = both
     oil = added(anna, "1 litre of chain oil", place="Secret drawer")
     anna.post(f"{oil}/happened", kind="opened")
-    assert "What does it cost?" in words(anna.post(f"{oil}/offer", way="sell"))
+    assert "What is the price?" in words(anna.post(f"{oil}/offer", way="sell"))
     up = anna.post(f"{oil}/offer", way="sell", much="half", price="4 euro")
     path = up.goes_to.partition("?")[0]
     assert "Chain oil" in anna.read(oil).partition("On offer")[2]
@@ -193,7 +193,7 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     bo.home.wait_for_state(trade_id, "IN_CUSTODY")
     bo.post(f"{trade}/received")
     got = wait_for("the thing", lambda: _with(bo.read(trade), "It came with its history: 2 owners"))
-    assert "It is among your things." in got
+    assert "Expected among your things." in got
     assert "Chain oil 500 ml" in bo.read("/things")
     wait_for("the rest", lambda: "500 ml of 1 l" in anna.read(oil))
 
@@ -217,7 +217,7 @@ def test_what_came_without_a_history_is_kept_by_one_tap(both: tuple[Browser, Bro
     first, second = (bo.post("/at-home/got", trade=trade_id) for _ in range(2))
     assert first.goes_to == second.goes_to
     assert "Bought from Anna" in bo.read(first.goes_to)
-    assert "It is among your things." in bo.read(trade)
+    assert "Expected among your things." in bo.read(trade)
 
 
 @pytest.mark.e2e

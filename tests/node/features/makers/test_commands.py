@@ -40,9 +40,9 @@ def test_a_maker_numbers_things_and_reaches_whoever_has_one(
     until(lambda: bo.says(capsys, "thing", "notices")["notices"])
     assert "It boils too soon." in bo.shows(capsys, "thing", "notices", "brake", "fluid")
     until(lambda: "recalls Brake fluid: It boils too soon." in bo.shows(capsys, "news"))
-    bo.shows(capsys, "thing", "answer", "brake", "fluid", "Where can I bring it?")
+    bo.shows(capsys, "thing", "answer", "brake", "fluid", "Where can I return it?")
     (answer,) = until(lambda: anna.says(capsys, "maker", "answers")["notices"][0]["answers"])
-    assert "Where can I bring it?" in anna.shows(capsys, "maker", "answers")
+    assert "Where can I return it?" in anna.shows(capsys, "maker", "answers")
     anna.shows(capsys, "maker", "answers", answer["id"], "To any garage.")
     until(lambda: "To any garage." in bo.shows(capsys, "thing", "notices"))
     assert "You have answered this already" in bo.refuses(

@@ -101,11 +101,11 @@ async def test_an_answer_finds_its_way_and_a_reply_back(
     at_cems = Ears(cem)
     await soon(lambda: at_cems.heard)
     answers = cem.makers.answers
-    await answers.give(notice, thing.id, "Half of it is used. Where can I bring it?")
+    await answers.give(notice, thing.id, "Half of it is used. Where can I return it?")
     got = volt.makers.answers.got
     await soon(lambda: got(notice.id))
     ((key, answer),) = got(notice.id).items()
-    assert answer.text == "Half of it is used. Where can I bring it?"
+    assert answer.text == "Half of it is used. Where can I return it?"
     assert answer.name != cem.author
     await volt.makers.answers.reply(key, "To any garage.")
     await soon(lambda: answers.given(notice.id, thing.id).replies)

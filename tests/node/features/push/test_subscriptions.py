@@ -103,8 +103,8 @@ async def test_a_phone_reads_in_its_language_that_something_waits(
     assert home.results == {"sent": 2}
     by_path = {one.path.partition("?")[0]: one for one in service.came}
     assert len(service.came) == len(by_path) == 2
-    assert phone.read(by_path["/phone"]) == {"text": "Etwas wartet auf dich"}
-    assert tablet.read(by_path["/tablet"]) == {"text": "Something waits for you"}
+    assert phone.read(by_path["/phone"]) == {"text": "Du hast eine neue Benachrichtigung"}
+    assert tablet.read(by_path["/tablet"]) == {"text": "You have a new notification"}
     for one in service.came:
         assert one.path.endswith("?token=a%2Fb")
         assert (one.headers["Content-Encoding"], one.headers["TTL"]) == ("aes128gcm", "86400")
@@ -341,7 +341,7 @@ async def test_a_route_notification_is_pushed_with_its_text_and_others_are_not(
     assert await home.teller().tell([PRIVATE, ON_THE_WAY]) == {"phones": None}
     assert [phone.read(pushed) for pushed in service.came] == [
         {"id": ON_THE_WAY.id, "text": ON_THE_WAY.text, "path": f"/news/{ON_THE_WAY.id}"},
-        {"text": "Something waits for you"},
+        {"text": "You have a new notification"},
     ]
     assert ["Topic" in pushed.headers for pushed in service.came] == [False, True]
 
@@ -353,7 +353,9 @@ async def test_a_phone_with_limited_access_learns_nothing_about_routes(
     home.let_in(phone, scope="door")
     another = replace(ON_THE_WAY, id=notice_id("another"))
     assert await home.teller().tell([ON_THE_WAY, another]) == {"phones": None}
-    assert [phone.read(pushed) for pushed in service.came] == [{"text": "Something waits for you"}]
+    assert [phone.read(pushed) for pushed in service.came] == [
+        {"text": "You have a new notification"}
+    ]
 
 
 @pytest.mark.parametrize("details", [True, False])
@@ -365,5 +367,5 @@ async def test_ntfy_gets_the_text_of_a_route_notification_unless_that_is_turned_
     service.answers = [(200, {})]
     assert await home.teller().tell([ON_THE_WAY]) == {"ntfy": None}
     ((_, headers, body),) = service.came
-    assert body.decode() == (ON_THE_WAY.text if details else "Something waits for you")
+    assert body.decode() == (ON_THE_WAY.text if details else "You have a new notification")
     assert headers.get("Click") == (f"https://home.test/news/{ON_THE_WAY.id}" if details else None)

@@ -351,7 +351,7 @@ async def test_a_proposal_tells_what_a_sensor_has_said_and_is_looked_at_again(la
     assert await reason_after(18, 10) == "Shelf said 18 % 10 minutes ago: 180 ml is left."
     assert await reason_after(10) == "Shelf said 10 % 0 minutes ago: 100 ml is left."
     now_ms += 25 * 3_600_000
-    assert (await reason_after()).endswith("The last value is over a day old.")
+    assert (await reason_after()).endswith("The last reading is over a day old.")
     assert (await reason_after(10, 10, 100)).endswith("there is enough again.")
     (draft,) = drafts.proposed()
     await sensors.take([says(100, now_ms + 1)])

@@ -158,7 +158,7 @@ async def test_a_wrong_password_is_named_and_tried_again_when_the_person_says_so
             assert [one.source for one in sources.every()] == [other]
 
 
-@pytest.mark.parametrize("held_back", ["", "The last value is over a day old."])
+@pytest.mark.parametrize("held_back", ["", "The last reading is over a day old."])
 def test_the_terminal_says_once_that_a_value_is_old(held_back: str) -> None:
     said = {"id": "1", "title": "Freezer", "thing_name": None, "value": 4, "unit": "Cel"}
     said |= {"at_ms": 1, "doubt": None, "is_stale": True, "held_back": held_back}

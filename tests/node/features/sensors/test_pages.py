@@ -77,7 +77,7 @@ def test_a_sensor_that_lies_is_named_where_its_thing_stands(
     wait_for("its value", lambda: _with(anna, tank, "60 l 60 %"))
     says(file, ("rain", "km", 3, 0))
     page = wait_for("the doubt", lambda: _with(anna, tank, "Its latest value does not count."))
-    assert "It was measured in a unit of something else." in page
+    assert "The reading is in the wrong kind of unit." in page
     assert "60 l 60 %" in page
     (number,) = [
         one["id"] for one in anna.home.get("/v1/sensors")["sensors"] if one["thing"] == thing
@@ -96,7 +96,7 @@ def test_what_a_rule_did_alone_is_told_and_taken_back(both: tuple[Browser, Brows
     home = wait_for("the deed", lambda: _with(anna, "/", "Flour: your neighbours were asked"))
     assert "Take it back" in home
     (notice,) = [one for one in anna.home.get("/v1/news")["notices"] if "Flour" in one["text"]]
-    assert (notice["kind"], "passby rule undo" in notice["text"]) == ("rule", True)
+    assert (notice["kind"], "passby item rule undo" in notice["text"]) == ("rule", True)
     (undo,) = set(re.findall(r'action="(/rules/proposals/\w+/undo)"', anna.get("/").page))
     assert anna.post(undo).goes_to == "/"
     assert "Flour" not in str(anna.home.get("/v1/book", own=1, side="request")["lots"])
@@ -112,7 +112,7 @@ def test_what_should_always_be_there_is_looked_after(both: tuple[Browser, Browse
     assert "at least 250 ml" in anna.read(glue)
     anna.post(f"{glue}/left", left="125")
     page = wait_for("the proposal", lambda: _with(anna, "/rules", "Glue: ask your neighbours"))
-    assert "You want to have 250 ml at least." in page
+    assert "Your minimum stock is 250 ml." in page
 
 
 def test_a_rule_that_nobody_can_read_is_refused_and_stays_typed(

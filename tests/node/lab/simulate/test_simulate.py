@@ -1,4 +1,4 @@
-"""`passby simulate`: scenarios, the map, the verdict, and what the command says."""
+"""`passby dev simulate`: scenarios, the map, the verdict, and what the command says."""
 
 from __future__ import annotations
 

@@ -46,7 +46,7 @@ def test_a_price_for_each_or_for_all_is_asked(both: tuple[Browser, Browser]) -> 
     assert answer.status == 422
     assert 'name="what" value="3 jars of honey, 5 euro for all"' in answer.page
     assert anna.post("/offer", what="").status == 422
-    assert "What does it cost?" in words(anna.post("/offer", what="Honey", way="sell"))
+    assert "What is the price?" in words(anna.post("/offer", what="Honey", way="sell"))
     wrong = anna.post("/offer", what="Honey", until="some day")
     assert (wrong.status, "2 weeks" in words(wrong)) == (422, True)
 

@@ -91,7 +91,7 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
     assert "Bo owes you € 3" in anna.read("/")
     assert anna.post(f"{trade}/paid").status == 303
     assert "Jigsaw, with Bo" not in anna.read("/")
-    assert "It is back." in anna.read(trade)
+    assert "Expected back." in anna.read(trade)
     for one, other in ((anna, "Bo"), (bo, "Anna")):
         wait_for("the stars", lambda one=one, other=other: f"with {other}?" in one.read(trade))  # type: ignore[misc]
         assert one.post(f"{trade}/rate", stars="5", text="Any time.").status == 303

@@ -264,7 +264,7 @@ def test_a_step_is_taken_only_in_the_trade_that_was_seen(both: tuple[Browser, Br
     bo.post(f"{path}/receive", {"amount": 2})
     anna.wait_for_state(asked["id"], "DISPUTED")
     assert "has moved on" in _refused(anna, f"{path}/accept", seen=by_anna)
-    assert "It is about 2 pc of “Vase” now, not 3 pc." in _refused(
+    assert "The amount of “Vase” has changed from 3 pc to 2 pc." in _refused(
         anna, f"{path}/paid", seen=handed
     )
     anna.post(f"{path}/paid", {"seen": seen_in_trade(anna.get(path), "paid")})
@@ -356,7 +356,7 @@ def test_a_line_to_copy_costs_no_more_than_stood_beside_it(
     (line,) = re.findall(r"passby (propose .+)", told)
     _changed(anna, bo, lot, {"price": {**EURO, "minor": 2000}})
     assert run(shlex.split(line)) == Exit.REFUSED
-    assert "“Vase” costs 60.00 EUR now, not 36.00 EUR." in capsys.readouterr().err
+    assert "The price of “Vase” has changed from 36.00 EUR to 60.00 EUR." in capsys.readouterr().err
     assert _asked_for(bo, lot) == []
     assert run(shlex.split(line.replace("36.00", "60.00"))) == 0
 
@@ -372,6 +372,9 @@ def test_a_lister_is_told_before_the_yes_that_it_costs_more_today(
     for page in ("/", f"/trade/{trade}"):
         assert "€ 12, though it costs € 20 today" in anna.read(page)
     with Terminal(anna, f"accept {trade[:12]}") as typed:
-        assert "They pay 12.00 EUR, as they asked; today it is 20.00 EUR." in typed.shown
+        assert (
+            "They pay 12.00 EUR, the price at the time of their request. The current price"
+            " is 20.00 EUR."
+        ) in typed.shown
         typed.answer("n")
     assert anna.home.get(f"/v1/trades/{trade}")["state"] == "PROPOSED"

@@ -69,8 +69,8 @@ def unpacked_files(path: Path, folder: Path) -> list[Path]:
             total_bytes = sum(member.file_size for member in members)
             if len(members) > EXPORT_FILES_MAX or total_bytes > IMPORT_FILE_MAX:
                 raise UsageError(
-                    _("{file} has too many files, or too large ones", file=path.name),
-                    "pack only the tables of one program",
+                    _("{file} contains too many files, or its files are too large", file=path.name),
+                    "include only the tables exported from one app",
                 )
             files = []
             for number, member in enumerate(members):
@@ -82,10 +82,11 @@ def unpacked_files(path: Path, folder: Path) -> list[Path]:
                 files.append(file)
     except DAMAGED_ZIP as error:
         raise UsageError(
-            _("{file} cannot be unpacked: {why}", file=path.name, why=error), "pack it again"
+            _("{file} cannot be unpacked: {why}", file=path.name, why=error),
+            "create the archive again",
         ) from None
     if not files:
-        raise UsageError(_("There is no table in {file}.", file=path.name))
+        raise UsageError(_("{file} contains no tables.", file=path.name))
     return files
 
 
@@ -153,7 +154,10 @@ def read_things(paths: Sequence[Path], reading: ReadOptions) -> ThingsRead:
         if isinstance(result, RejectedRow) and not isinstance(result, NothingThere)
     )
     if not results:
-        raise UsageError("There are no things in it.", "Export them with at least their names.")
+        raise UsageError(
+            "The export contains no items.",
+            "Export the items again, including at least their names.",
+        )
     return ThingsRead(
         program.name,
         tables[0].form,

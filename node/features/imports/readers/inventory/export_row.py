@@ -350,7 +350,7 @@ def _parse_date(text: str, month_first: bool | None) -> date:  # noqa: FBT001 - 
                 return days.first
     except ValueError:
         pass
-    raise UsageError(_('"{text}" is no date', text=shown(text)))
+    raise UsageError(_('"{text}" is not a valid date', text=shown(text)))
 
 
 def read_rows(
@@ -373,9 +373,7 @@ def read_rows(
     for row in table.rows:
         undecodable = next((cell for cell in row.cells.values() if _NOT_UTF_8.search(cell)), None)
         if undecodable is not None:
-            yield RejectedRow(
-                row.line, _('"{text}" holds bytes that are not UTF-8', text=shown(undecodable))
-            )
+            yield RejectedRow(row.line, _('"{text}" is not valid UTF-8', text=shown(undecodable)))
             continue
         try:
             draft = read(RowConsumer(row, table, reading, doubts))

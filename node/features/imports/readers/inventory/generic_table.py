@@ -103,8 +103,8 @@ def read_any_table(
         columns = _map_columns(table)
         if "name" not in columns:
             raise UsageError(
-                _("{file} has no column that says what the things are called", file=table.name),
-                _("call one of them {name}", name='"name"'),
+                _("{file} has no column for item names", file=table.name),
+                _("rename one of the columns to {name}", name='"name"'),
             )
         currency = read_title(columns.get("paid", "")).currency
         yield from read_rows(
@@ -118,7 +118,7 @@ def _read_item(row: RowConsumer, columns: Mapping[str, str], currency: str) -> T
 
     name = row.see(header_of("name"))
     if name and all(word in TOTALS for word in folded(name)):
-        raise UsageError(_('"{text}" is the sum below the table, and no thing', text=shown(name)))
+        raise UsageError(_('"{text}" is a totals row, not an item', text=shown(name)))
     amount = _amount(row, header_of("amount"), header_of("unit"))
     if amount is None:
         return None

@@ -98,8 +98,8 @@ def read(
         stock = next((table for table in tables if "amount" in table.titles), None)
     if stock is None:
         raise UsageError(
-            "This says which products Grocy knows, and not what is there.",
-            "Give its stock with it: the answer of /api/objects/stock.",
+            "This export has Grocy's product list, but no stock data.",
+            "Also include the response from /api/objects/stock.",
         )
     yield from read_rows(
         entities.with_products(stock), reading, doubts, lambda row: _read_item(row, entities)

@@ -75,20 +75,20 @@ def _get_json(program: HttpEndpoint, path: str, headers: Mapping[str, str]) -> A
         return json.loads(data)
     except (ValueError, RecursionError):
         raise LocalError(
-            "This is neither Grocy nor Homebox.", "Give the address of its pages."
+            "This is not a Grocy or Homebox server.", "Use the URL of its web interface."
         ) from None
 
 
 def _check_response(status: int, data: bytes) -> bytes:
     if status in _UNAUTHORISED:
         raise LocalError(
-            "The program refuses this key.",
-            "Make one in its settings: an API key that may read everything.",
+            "The server rejected the API key.",
+            "In the server's settings, create an API key with full read access.",
         )
     if status != _OK:
         raise LocalError(
-            _("The program does not answer as Grocy or Homebox do (HTTP {code}).", code=status),
-            "Give the address of its pages, and not one that leads on to them.",
+            _("The server didn't respond like Grocy or Homebox (HTTP {code}).", code=status),
+            "Use the direct URL of its web interface, not one that redirects.",
         )
     return data
 

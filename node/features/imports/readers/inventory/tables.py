@@ -182,8 +182,8 @@ def _read_grid(path: Path, is_known: Callable[[str], bool]) -> ExportTable:
     heading = find_header(sample)
     if heading is None or not heading.line:
         raise UsageError(
-            _("{file} has no line with the names of its columns", file=path.name),
-            _("write one above the first thing, as in {example}", example="name,amount,place"),
+            _("{file} has no row with column names", file=path.name),
+            _("add one above the first item, such as {example}", example="name,amount,place"),
         )
     columns = _unique_headers([title.text for title in heading.titles])
     rows: list[ExportRow] = []
@@ -245,8 +245,8 @@ def _read_json(path: Path, text: str) -> list[ExportTable]:
         document = json.loads(text, parse_float=str, parse_int=str)
     except (ValueError, RecursionError) as error:
         raise UsageError(
-            _("{file} is not JSON that can be read: {why}", file=path.name, why=error),
-            "save the whole answer of the program",
+            _("{file} is not valid JSON: {why}", file=path.name, why=error),
+            "save the complete API response",
         ) from None
     tables = tables_in(document, path.stem)
     _check_count(path, sum(len(table.rows) for table in tables))

@@ -66,7 +66,7 @@ def said(row: LotDraft | BadRow) -> str:
                 "offer: 1 Felt hat, grey, 3150 EUR",
                 "offer: 1 Felt hat, moss, 3500 EUR",
                 'gone: "Hay fork": it is out of stock',
-                'bad: "Twine": price: there is none',
+                'bad: "Twine": price: no value given',
             ],
         ),
     ],

@@ -145,7 +145,7 @@ def test_the_numbers_of_a_file_never_pass_through_a_float() -> None:
         ({"priceSpecification": {"price": 1, "priceCurrency": "EUX"}}, "not a currency"),
         ({"priceSpecification": {"price": -1, "priceCurrency": "EUR"}}, "not a price"),
         ({"priceSpecification": {"price": 1.001, "priceCurrency": "EUR"}}, "2 decimals"),
-        ({"priceSpecification": None}, "price: there is none"),
+        ({"priceSpecification": None}, "price: no value given"),
         ({"validThrough": "2020-01-01"}, "validThrough"),
         ({"availableAtOrFrom": {"geo": {"latitude": 91, "longitude": 0}}}, "not a place"),
         ({"itemCondition": "ShinyCondition"}, "not a condition"),

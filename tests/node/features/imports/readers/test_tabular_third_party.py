@@ -122,7 +122,7 @@ def test_who_is_told_how_to_give_a_price_hears_first_that_these_are_people(tmp_p
             [
                 "Tee, Size=S: 1 for 500",
                 "Tee, Size=M: 2 for 1200",
-                "it is in an auction, and its price only a bid",
+                "this is an auction, so the price is only a bid",
             ],
         ),
         (
@@ -130,7 +130,7 @@ def test_who_is_told_how_to_give_a_price_hears_first_that_these_are_people(tmp_p
                 "Name,Sold by weight,Quantity of included item,Available for sale [A],Price [A],"
                 "In stock [A]\nBun,N,,Y,1.00,4\nCake,Y,,Y,20.00,2\nPie,N,,N,3.00,1\n"
             ),
-            ["Bun: 4 for 400", "it is sold by weight, and has no unit", "gone"],
+            ["Bun: 4 for 400", "the item is sold by weight, but has no unit", "gone"],
         ),
         (
             "Bezeichnung;Menge (kg/l/Stk.);Einheit;VK-Preis;Bestand\nKaffee;0,25;kg;5,90;8\n",
@@ -139,7 +139,7 @@ def test_who_is_told_how_to_give_a_price_hears_first_that_these_are_people(tmp_p
         ("Title;Published;Price\nCap;WAHR;5,00\nHat;FALSCH;5,00\n", ["Cap: 1 for 500", "gone"]),
         (
             "name;amount;unit;price\nOil;1.500;g;1.50\n",
-            ['amount: "1.500" may be thousands, or have decimals'],
+            ['amount: "1.500" is ambiguous: the separator could mark thousands or decimals'],
         ),
         (
             (

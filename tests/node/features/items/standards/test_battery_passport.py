@@ -107,10 +107,10 @@ def test_each_field_has_a_name_and_a_value_that_people_read() -> None:
     every: dict[str, Any] = dict.fromkeys(Battery.__struct_fields__, 1)
     assert len(dict(battery_words(every))) == len(every)
     said = dict(battery_words(msgspec.to_builtins(EBIKE.battery)))
-    assert said["Capacity when new"] == "13.4 Ah"
+    assert said["Rated capacity"] == "13.4 Ah"
     assert said["Recycled metals"] == "cobalt 16 %"
     assert said["State of health"] == "93 %"
-    assert said["What has become of it"] == "as it was made"
+    assert said["Battery status"] == "in original state"
 
 
 @pytest.mark.parametrize(

@@ -167,8 +167,12 @@ def test_every_draft_can_be_written_down() -> None:
             [{"epcClass": "urn:x:y", "quantity": 1, "uom": "A93"}],
             '"A93" is no unit',
         ),
-        ("quantityList", [{"epcClass": "urn:x:y", "quantity": -1}], '"-1" is no amount'),
-        ("quantityList", [{"epcClass": "urn:x:y", "quantity": "many"}], '"many" is no amount'),
+        ("quantityList", [{"epcClass": "urn:x:y", "quantity": -1}], '"-1" is not a valid quantity'),
+        (
+            "quantityList",
+            [{"epcClass": "urn:x:y", "quantity": "many"}],
+            '"many" is not a valid quantity',
+        ),
     ],
 )
 def test_what_is_no_thing_is_refused_with_its_reason(field: str, value: Any, reason: str) -> None:
