@@ -65,7 +65,7 @@ VOLATILE = (
     (r"\b(passby|python|libp2p|pysqlite3|h3|SQLite) [\d.]+", r"\1 VERSION"),
     (r"score \d+|\+\d+ listed .* ago", "NEWS"),
     (r"\+\d+ (?=best before)", "+N "),
-    (r" \(on its way\)", ""),
+    (r" \(sending\)", ""),
     (r" +", " "),  # columns are as wide as what stands in them
 )
 """What may differ though nothing has changed: a pattern, and what both sides read instead."""
@@ -88,8 +88,8 @@ REFUSED = "passby: "
 
 PROMPT = re.compile(r"^(\w*)\$ (.*)$")
 LOOKS = re.compile(
-    r"passby (status|id|peers|doctor|book|matches|quotes|ride$|reputation|ledger|audit|export"
-    r"|\w+ (list|status|show|check)|\w+ --list)\b"
+    r"passby (status|doctor|search|ride$|audit|node id|listing (matches|export)|trade quotes"
+    r"|ledger (log|heads|trades|compare)|\w+ (list|status|show|check)|\w+ --list)\b"
 )
 """Commands that change nothing: news takes a moment to travel, so they are typed again."""
 

@@ -275,7 +275,7 @@ _NOTHING: Final = "nothing"
     "--show",
     "parts",
     metavar="WHAT",
-    help=f"What others see who scan it: {', '.join(_SHAREABLE_DETAILS)}; or {_NOTHING}.",
+    help=f"What others see when they scan it: {', '.join(_SHAREABLE_DETAILS)}; or {_NOTHING}.",
 )
 @click.option("--found", metavar="TEXT", help="A message for anyone who finds the item.")
 @click.option("--host", metavar="ADDRESS", help="The address at which others can reach your node.")

@@ -94,7 +94,9 @@ _POSITION_FORMATS: Final = "latitude,longitude,heading,speed or latitude,longitu
     "--speed", type=float, metavar="KMH", help="Your speed. Default: a typical speed for --by."
 )
 @click.option(
-    "--follow", is_flag=True, help=f"You are on the move: read your positions, {_POSITION_FORMATS}."
+    "--follow",
+    is_flag=True,
+    help=f"Read live positions from standard input, as {_POSITION_FORMATS}.",
 )
 @click.option(
     "--track",

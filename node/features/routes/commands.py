@@ -265,7 +265,7 @@ def _remove(session: Session, *, route: tuple[str, ...]) -> None:
 @route_command.add("pickups", "passby route pickups")
 @limit_option(20)
 def _pickups(session: Session, *, limit: int) -> None:
-    """List the offers on your way that you are looking for."""
+    """List the offers along your routes that match what you're looking for."""
     response = session.call(RoutesFeature.pickups, limit)
     session.out(
         response,
@@ -286,7 +286,7 @@ def _pickups(session: Session, *, limit: int) -> None:
 def _request(
     session: Session, *, listing: tuple[str, ...], when: str | None, yes: bool, anyway: bool
 ) -> None:
-    """Request an offer on your way, for the time when you pass it."""
+    """Request an offer on your route, for pickup when you pass by."""
     name, phrase = take_on_the_way(" ".join(listing))
     pickup = session.call(RoutesFeature.pickup, _find_pickup(session, name))
     lot, passings = pickup["lot"], pickup["passings"]

@@ -32,7 +32,7 @@ def test_a_text_is_erased_for_good_and_a_damaged_ledger_is_mended(
 
         assert "--yes" in anna.refuses(capsys, 2, "erase", lot)
         genesis = anna.says(capsys, "ledger", "log")[-1]["id"]
-        assert "whose this device is" in anna.refuses(capsys, 4, "erase", genesis, "--yes")
+        assert "proves who owns this device" in anna.refuses(capsys, 4, "erase", genesis, "--yes")
         answer = anna.says(capsys, "erase", lot, "--yes")
         assert answer == {"id": lot, "erased": True, "own": True}
         shown: Any = anna.says(capsys, "ledger", "show", lot)
@@ -45,7 +45,7 @@ def test_a_text_is_erased_for_good_and_a_damaged_ledger_is_mended(
         audited = anna.says(capsys, "audit")
         assert (audited["erased"], audited["unsent"], audited["exit"]) == (1, 0, 0)
 
-        assert "no witnesses vouch" in anna.refuses(capsys, 4, "ledger", "prune")
+        assert "no witnesses are configured" in anna.refuses(capsys, 4, "ledger", "prune")
         assert anna.says(capsys, "doctor", "--mend")["mended"] is False
         anna.down()
         assert anna.says(capsys, "doctor", "--mend") == {"mended": False}

@@ -43,7 +43,9 @@ def test_a_lost_laptop_comes_back_from_the_phone_of_the_same_person(
         shutil.rmtree(laptop.path)
         fetch = ["restore", "--words-file", str(tmp_path / "words"), "--from"]
         fetch.append(phone.says(capsys, "id")["addresses"][0])
-        assert "that device" in again.refuses(capsys, 4, *fetch, "--of", key_of(phone)[:8])
+        assert "no backup for this device" in again.refuses(
+            capsys, 4, *fetch, "--of", key_of(phone)[:8]
+        )
         assert again.says(capsys, *fetch, "--of", key[:8])["replaces"] == key
         with closing(ItemHistoryStore(again.path / "things.db", is_read=True)) as store:
             assert [item.life.product.name for item in store.every()] == ["Bike"]
@@ -67,8 +69,8 @@ def test_a_lost_home_comes_back_from_the_neighbour_who_kept_its_backup(
         (kept,) = until(lambda: anna.says(capsys, "status")["backup"]["kept"])
         assert (kept["name"], kept["own"]) == ("Bo", False)
         check_response("GET /v1/status", anna.says(capsys, "status"))
-        assert "kept by Bo" in anna.shows(capsys, "status")
-        assert "kept by Bo" in anna.shows(capsys, "doctor")
+        assert "stored by Bo" in anna.shows(capsys, "status")
+        assert "stored by Bo" in anna.shows(capsys, "doctor")
         # What Bo's disk has does not tell what is in it.
         (file,) = (bo.path / "backups").iterdir()
         assert b"Drill" not in file.read_bytes()
@@ -100,7 +102,7 @@ def test_a_lost_home_comes_back_from_the_neighbour_who_kept_its_backup(
         (tmp_path / "others").write_text(stranger["words"])
         link = bo.says(capsys, "invite")["link"]
         fetch = ["restore", "--from", link, "--words-file", str(tmp_path / "others")]
-        assert "No backup is kept there" in Again(tmp_path / "d").refuses(capsys, 4, *fetch)
+        assert "has no backup for this device" in Again(tmp_path / "d").refuses(capsys, 4, *fetch)
         assert not (tmp_path / "d").exists()
     finally:
         end(anna, bo, again)

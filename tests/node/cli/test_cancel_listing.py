@@ -11,11 +11,11 @@ pytestmark = pytest.mark.e2e
 def test_an_own_listing_is_closed(pair: Pair, capsys: Capture) -> None:
     anna = pair[0]
     told(anna, capsys, "request toner cartridge")
-    assert "You no longer ask for" in told(anna, capsys, "cancel toner cartridge")
+    assert "Closed your request for" in told(anna, capsys, "cancel toner cartridge")
     lot = anna.says(capsys, "offer", "hammock", "--price", "9EUR")["id"]
-    assert "no longer on offer" in told(anna, capsys, f"cancel {lot}")
+    assert "no longer listed" in told(anna, capsys, f"cancel {lot}")
     told(anna, capsys, "offer 12 Brezeln for 1 euro each")
-    assert "no longer on offer" in at_terminal(anna, "Brezeln sind alle", "y")
+    assert "no longer listed" in at_terminal(anna, "Brezeln sind alle", "y")
     assert not anna.says(capsys, "book", "--own")["lots"]
 
 
@@ -25,11 +25,11 @@ def test_a_trade_is_cancelled_before_its_listing(pair: Pair, capsys: Capture) ->
     finds(bo, capsys, "toboggan")
     trade = bo.says(capsys, "buy", "toboggan", "--yes")["id"]
     until(lambda: "toboggan" in told(anna, capsys, "trades"))
-    assert "Nobody is to come" in refused(anna, capsys, f"cancel {trade} --no-show")[0]
+    assert "No pickup is pending" in refused(anna, capsys, f"cancel {trade} --no-show")[0]
     told(anna, capsys, "cancel toboggan")
-    assert "for good?" in refused(anna, capsys, "cancel toboggan")[0]
+    assert "permanently?" in refused(anna, capsys, "cancel toboggan")[0]
     assert "toboggan" in told(anna, capsys, "book --own")
-    assert "no longer on offer" in told(anna, capsys, "cancel toboggan --yes")
+    assert "no longer listed" in told(anna, capsys, "cancel toboggan --yes")
 
 
 def test_a_no_show_can_be_relisted_at_once(pair: Pair, capsys: Capture) -> None:

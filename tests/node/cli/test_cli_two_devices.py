@@ -73,9 +73,9 @@ def test_the_phone_changes_agrees_and_hands_over_while_the_laptop_sleeps(
     until(lambda: phone.says(capsys, "trade", "show", trade)["legs"][0]["committed"])
     laptop.down()
     wrong = ["handover", trade, "--code", "inch win canvas entire"]
-    assert "not the receiver's code" in phone.refuses(capsys, 4, *wrong)
+    assert "isn't the recipient's pickup code" in phone.refuses(capsys, 4, *wrong)
     assert phone.code("handover", trade, "--code", code) == 0
-    assert "once it is awake" in capsys.readouterr().err
+    assert "once that device is online" in capsys.readouterr().err
     assert laptop.up()[0] == 0
     until(lambda: ben.says(capsys, "trade", "show", trade)["state"] == "IN_CUSTODY")
     for one in three:

@@ -47,7 +47,7 @@ def test_a_node_tells_how_it_is_and_who_it_is(street: Pair, capsys: Capture) -> 
     assert me["author"] == Home.open(anna.path).ledger_key().public.hex()
     assert me["addresses"][0].startswith("/ip4/127.0.0.1/tcp/")
     shown = anna.shows(capsys, "status")
-    assert shown.startswith("Anna is up for ")
+    assert shown.startswith("Anna has been running for ")
 
 
 def test_a_second_daemon_on_one_home_hears_which_process_has_it(
@@ -77,7 +77,7 @@ def test_neighbours_vouch_for_each_other_by_joining_and_by_hand(
     anna, bo = neighbours
     until(lambda: "Bo " in anna.shows(capsys, "vouch", "--list"))
     assert anna.shows(capsys, "vouch", "Bo", "--off") == "You no longer trust Bo.\n"
-    assert "You trust nobody yet" in anna.shows(capsys, "vouch")
+    assert "You don't trust anyone yet" in anna.shows(capsys, "vouch")
     assert anna.says(capsys, "vouch", "bo")["stands"] is True
     until(lambda: [one["name"] for one in bo.says(capsys, "vouch", "--list")["given"]] == ["Anna"])
     anna.refuses(capsys, 2, "vouch", "--list", "Bo")
@@ -87,9 +87,9 @@ def test_neighbours_vouch_for_each_other_by_joining_and_by_hand(
 def test_whom_one_blocks_is_shown_and_let_in_again(street: Pair, capsys: Capture) -> None:
     anna, bo = street
     assert anna.shows(capsys, "block").startswith(
-        "You have blocked nobody: passby neighbour block "
+        "You haven't blocked anyone. To block someone: passby neighbour block "
     )
-    assert "no subnet" in anna.refuses(capsys, 2, "block", "192.0.2.0/99")
+    assert "not a valid IP address or subnet" in anna.refuses(capsys, 2, "block", "192.0.2.0/99")
     assert anna.says(capsys, "block", "203.0.113.0/24")["kind"] == "subnet"
     assert anna.says(capsys, "block", "203.0.113.77/24")["changed"] is False
     me, other = anna.says(capsys, "id"), bo.says(capsys, "id")
@@ -124,7 +124,7 @@ def test_an_author_is_followed_by_name_key_or_lot_while_the_node_runs(
     neighbours: Pair, capsys: Capture
 ) -> None:
     anna, bo = neighbours
-    assert "You follow nobody yet" in bo.shows(capsys, "follow", "--list")
+    assert "You aren't following anyone yet" in bo.shows(capsys, "follow", "--list")
     wish = ["request", "Ladder", "--category", "tools/ladder", "--price", "3EUR"]
     lot = anna.says(capsys, *wish)
     wanted = ["book", "--wanted"]
@@ -141,10 +141,10 @@ def test_an_author_is_followed_by_name_key_or_lot_while_the_node_runs(
     (followed,) = bo.says(capsys, "follow", "--list")["followed"]
     assert (followed["author"], followed["name"]) == (me, "Anna")
     assert followed["entries"] >= 2
-    assert "in step" in bo.shows(capsys, "follow")
+    assert "in sync" in bo.shows(capsys, "follow")
     assert FollowedAuthors(Home.open(bo.path).followed_path).authors() == (bytes.fromhex(me),)
     assert bo.says(capsys, "unfollow", me)["follows"] is False
-    assert "is not followed" in bo.refuses(capsys, 4, "unfollow", "Anna")
+    assert "aren't following Anna" in bo.refuses(capsys, 4, "unfollow", "Anna")
     bo.refuses(capsys, 2, "follow", bo.says(capsys, "id")["author"])
     bo.refuses(capsys, 4, "follow", "Nobody")
     bo.refuses(capsys, 2, "follow", "--list", "Anna")
@@ -182,7 +182,7 @@ def test_a_trade_by_hand_from_offer_to_receipt(neighbours: Pair, capsys: Capture
     match = until(lambda: bo.says(capsys, "matches", wish["id"][:8])["matches"])[0]
     assert match["offer"]["id"] == lot["id"]
     assert match["amount"] == 473
-    assert "take it: passby trade propose" in bo.shows(capsys, "matches")
+    assert "to request it: passby trade propose" in bo.shows(capsys, "matches")
     assert "Brake fluid DOT 4" in bo.shows(capsys, "book")
     until(lambda: "473 ml" in anna.shows(capsys, "book", "--wanted", "--category", "fluids"))
 
@@ -193,7 +193,7 @@ def test_a_trade_by_hand_from_offer_to_receipt(neighbours: Pair, capsys: Capture
     assert f"you: passby accept {mark}" in anna.shows(capsys, "trade", "list")
     early = anna.refuses(capsys, 4, "handover", mark, "--code", "no such words yet")
     assert f"Next: `passby accept {mark}" in early
-    assert "waits for Anna to accept" in bo.refuses(capsys, 4, "receive", mark)
+    assert "Waiting for Anna to accept" in bo.refuses(capsys, 4, "receive", mark)
     anna.says(capsys, "accept", mark)
 
     def confirmed() -> Any:
@@ -207,8 +207,8 @@ def test_a_trade_by_hand_from_offer_to_receipt(neighbours: Pair, capsys: Capture
     assert wrong.strip()
     anna.says(capsys, "handover", mark, "--code", f"  {code.upper()} ")
     until(lambda: bo.says(capsys, "trade", "show", mark)["legs"][0]["handed_over"])
-    assert "have changed hands" in bo.refuses(capsys, 4, "cancel", mark)
-    assert "You get no money" in bo.refuses(capsys, 4, "receive", mark, "--money")
+    assert "already been handed over" in bo.refuses(capsys, 4, "cancel", mark)
+    assert "Only the payee" in bo.refuses(capsys, 4, "receive", mark, "--money")
     bo.says(capsys, "receive", mark)
     assert bo.says(capsys, "book", "--own", "--wanted")["lots"] == []
     until(lambda: anna.says(capsys, "trade", "show", mark)["legs"][0]["received"])
@@ -234,7 +234,7 @@ def test_the_status_tells_of_a_wish_that_something_fits(neighbours: Pair, capsys
     assert "1 wish\n" in bo.shows(capsys, "status")
     anna.says(capsys, "give", "Step ladder", "--category", "tools/step-ladder")
     until(lambda: bo.says(capsys, "status")["wishes_met"])
-    assert "1 wish, 1 on offer now: passby alert list" in bo.shows(capsys, "status")
+    assert "1 wish, 1 with matching offers: passby alert list" in bo.shows(capsys, "status")
 
 
 def test_who_asks_for_more_than_one_gives_hears_how_to_take_all_at_once(
@@ -246,7 +246,7 @@ def test_who_asks_for_more_than_one_gives_hears_how_to_take_all_at_once(
         anna.says(capsys, "give", *screws, "--amount", amount)
     until(lambda: len(bo.says(capsys, "book", "--category", "tools/screws")["lots"]) == 2)
     told = bo.shows(capsys, "request", *screws, "--amount", "100 pieces", "--price", "free")
-    (together,) = (line for line in told.splitlines() if line.startswith("Together: "))
+    (together,) = (line for line in told.splitlines() if line.startswith("Combined: "))
     assert "40 pc of " in together
     assert "60 pc of " in together
     lots = bo.says(capsys, *together.partition("passby ")[2].split())["legs"]
@@ -257,7 +257,7 @@ def test_what_does_not_fit_the_lot_is_refused(street: Pair, capsys: Capture) -> 
     anna, _ = street
     nuts = ["give", "Wheel nuts", "--category", "car/wheels", "--amount", "6 pieces"]
     lot = anna.says(capsys, *nuts)["id"][:8]
-    assert "counted in" in anna.refuses(capsys, 2, "propose", lot, "--amount", "1 l")
+    assert "measured in" in anna.refuses(capsys, 2, "propose", lot, "--amount", "1 l")
     assert anna.refuses(capsys, 4, "propose", lot)
     assert anna.refuses(capsys, 4, "propose", "abcdef123456")
 
@@ -290,7 +290,7 @@ def test_a_chain_is_listed_by_the_name_of_its_author(neighbours: Pair, capsys: C
     until(lambda: "Bo " in anna.shows(capsys, "ledger", "heads"))
     entries = anna.says(capsys, "ledger", "log", "--author", "bo", "--limit", "2")
     assert {entry["author"] for entry in entries} == {bo.says(capsys, "id")["author"]}
-    assert "called" in anna.refuses(capsys, 4, "ledger", "log", "--author", "Nobody")
+    assert "Could not find anyone" in anna.refuses(capsys, 4, "ledger", "log", "--author", "Nobody")
 
 
 def test_the_ledger_can_be_looked_into_and_taken_away(
@@ -373,7 +373,7 @@ def test_doctor_asks_the_daemon_too(neighbours: Pair, capsys: Capture) -> None:
 
 def test_a_person_can_say_that_the_clock_is_right(street: Pair, capsys: Capture) -> None:
     anna, _ = street
-    assert "signs by this clock" in anna.shows(capsys, "doctor", "--accept-clock")
+    assert "will sign with this computer's time" in anna.shows(capsys, "doctor", "--accept-clock")
     assert anna.code("doctor", "--accept-clock", "--mend") == 2
 
 
@@ -429,8 +429,8 @@ def test_who_was_reached_is_known_at_the_next_start_and_missed_if_away(
 
         anna.down()
         assert bo.up()[0] == 0
-        said = until(lambda: "Missed for" in (found := bo.shows(capsys, "peers")) and found)
-        assert "To bring one in: " in said
+        said = until(lambda: "Unreachable for" in (found := bo.shows(capsys, "peers")) and found)
+        assert "To invite a neighbour: " in said
         assert "Their computers may be off" in said
     finally:
         anna.down()

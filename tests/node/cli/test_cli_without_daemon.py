@@ -96,8 +96,8 @@ def test_a_command_is_shown_as_it_works_here(
         (["--name", "A", "--yes"], 2, "--at Haarlem"),
         (["--at", "52.375,4.884", "--yes"], 2, "--name NAME"),
         (["--at", "152.375,4.884", "--name", "A", "--yes"], 2, "latitude"),
-        (["--at", "somewhere", "--name", "A", "--yes"], 2, "no place"),
-        (["--at", "52.375,4.884", "--name", "", "--yes"], 2, "`name` is 1 to 120"),
+        (["--at", "somewhere", "--name", "A", "--yes"], 2, "Could not find a place"),
+        (["--at", "52.375,4.884", "--name", "", "--yes"], 2, "`name` must be 1 to 120"),
         (["--at", "52.375,4.884", "--name", "A", "--currency", "euro"], 2, "Currency"),
         (["--at", "52.375,4.884", "--name", "A", "--listen", "here:4411"], 2, "/ip4/0.0.0.0"),
         (["--at", "52.375,4.884", "--name", "A", "--bootstrap", "here"], 2, "12D3"),
@@ -135,7 +135,7 @@ def test_without_a_daemon_every_command_says_how_to_start_it(
     shown = capsys.readouterr()
     assert not shown.out
     message, hint = shown.err.splitlines()
-    assert message == f"passby: The node of {home} is not running."
+    assert message == f"passby: The node in {home} is not running."
     assert hint == f"  Start it: passby up --home {home}"
 
 
@@ -178,8 +178,8 @@ def test_errors_are_sentences_and_commands_stay_as_they_are_typed(
 ) -> None:
     assert run(["--home", str(home), "offer", "Oil", "--amount", "0 ml", "--price", "4EUR"]) == 2
     message, hint = capsys.readouterr().err.splitlines()
-    assert message == 'passby: "0 ml" is less than the least amount, 1 ml.'
-    assert hint == "  Give a larger amount"
+    assert message == 'passby: "0 ml" is below the smallest possible amount, 1 ml.'
+    assert hint == "  Enter a larger amount"
     home.chmod(0o755)
     assert run(["--home", str(home), "status"]) == 78
     assert capsys.readouterr().err.splitlines()[1] == f"  chmod 700 {home}"
@@ -220,20 +220,20 @@ def test_a_command_that_cannot_be_read_is_usage(
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (["--amount", "3 furlongs", "--price", "4EUR"], "not a unit"),
-        (["--amount", "0 ml", "--price", "4EUR"], "less than the least"),
+        (["--amount", "3 furlongs", "--price", "4EUR"], "Unknown unit"),
+        (["--amount", "0 ml", "--price", "4EUR"], "below the smallest"),
         (["--amount", "half a quart", "--price", "4EUR"], "--measure"),
-        (["--amount", "946 ml", "--price", "4XYZ"], "not a currency"),
+        (["--amount", "946 ml", "--price", "4XYZ"], "Unknown currency"),
         (["--amount", "946 ml", "--price", "4.9991EUR"], "decimals"),
         (["--amount", "946 ml", "--price", "4EUR per kg"], "per 1 kg"),
-        (["--amount", "946 ml", "--price", "4EUR", "--best-before", "2001-01-01"], "over"),
-        (["--amount", "946 ml", "--price", "4EUR", "--until", "2001-01-01"], "over"),
+        (["--amount", "946 ml", "--price", "4EUR", "--best-before", "2001-01-01"], "in the past"),
+        (["--amount", "946 ml", "--price", "4EUR", "--until", "2001-01-01"], "in the past"),
         (["--amount", "946 ml", "--price", "4EUR", "--gtin", "4006381333932"], "check digit"),
-        (["--amount", "946 ml", "--price", "4EUR", "--minimum", "1 l"], "more than there is"),
-        (["--amount", "946 ml", "--price", "4EUR", "--step", "3 g"], "not counted in ml"),
-        (["--amount", "946 ml", "--price", "4EUR", "--window", "soon"], "not a span"),
-        (["--amount", "946 ml", "--price", "4EUR", "--at", "there"], "no place"),
-        (["--amount", "946 ml", "--price", "4EUR", "--radius", "2 l"], "not counted in m"),
+        (["--amount", "946 ml", "--price", "4EUR", "--minimum", "1 l"], "more than the total"),
+        (["--amount", "946 ml", "--price", "4EUR", "--step", "3 g"], "can't be converted to ml"),
+        (["--amount", "946 ml", "--price", "4EUR", "--window", "soon"], "not a valid time range"),
+        (["--amount", "946 ml", "--price", "4EUR", "--at", "there"], "Could not find a place"),
+        (["--amount", "946 ml", "--price", "4EUR", "--radius", "2 l"], "can't be converted to m"),
         (["--amount", "946 ml"], "passby offer 'Brake fluid' for 5 euro --category fluids"),
     ],
 )
@@ -254,13 +254,13 @@ def test_choices_are_read_changed_and_checked(home: Path, capsys: Capture) -> No
     assert run(["config", "path", *at]) == 0
     assert run(["config", "check", *at]) == 0
     lines = capsys.readouterr().out.splitlines()
-    assert lines[0] == "currency is GBP now."
+    assert lines[0] == "currency is now GBP."
     assert json.loads(lines[1]) == {"currency": "GBP"}
     assert lines[2] == str(home / "config.toml")
     assert run(["config", "set", "cell", "52.0907,5.1214", *at]) == 0
-    assert capsys.readouterr().out.startswith("cell is 8819690823fffff")
+    assert capsys.readouterr().out.startswith("cell is now 8819690823fffff")
     assert run(["config", "set", "radius_m", "-1", *at]) == 2
-    assert "`radius_m` cannot be '-1'" in capsys.readouterr().err
+    assert "'-1' is not a valid value for `radius_m`" in capsys.readouterr().err
     assert run(["config", "set", "curency", "GBP", *at]) == 2
     assert "'currency'" in capsys.readouterr().err
     with (home / "config.toml").open("a", encoding="utf-8") as file:
@@ -343,7 +343,7 @@ def test_a_dry_run_needs_no_daemon_and_names_bad_rows_by_line(
     shown = capsys.readouterr()
     assert shown.err.startswith("line 3: ")
     assert "new: nuts, 1 pc, 1.00 EUR\n" in shown.out
-    assert "2 can be read, 1 skipped" in shown.out
+    assert "2 valid, 1 skipped" in shown.out
     assert run([*words, "--json"]) == 0
     bad, summary = map(json.loads, capsys.readouterr().out.splitlines())
     assert bad["line"] == 3
@@ -355,8 +355,8 @@ def test_a_dry_run_needs_no_daemon_and_names_bad_rows_by_line(
     [
         (["--map", "name"], 2, "name=product_name"),
         (["--map", "name=nothing"], 2, 'no column "nothing"'),
-        (["--set", "colour=red"], 2, "not a field"),
-        (["--set", "price=XYZ"], 2, "not a price"),
+        (["--set", "colour=red"], 2, "not a listing field"),
+        (["--set", "price=XYZ"], 2, "not a valid price"),
         (["--set", "at=Nowhereatall"], 4, "line 2"),
     ],
 )
@@ -413,12 +413,12 @@ def test_rules_come_and_go_also_while_the_node_sleeps(home: Path, capsys: Captur
 def test_the_link_of_a_guest_says_which_browsers_open_it(home: Path, capsys: Capture) -> None:
     assert run(["--home", str(home), "host", "on"]) == 0
     assert run(["--home", str(home), "host", "add", "Marta", "--anyway"]) == 0
-    assert "only in a browser of this machine" in capsys.readouterr().err
+    assert "only in a browser on this computer" in capsys.readouterr().err
     assert run(["--home", str(home), "host", "on", "--link", "https://elm.example"]) == 0
     assert run(["--home", str(home), "host", "add", "Marta", "--anyway"]) == 0
     told = capsys.readouterr()
     assert "https://elm.example/begin/" in told.out
-    assert "on a phone or a computer" in told.err
+    assert "on a phone or computer" in told.err
 
 
 def test_upgrade_says_how_before_there_was_one(home: Path, capsys: Capture) -> None:
@@ -444,7 +444,7 @@ def test_whoever_goes_back_hears_first_what_an_old_version_cannot_do(
     for typed in (["upgrade"], ["upgrade", "--undo"]):
         assert run(["--home", str(home), *typed]) == 0
         told = capsys.readouterr()
-        assert "may only read at first" in told.out + told.err
+        assert "may be read-only at first" in told.out + told.err
         assert "2 entries" in told.out + told.err
 
 

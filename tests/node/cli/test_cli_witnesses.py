@@ -36,7 +36,7 @@ def test_a_policy_is_written_and_read_over_without_a_daemon(
     assert line == line_of(carl, capsys) == carl.shows(capsys, "witness", "key").strip()
     shown = bo.says(capsys, "policy", "show")
     assert (shown["quorum"], shown["witnesses"]) == ("none", {})
-    assert "nobody's cosignature" in bo.shows(capsys, "policy", "show")
+    assert "don't require a witness's cosignature" in bo.shows(capsys, "policy", "show")
     assert "no " in bo.refuses(capsys, 78, "policy", "check")
 
     policy = bo.path / "policy.txt"
@@ -87,12 +87,12 @@ def test_a_buyer_waits_for_the_witness_and_asks_again_before_paying(
         "why": waiting["why"],
     }
     assert "0 of 1 have cosigned; lacking: carl-groß" in bo.shows(capsys, "trade", "show", trade)
-    assert "nothing is to be paid" in bo.refuses(capsys, 4, "trade", "check", trade)
+    assert "no advance payment is due" in bo.refuses(capsys, 4, "trade", "check", trade)
 
     assert carl.says(capsys, "witness", "on") == {"on": True}
     until(lambda: bo.says(capsys, "trade", "show", trade)["state"] == "CONFIRMED")
     assert bo.says(capsys, "trade", "check", trade)["state"] == "CONFIRMED"
-    assert "still stands" in bo.shows(capsys, "trade", "check", trade)
+    assert "still valid" in bo.shows(capsys, "trade", "check", trade)
     peer = carl.says(capsys, "id")["peer_id"]
     assert bo.says(capsys, "policy", "check")["reachable"] == {"carl-groß": peer}
     cosigned = carl.says(capsys, "witness", "list")["cosigned"]

@@ -47,7 +47,7 @@ def test_what_is_borrowed_is_not_offered_without_asking(pair: Pair, capsys: Capt
     told(bo, capsys, "I have the pressure washer")
     assert not bo.says(capsys, "book", "--own")["lots"]
     asked, again = refused(bo, capsys, "lend my old pressure washer")[:2]
-    assert "You have borrowed “pressure washer” from Anna" in asked
+    assert "You borrowed “pressure washer” from Anna" in asked
     assert "--mine" in again
 
 
@@ -115,9 +115,9 @@ def test_a_no_refuses_the_price_that_somebody_offers(
     told(anna, capsys, f"sell {thing} for 12 euro")
     finds(bo, capsys, thing)
     told(bo, capsys, f"bid {thing} 5 euro")
-    until(lambda: thing in (shown := told(anna, capsys, "quotes")) and "say no" in shown)
+    until(lambda: thing in (shown := told(anna, capsys, "quotes")) and "to decline" in shown)
     said = told(anna, capsys, typed)
-    assert "You have said no to 5.00 EUR" in said
+    assert "You declined the bid of 5.00 EUR" in said
     assert f"about {thing}" in said
     assert thing not in told(anna, capsys, "quotes")
     until(lambda: heard in told(bo, capsys, f"messages {thing}"))
@@ -128,7 +128,7 @@ def test_a_no_refuses_the_price_that_somebody_offers(
     assert bid["answered"]
     told(bo, capsys, f"bid {thing} 8 euro")
     until(lambda: thing in (shown := told(anna, capsys, "quotes")) and "8.00" in shown)
-    assert "You ask 8.00 EUR" in told(anna, capsys, "yes to bo")
+    assert "You quoted Bo 8.00 EUR" in told(anna, capsys, "yes to bo")
 
 
 def test_a_price_is_refused_by_the_line_that_quotes_shows(pair: Pair, capsys: Capture) -> None:
@@ -136,7 +136,7 @@ def test_a_price_is_refused_by_the_line_that_quotes_shows(pair: Pair, capsys: Ca
     told(anna, capsys, "sell cake stand for 12 euro")
     finds(bo, capsys, "cake stand")
     told(bo, capsys, "bid cake stand 5 euro")
-    shown = until(lambda: told(anna, capsys, "quotes").partition("say no: passby ")[2])
+    shown = until(lambda: told(anna, capsys, "quotes").partition("to decline: passby ")[2])
     assert "too low for me" in told(
         anna, capsys, f"{shown.split(' --home')[0].split(chr(10))[0]} too low for me"
     )
@@ -182,7 +182,7 @@ def test_a_no_to_a_question_refuses_no_price(pair: Pair, capsys: Capture) -> Non
     until(lambda: "a drawer" in told(anna, capsys, "messages"))
     assert "Bo, about writing desk:" in told(anna, capsys, "no, it has none")
     assert "20.00" in told(anna, capsys, "quotes")
-    assert "You have said no" in told(anna, capsys, "no, it is worth more than that")
+    assert "You declined the bid" in told(anna, capsys, "no, it is worth more than that")
     assert "20.00" not in told(anna, capsys, "quotes")
 
 
@@ -213,10 +213,10 @@ def test_the_words_of_the_door_are_never_published(pair: Pair, capsys: Capture) 
     until(lambda: anna.says(capsys, "trade", "show", "tent")["legs"][0]["committed"])
     # "holiday" is also a time, and these are nobody's words.
     line = "give bo the tent, the words are pepper guilt turkey holiday"
-    assert "not the receiver's code" in refused(anna, capsys, line)[0]
+    assert "isn't the recipient's pickup code" in refused(anna, capsys, line)[0]
     _, way = refused(anna, capsys, "sell tent for 3 euro, code pepper guilt turkey holiday")
     assert "handover pepper guilt turkey holiday" in way
     said, way = refused(anna, capsys, "give tent pegs pepper guilt turkey holiday")[:2]
-    assert "nothing is published" in said
+    assert "nothing was published" in said
     assert "handover pepper guilt turkey holiday" in way
     assert "pepper" not in told(bo, capsys, "book")

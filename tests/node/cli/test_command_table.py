@@ -111,7 +111,7 @@ def test_status_imports_nothing_that_takes_long() -> None:
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     heavy = {"h3", "libp2p", "msgpack", "msgspec", "nacl", "numpy", "rich", "sqlite3", "trio"}
     assert not heavy & set(done.stdout.splitlines())
-    assert "no passby home" in done.stderr
+    assert "no passby data directory" in done.stderr
 
 
 SOURCES = Path(__file__).parents[3] / "src" / "passby" / "node"

@@ -23,19 +23,19 @@ def test_both_sides_counter_until_the_buyer_accepts(pair: Pair, capsys: Capture)
     assert "Nobody has sent you a price" in refused(anna, capsys, "counter 5")[0]
     told(anna, capsys, "offer turntable 60 euro")
     finds(bo, capsys, "turntable")
-    assert "You offer Anna 40.00 EUR" in told(bo, capsys, "bid 40 turntable")
+    assert "You offered Anna 40.00 EUR" in told(bo, capsys, "bid 40 turntable")
     news = until(lambda: "40.00 EUR" in (shown := told(anna, capsys, "news")) and shown)
     counter = " ".join(_hint(news, "counter-offer"))
     shown = at_terminal(anna, counter, "55\ny")
     assert "their price  40.00 EUR" in click.unstyle(shown)
-    assert "You ask 55.00 EUR from Bo" in shown
+    assert "You quoted Bo 55.00 EUR" in shown
     until(lambda: "55.00 EUR" in told(bo, capsys, "quotes"))
-    assert "not in USD" in refused(bo, capsys, "counter 45 USD")[0]
+    assert "not USD" in refused(bo, capsys, "counter 45 USD")[0]
     assert "sofa" in refused(bo, capsys, "counter sofa 45")[0]
-    assert "You offer Anna 45.00 EUR" in told(bo, capsys, "counter Anna with 45")
+    assert "You offered Anna 45.00 EUR" in told(bo, capsys, "counter Anna with 45")
     until(lambda: "45.00 EUR" in told(anna, capsys, "quotes"))
-    assert "You ask 51.00 EUR from Bo" in told(anna, capsys, "bid turntable 51 euro")
-    assert "You ask 50.00 EUR from Bo" in told(anna, capsys, "quote turntable 50")
+    assert "You quoted Bo 51.00 EUR" in told(anna, capsys, "bid turntable 51 euro")
+    assert "You quoted Bo 50.00 EUR" in told(anna, capsys, "quote turntable 50")
     news = until(lambda: "50.00 EUR" in (shown := told(bo, capsys, "news")) and shown)
     trade = bo.says(capsys, *_hint(news, "--quote"))
     assert trade["legs"][0]["total_minor"] == 5000

@@ -145,6 +145,6 @@ def test_a_backup_does_not_carry_consent_to_another_device(
 @pytest.mark.usefixtures("terminal")
 @pytest.mark.parametrize("typed", ["y\n", "n\n"])
 def test_the_summary_of_init_agrees_with_the_answer(tmp_path: Path, typed: str) -> None:
-    summary = answer(tmp_path / "h", typed, *INIT).partition("Your home is")[2]
+    summary = answer(tmp_path / "h", typed, *INIT).partition("Your data directory is")[2]
     assert ("IP address" in summary) is is_on(tmp_path / "h")
-    assert ("learn only" in summary) is not is_on(tmp_path / "h")
+    assert ("see only your map cell" in summary) is not is_on(tmp_path / "h")

@@ -34,10 +34,12 @@ def test_an_offer_changes_as_people_say_it_and_keeps_its_name(pair: Pair, capsys
     ):
         assert said in told(anna, capsys, typed), typed
     assert "call it" in refused(anna, capsys, "edit Kinderfiets green")[1]
-    assert refused(anna, capsys, "tell bo the bike is 40 now")[0].startswith("passby: There is no")
+    assert refused(anna, capsys, "tell bo the bike is 40 now")[0].startswith(
+        "passby: Unknown command"
+    )
     assert "Kinderfiets" in told(anna, capsys, "show my offers")
     question, command = refused(anna, capsys, "the desk lamp is sold")
-    assert "off the market" in question
+    assert "Close the listing" in question
     assert run(shlex.split(command)[1:]) == 0
     told(anna, capsys, "delete jam")
     told(anna, capsys, "delete Kinderfiets")
@@ -109,7 +111,7 @@ def test_who_has_waited_is_not_blamed_and_a_reason_goes_along(pair: Pair, capsys
     told(anna, capsys, "sell olive oil for 5 euro")
     finds(bo, capsys, "olive oil")
     told(bo, capsys, "buy olive oil --yes")
-    assert "Can I have it?" in told(bo, capsys, "remind olive oil")
+    assert "Is it still available?" in told(bo, capsys, "remind olive oil")
     until(lambda: "olive" in told(anna, capsys, "trades"))
     told(anna, capsys, "yes")
     until(lambda: anna.says(capsys, "trade", "show")["legs"][0]["committed"])
@@ -119,11 +121,11 @@ def test_who_has_waited_is_not_blamed_and_a_reason_goes_along(pair: Pair, capsys
     join(anna, bo)
     told(anna, capsys, "later olive oil tomorrow, I am ill today")
     until(lambda: "instead? I am ill today" in told(bo, capsys, "messages olive oil"))
-    assert "nobody is blamed" in told(anna, capsys, "cancel olive oil, nobody came")
+    assert "neither side is blamed" in told(anna, capsys, "cancel olive oil, nobody came")
     trade = anna.says(capsys, "trade", "show")
     assert trade["state"] == "CONFIRMED"
     assert not trade["called_off"]
-    assert "To Bo: Hello Bo, when do you come" in at_terminal(anna, "remind bo", "y")
+    assert "To Bo: Hi Bo, when are you coming" in at_terminal(anna, "remind bo", "y")
     told(anna, capsys, "cancel olive oil, I need it myself")
     assert anna.says(capsys, "trade", "show", "olive")["called_off"]
 
@@ -134,12 +136,12 @@ def test_what_begins_with_no_command_does_what_is_meant(
     anna, bo = pair
     assert "passby://join/" in told(anna, capsys, "invite a neighbour")
     assert "blocked Bo" in told(anna, capsys, "hide Bo")
-    assert "no longer block Bo" in told(anna, capsys, "show Bo again")
-    assert "Wish" in told(anna, capsys, "watch Fahrradanhänger")
+    assert "unblocked Bo" in told(anna, capsys, "show Bo again")
+    assert "Alert" in told(anna, capsys, "watch Fahrradanhänger")
     for typed in ("what did I earn this year", "how much did I save in 2026", "totals dieses Jahr"):
         assert told(anna, capsys, typed).startswith("From 20"), typed
     monkeypatch.chdir(bo.path.parent)
     assert "index.html" in told(bo, capsys, "export all my things")
-    assert "Written to passby-" in told(bo, capsys, "backup my things")
+    assert " to passby-" in told(bo, capsys, "backup my things")
     _, command = refused(bo, capsys, "leave")
     assert command == f"  passby node leave --yes --home {bo.path}"

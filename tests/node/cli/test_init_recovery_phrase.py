@@ -48,7 +48,7 @@ def test_words_wait_in_the_home_until_two_of_them_are_typed_from_paper(
         os.write(ours, f"{words[first - 1]}\n".encode())
         second = int(heard(rf"Word (?!{first}:)(\d+): ")[1])
         os.write(ours, f"{words[second - 1]}\n".encode())
-        heard("has forgotten them")
+        heard("was deleted from this device")
     os.close(ours)
     assert asking.returncode == 0
     assert not kept.exists()

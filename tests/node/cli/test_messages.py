@@ -24,7 +24,7 @@ def test_a_question_is_asked_and_answered_by_names_and_words(pair: Pair, capsys:
     assert anna.says(capsys, "messages")["unread"] == 0
     anna.says(capsys, "answer", "45 cm")
     until(lambda: "Anna: 45 cm" in bo.shows(capsys, "messages", "anna"))
-    assert "Nobody waits" in anna.refuses(capsys, 1, "answer", "45 cm")
+    assert "Nobody is waiting" in anna.refuses(capsys, 1, "answer", "45 cm")
     bo.says(capsys, "ask", "chair", "Is it oak?")
     bo.says(capsys, "say", "anna", "And how old?")
     said = until(lambda: anna.says(capsys, "messages", "chair")["messages"][1:])

@@ -68,25 +68,25 @@ def test_each_side_is_told_once_what_the_other_does_also_over_a_restart(
     bo.says(capsys, "ask", "ladder", "How wide is it?")
     anna.hears("message", "Bo, about “Ladder”: How wide is it?")
     anna.says(capsys, "edit", ladder, "--price", "8EUR")
-    bo.hears("changed", "Anna has changed “Ladder”: 1 pc for 8.00 EUR now.")
+    bo.hears("changed", "Anna updated “Ladder”: now 1 pc for 8.00 EUR.")
     # Anna's node is off while Bo asks for it: she hears of that later, and of nothing twice.
     anna.down()
     trade = bo.says(capsys, "propose", ladder)["id"]
     assert anna.up()[0] == 0
     join(anna, bo)
-    anna.hears("ask", "Bo asks for “Ladder”.")
+    anna.hears("ask", "Bo requested “Ladder”.")
     assert [one["kind"] for one in anna.told()] == ["message", "ask"]
     news = anna.says(capsys, "news")
     assert [one["id"] for one in news["your_turn"]] == [trade]
     assert [one["kind"] for one in news["notices"] if one["new"]] == ["ask", "message"]
     assert anna.says(capsys, "news")["new"] == 0
     anna.says(capsys, "accept", trade)
-    bo.hears("yes", "Anna says yes: “Ladder” is set aside for you.")
+    bo.hears("yes", "Anna accepted your request. “Ladder” is reserved for you.")
     assert "Ladder, Bo, to hand over" in anna.shows(capsys, "news")
     # A command that fails is named, and holds up nothing.
     anna.says(capsys, "config", "set", "notify_command", "/no/such/program")
     assert anna.code("notify", "test") == 1
     checks = anna.says_all(capsys, "doctor")["checks"]
-    assert "cannot be run" in next(one["detail"] for one in checks if one["name"] == "notices")
+    assert "Could not run" in next(one["detail"] for one in checks if one["name"] == "notices")
     anna.says(capsys, "notify", "off")
     assert anna.says(capsys, "notify", "status")["ways"] == []

@@ -23,7 +23,7 @@ def test_a_weekly_order_buys_the_named_offer(pair: Pair, capsys: Capture) -> Non
     assert "saturday" in refused(bo, capsys, "buy fruit crate every saturday")[0]
     assert "1 to 366" in refused(bo, capsys, "buy fruit crate --every 0")[0]
     assert not bo.says(capsys, "wish", "list")["wishes"]
-    assert "again after 7 days" in told(bo, capsys, "buy fruit crate --every 7 --yes")
+    assert "every 7 days" in told(bo, capsys, "buy fruit crate --every 7 --yes")
     (trade,) = until(lambda: anna.says(capsys, "trade", "list")["trades"])
     assert [(leg["name"], leg["total_minor"]) for leg in trade["legs"]] == [("fruit crates", 1200)]
     assert trade["respond_by_ms"] - trade["at_ms"] > 23 * 3600 * 1000

@@ -47,13 +47,13 @@ def test_a_yes_or_no_told_to_who_waits_for_it_is_shown_as_the_step(
     assert question == "passby: What do you want to do?"
     assert "cancel" in lines[0]
     assert "--reason=no, the apples are for my mother" in lines[0]
-    assert " say " in lines[1]
+    assert " message send " in lines[1]
     _, *lines = refused(anna, capsys, "say Bo no, sorry")  # two things wait for it
     assert ["cancel" in line for line in lines] == [True, True, False]
     assert "PROPOSED" in told(anna, capsys, "trade show apples")
     _, line, _ = refused(anna, capsys, "tell Bo no, 60 is too little, but 70 is fine")
     assert run(shlex.split(line, comments=True)[1:]) == 0
-    assert "You ask 70.00 EUR from Bo" in capsys.readouterr().out
+    assert "You quoted Bo 70.00 EUR" in capsys.readouterr().out
     at_terminal(anna, "tell Bo no, the apples are for my mother", "1\ny")
     until(lambda: "apples" not in told(bo, capsys, "trades"))
     assert "the gate" in told(anna, capsys, "tell Bo yes, I am at the gate")  # nothing waits now
@@ -109,7 +109,7 @@ def test_a_price_that_is_asked_about_can_be_offered(pair: Pair, capsys: Capture)
     _, bid, only = refused(bo, capsys, typed)
     assert " ask " in only
     assert run(shlex.split(bid, comments=True)[1:]) == 0
-    assert "You offer Anna 60.00 EUR for desk" in capsys.readouterr().out
+    assert "You offered Anna 60.00 EUR for desk" in capsys.readouterr().out
     assert "is it dry" in told(bo, capsys, "ask desk is it dry")
 
 
@@ -126,8 +126,8 @@ def test_another_day_that_is_told_can_be_asked_for(pair: Pair, capsys: Capture) 
     typed = f"tell Anna {when} at 10:00 suits me for the firewood"
     question, later, only = refused(bo, capsys, typed)
     assert question == "passby: What do you want to do?"
-    assert " say " in only
-    assert run(shlex.split(later.split(f"  ask for another day: {when}")[0])[1:]) == 0
+    assert " message send " in only
+    assert run(shlex.split(later.split(f"  suggest another day: {when}")[0])[1:]) == 0
     capsys.readouterr()
     asked = until(lambda: anna.says(capsys, "trade", "show", "firewood")["day_asked"])
     assert not asked["said"]
@@ -161,7 +161,9 @@ def test_what_is_said_on_the_way_to_the_door_is_done(pair: Pair, capsys: Capture
     told(bo, capsys, "lovely tiles, five stars for Anna")
     (rated,) = bo.says(capsys, "trade", "show", "tiles")["ratings"]
     assert rated["stars"] == 5
-    assert "Nobody is to come" in " ".join(refused(anna, capsys, "Bo didn't turn up for the tiles"))
+    assert "No pickup is pending" in " ".join(
+        refused(anna, capsys, "Bo didn't turn up for the tiles")
+    )
     assert anna.says(capsys, "trade", "show", "tiles")["legs"][0]["handed_over"]
 
 
@@ -169,7 +171,7 @@ def test_whose_thing_it_is_and_what_it_goes_for_is_heeded(pair: Pair, capsys: Ca
     anna, bo = pair
     told(anna, capsys, "swap yarn for books")
     finds(bo, capsys, "yarn")
-    assert "is no gift" in refused(bo, capsys, "I'd like Anna's yarn")[0]
+    assert "isn't free" in refused(bo, capsys, "I'd like Anna's yarn")[0]
     told(bo, capsys, "sell lamp for 5 euro")
     assert "in a swap" in told(bo, capsys, "I'll swap my lamp for Anna's yarn")
     told(anna, capsys, "can anyone lend me a pressure washer?")
@@ -193,7 +195,7 @@ def test_a_price_that_is_told_is_shown_as_the_change_it_may_be(pair: Pair, capsy
     said = "I would let the wall paint go for 8 euros"
     question, change, *_, only = refused(anna, capsys, said)
     assert question == "passby: What do you want to do?"
-    assert " say " in only
+    assert " message send " in only
     assert run(shlex.split(change, comments=True)[1:]) == 0
     assert "8.00 EUR" in told(anna, capsys, "book --own")
 
@@ -216,8 +218,8 @@ def test_a_day_that_names_nobody_may_be_for_who_has_written_last(
             until(lambda: "can I come" in told(eva, capsys, "messages"))
             question, *lines = refused(eva, capsys, "tomorrow at 18:00 is fine")
     assert question == "passby: What do you want to do?"
-    assert any("only a message, wheelbarrow, Gert" in line for line in lines)
-    assert any(" later " in line and "radishes, Finn" in line for line in lines)
+    assert any("just send a message, wheelbarrow, Gert" in line for line in lines)
+    assert any(" trade reschedule " in line and "radishes, Finn" in line for line in lines)
 
 
 def test_a_listing_word_behind_a_command_shows_what_one_has(pair: Pair, capsys: Capture) -> None:

@@ -72,7 +72,7 @@ def test_of_three_jars_of_jam_each_person_gets_one(pair: Pair, capsys: Capture) 
     assert (left["remaining"], left["reserved"]) == (2, 1)
     told(bo, capsys, "take jam --yes")
     until(lambda: told(anna, capsys, "trades").count("jam") == 2)
-    assert "At most 1 pc of this goes to one person" in refused(anna, capsys, "accept the jam")[0]
+    assert "At most 1 pc can go to one person" in refused(anna, capsys, "accept the jam")[0]
 
 
 def test_eggs_come_every_saturday_and_first_to_those_one_trusts(
@@ -81,8 +81,8 @@ def test_eggs_come_every_saturday_and_first_to_those_one_trusts(
     anna, bo = pair
     eggs = "sell 12 eggs every saturday, 6 a person, 2 euro for 6, first for those I trust"
     said = told(anna, capsys, eggs)
-    assert "again every 7 days" in said
-    assert "trusted only" in said
+    assert "repeats every 7 days" in said
+    assert "only for people you trust" in said
     lot = found(bo, capsys, "eggs")  # the two trust each other
     assert lot["price"] == {"minor": 200, "per_amount": 6, "currency": "EUR"}
     told(bo, capsys, "buy a dozen eggs --yes")
@@ -157,7 +157,7 @@ def test_a_node_speaks_the_language_of_its_owner(pair: Pair, capsys: Capture) ->
     _, bo = pair
     told(bo, capsys, "config set language de")
     try:
-        assert "Im Angebot: Fahrrad" in told(bo, capsys, "verkaufe Fahrrad für 40 Euro")
+        assert "Eingestellt: Fahrrad" in told(bo, capsys, "verkaufe Fahrrad für 40 Euro")
     finally:
         told(bo, capsys, "config set language en")
     assert bo.says(capsys, "mine", "Fahrrad")["lots"][0]["total_minor"] == 4000

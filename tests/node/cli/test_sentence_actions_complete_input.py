@@ -50,20 +50,20 @@ def test_what_is_lent_until_a_day_is_shown_with_it_whatever_the_taker_says(
     assert "ladder, to borrow until " in told(anna, capsys, f"lend my ladder until {day}")
     finds(bo, capsys, "ladder")
     said = " ".join(refused(bo, capsys, f"borrow the ladder until {later}"))
-    assert "It is to borrow until " in said
-    assert "only after the hand-over. Then ask: passby trade reschedule ladder 20" in said
-    assert "It is lent for" in told(anna, capsys, "lend my drill for free until 23:58")
+    assert "available to borrow until " in said
+    assert "only after the handover. To ask then: passby trade reschedule ladder 20" in said
+    assert "The loan runs for" in told(anna, capsys, "lend my drill for free until 23:58")
 
 
 def test_who_borrows_for_other_days_is_told_what_holds_and_what_to_type(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
-    assert "one length and one price" in told(anna, capsys, "lend my sander for 5 euros a day")
+    assert "a fixed duration and price" in told(anna, capsys, "lend my sander for 5 euros a day")
     assert "3 days, 6.00 EUR" in told(anna, capsys, "lend my jigsaw, 2 euro a day, for 3 days")
     finds(bo, capsys, "jigsaw")
     said = " ".join(refused(bo, capsys, "borrow the jigsaw for 2 days"))
-    assert "you may bring it back early" in said
+    assert "You can return it early" in said
     assert "--price '4.00 EUR'" in said
     said = " ".join(refused(bo, capsys, "borrow the sander for 3 days"))
     assert "passby trade reschedule sander '3 days'" in said
@@ -93,7 +93,7 @@ def test_who_asks_whether_anybody_has_something_sees_what_there_is(
     for typed in ("does anybody have a stepladder", "can somebody lend me a stepladder"):
         assert "to borrow for 3 days" in told(bo, capsys, typed), typed
         assert "stepladder" not in told(bo, capsys, "mine"), typed
-    assert "You ask for: theremin" in told(bo, capsys, "does anybody have a theremin")
+    assert "Request posted: theremin" in told(bo, capsys, "does anybody have a theremin")
 
 
 def test_what_there_is_to_eat_is_food(pair: Pair, capsys: Capture) -> None:
@@ -120,7 +120,7 @@ def test_money_for_what_went_back_is_owed_until_it_was_given_back(
     until(lambda: bo.says(capsys, "trade", "show", "quince jelly")["legs"][0]["handed_over"])
     told(bo, capsys, "receive quince jelly")
     told(anna, capsys, "paid quince jelly")
-    assert "You told Anna" in told(bo, capsys, "one of the jelly jars was mouldy")
+    assert "Sent to Anna" in told(bo, capsys, "one of the jelly jars was mouldy")
     until(lambda: bo.says(capsys, "trade", "show", "quince jelly")["legs"][0]["paid"])
     words = told(anna, capsys, "return quince jelly").strip().split(": ")[-1]
     told(bo, capsys, f"return quince jelly {words}")
@@ -132,7 +132,9 @@ def test_money_for_what_went_back_is_owed_until_it_was_given_back(
     told(anna, capsys, "refund quince jelly 4 euro")
     until(lambda: not bo.says(capsys, "owed")["to_you"])
     assert not anna.says(capsys, "totals")["sums"]["earned"]
-    assert "all of it back" in refused(anna, capsys, "refund quince jelly 1 euro")[0]
+    assert (
+        "already refunded the full amount" in refused(anna, capsys, "refund quince jelly 1 euro")[0]
+    )
 
 
 def test_two_steps_in_one_line_are_both_done(pair: Pair, capsys: Capture) -> None:
@@ -150,7 +152,7 @@ def test_two_steps_in_one_line_are_both_done(pair: Pair, capsys: Capture) -> Non
         told(anna, capsys, f"handover {thing} {code}")
         until(lambda thing=thing: bo.says(capsys, "trade", "show", thing)["legs"][0]["handed_over"])
         said = told(bo, capsys, typed)
-        assert f"You get {thing} from Anna: received" in said
+        assert f"You're getting {thing} from Anna: received" in said
         assert "Sent to Anna: paid 6 euro" in said
 
 
@@ -173,9 +175,9 @@ def test_what_broke_before_it_was_fetched_is_offered_to_nobody_else(
 def test_a_person_reminds_themselves(pair: Pair, capsys: Capture) -> None:
     _, bo = pair
     said = told(bo, capsys, "remind me to bring back the ladder on friday at six")
-    assert "18:00 you are told: bring back the ladder" in said
-    assert "09:00 you are told: call Bo" in told(bo, capsys, "remind me on sunday to call Bo")
-    assert "The time is missing" in refused(bo, capsys, "remind me to call Bo")[0]
+    assert "18:00: bring back the ladder" in said
+    assert "09:00: call Bo" in told(bo, capsys, "remind me on sunday to call Bo")
+    assert "Missing value: Reminder time" in refused(bo, capsys, "remind me to call Bo")[0]
     (first, _) = bo.says(capsys, "reminder", "list")["reminders"]
     assert told(bo, capsys, f"reminder drop {first['id']}")
     assert len(bo.says(capsys, "reminder", "list")["reminders"]) == 1
@@ -190,7 +192,7 @@ def test_a_promised_price_is_over_with_the_trade_that_was_called_off(
     told(bo, capsys, "bid wall clock 15 euro")
     until(lambda: "wall clock" in told(anna, capsys, "quotes"))
     told(anna, capsys, "quote wall clock 16 euro")
-    until(lambda: "asks 16.00 EUR for wall clock" in told(bo, capsys, "quotes"))
+    until(lambda: "quotes 16.00 EUR for wall clock" in told(bo, capsys, "quotes"))
     told(bo, capsys, "buy wall clock --yes")
     until(lambda: bo.says(capsys, "trade", "show", "wall clock")["legs"][0]["committed"])
     told(bo, capsys, "cancel wall clock, I changed my mind")
@@ -205,7 +207,7 @@ def test_the_things_of_a_neighbour_on_holiday_are_not_gone(pair: Pair, capsys: C
     told(anna, capsys, "pause --all")
     until(lambda: not bo.says(capsys, "find", "harmonica")["lots"])
     for typed in ("book", "find harmonica"):
-        assert "harmonica" in told(bo, capsys, typed).split("later: ")[1], typed
+        assert "harmonica" in told(bo, capsys, typed).split("for now: ")[1], typed
     told(anna, capsys, "resume --all")
     finds(bo, capsys, "harmonica")
 
@@ -217,17 +219,17 @@ def test_a_node_buys_by_itself_what_it_was_told_and_nothing_dearer(
     question, line = refused(
         bo, capsys, "buy me a zither by yourself if somebody has one under 60 euro"
     )
-    assert "without asking you: zither, 1 pc, for 59.99 EUR at most" in question
+    assert "automatically: zither, 1 pc, for up to 59.99 EUR" in question
     assert not bo.says(capsys, "wish", "list")["wishes"]
     words = shlex.split(line.strip().partition(" --home")[0])[1:]
     told_bo = bo.shows(capsys, *words)
-    assert "bought once without asking you" in told_bo
+    assert "buys automatically once" in told_bo
     told(anna, capsys, "sell zither for 60 euro")
     finds(bo, capsys, "zither")
     told(anna, capsys, "sell zither for 50 euro")
     until(lambda: "zither" in told(anna, capsys, "trades"))
     assert anna.says(capsys, "trade", "show", "zither")["legs"][0]["total_minor"] == 5000
-    assert "Maximum price is missing" in refused(bo, capsys, "buy a tuba automatically")[0]
+    assert "Missing value: Maximum price" in refused(bo, capsys, "buy a tuba automatically")[0]
 
 
 def test_a_rule_asks_for_what_belongs_into_the_thing_that_it_watches(
@@ -236,8 +238,10 @@ def test_a_rule_asks_for_what_belongs_into_the_thing_that_it_watches(
     _, bo = pair
     said = told(bo, capsys, "rain barrel below 10 %, ask for water")
     assert "When rain barrel is under 10 %, ask for water." in said
-    assert "It watches nothing yet" in said
+    assert "doesn't match any item yet" in said
     told(bo, capsys, "thing add heating oil 200 litres")
-    assert "nothing yet" not in told(bo, capsys, "heating oil below 10 %, ask for firewood")
+    assert "doesn't match any item yet" not in told(
+        bo, capsys, "heating oil below 10 %, ask for firewood"
+    )
     told(bo, capsys, "thing use heating oil 190 litres")
     until(lambda: "ask for firewood, " in told(bo, capsys, "rule list"))

@@ -22,11 +22,11 @@ def test_a_price_that_both_have_named_is_taken(pair: Pair, capsys: Capture) -> N
     ida, tom = pair
     told(ida, capsys, "sell Rasenmäher for 40 euro")
     finds(tom, capsys, "lawn mower")
-    assert "You offer Ida 29.00 EUR" in told(tom, capsys, "say ida 29 euro")
-    assert "You offer Ida 30.00 EUR" in told(tom, capsys, "offer 30 euro for the lawn mower")
-    assert "You offer Ida 31.00 EUR" in told(tom, capsys, "bid 31 euro for the lawn mower")
+    assert "You offered Ida 29.00 EUR" in told(tom, capsys, "say ida 29 euro")
+    assert "You offered Ida 30.00 EUR" in told(tom, capsys, "offer 30 euro for the lawn mower")
+    assert "You offered Ida 31.00 EUR" in told(tom, capsys, "bid 31 euro for the lawn mower")
     until(lambda: "31.00 EUR" in told(ida, capsys, "prices"))
-    assert "You ask 31.00 EUR from Tom" in told(ida, capsys, "accept the lawn mower")
+    assert "You quoted Tom 31.00 EUR" in told(ida, capsys, "accept the lawn mower")
     until(lambda: "31.00 EUR" in told(tom, capsys, "prices"))
     assert "for 31.00 EUR, from Ida" in told(tom, capsys, "take the lawn mower for 31 euro")
 
@@ -56,20 +56,20 @@ def test_a_day_is_agreed_to_and_money_goes_back(pair: Pair, capsys: Capture) -> 
     assert "Ida has not handed over “Schlitten” yet" in refused(tom, capsys, "receive the sled")[0]
     told(tom, capsys, "later sled tomorrow 18:00")
     until(lambda: ida.says(capsys, "trade", "show", "sled")["asked_later"])
-    assert "as all agreed" in told(ida, capsys, "later sled tomorrow")
-    until(lambda: "Ida agrees to another day" in str(tom.says(capsys, "news")))
+    assert "agreed by everyone" in told(ida, capsys, "later sled tomorrow")
+    until(lambda: "Ida agreed to the new date" in str(tom.says(capsys, "news")))
     assert "handed over" in told(ida, capsys, f"handover the sled to tom {code}")
     until(lambda: tom.says(capsys, "trade", "show", "sled")["legs"][0]["handed_over"])
     told(tom, capsys, "receive the sled")
     until(lambda: ida.says(capsys, "trade", "show", "sled")["legs"][0]["received"])
-    assert "Nobody has paid you" in refused(ida, capsys, "refund")[0]
+    assert "haven't received a payment" in refused(ida, capsys, "refund")[0]
     told(ida, capsys, "paid the sled")
-    assert "You got 12.00 EUR" in refused(ida, capsys, "refund tom 13 euro")[0]
-    assert "given you 10.00 EUR back" in told(ida, capsys, "refund tom 10 euro")
-    until(lambda: "given you 10.00 EUR back" in told(tom, capsys, "messages sled"))
+    assert "at most 12.00 EUR" in refused(ida, capsys, "refund tom 13 euro")[0]
+    assert "refunded you 10.00 EUR" in told(ida, capsys, "refund tom 10 euro")
+    until(lambda: "refunded you 10.00 EUR" in told(tom, capsys, "messages sled"))
     back = told(ida, capsys, "return the sled").rpartition(": ")[2]
     until(lambda: tom.says(capsys, "trade", "show", "sled")["legs"][0]["paid"])
-    assert "given back" in told(tom, capsys, f"return the sled {back}")
+    assert "returned" in told(tom, capsys, f"return the sled {back}")
 
 
 def test_what_rests_is_shown_as_it_was_offered(pair: Pair, capsys: Capture) -> None:
@@ -90,5 +90,7 @@ def test_words_for_a_ride_are_said_when_one_gets_in(pair: Pair, capsys: Capture)
     told(tom, capsys, "buy ride to Haarlem --yes")
     until(lambda: "Haarlem" in told(ida, capsys, "trades"))
     told(ida, capsys, "accept the ride")
-    shown = until(lambda: "your code" in (line := told(tom, capsys, "trade show ride")) and line)
+    shown = until(
+        lambda: "your pickup code" in (line := told(tom, capsys, "trade show ride")) and line
+    )
     assert "when you get in" in shown

@@ -26,17 +26,17 @@ def test_another_day_is_asked_for_and_nothing_called_off(pair: Pair, capsys: Cap
     finds(ida, capsys, "pressure washer")
     told(ida, capsys, "buy pressure washer --yes")
     until(lambda: "pressure washer" in told(eva, capsys, "trades"))
-    assert "set aside" in told(eva, capsys, "answer ida yes")
+    assert "reserved" in told(eva, capsys, "answer ida yes")
     until(lambda: ida.says(capsys, "trade", "show")["legs"][0]["committed"])
     said = told(ida, capsys, "cancel the pressure washer, I am ill, can we do another day")
-    assert "Can we find another day for “pressure washer”? I am ill" in said
-    assert "Nothing is called off" in said
+    assert "Can we arrange another day for “pressure washer”? I am ill" in said
+    assert "The trade is still on" in said
     for typed in (
         "move the pressure washer to sunday",
         "come for the pressure washer friday at 6 instead",
         "cancel the pressure washer, can we do saturday",
     ):
-        assert "you have asked for" in told(ida, capsys, typed), typed
+        assert "you proposed" in told(ida, capsys, typed), typed
     assert not ida.says(capsys, "trade", "show")["called_off"]
     assert "Sent to Eva" in told(ida, capsys, "remind eva to bring back the pressure washer")
     assert "already" in refused(ida, capsys, "remind eva about the pressure washer")[0]
@@ -47,12 +47,12 @@ def test_a_price_is_offered_and_its_answer_taken(pair: Pair, capsys: Capture) ->
     for thing in ("bicycle", "lawn mower"):
         told(eva, capsys, f"sell {thing} for 100 euro")
         finds(ida, capsys, thing)
-    assert "You offer Eva 30.00 EUR" in told(ida, capsys, "offer 30 euro for the lawn mower")
+    assert "You offered Eva 30.00 EUR" in told(ida, capsys, "offer 30 euro for the lawn mower")
     told(ida, capsys, "take the bicycle for 60 euro")
     for thing, typed in (("bicycle", "take the bicycle for 70 euro"), ("lawn mower", "buy")):
         until(lambda thing=thing: thing in told(eva, capsys, "prices"))
         told(eva, capsys, f"quote {thing} 70 euro")
-        until(lambda thing=thing: f"asks 70.00 EUR for {thing}" in told(ida, capsys, "prices"))
+        until(lambda thing=thing: f"quotes 70.00 EUR for {thing}" in told(ida, capsys, "prices"))
         assert "for 70.00 EUR, from Eva" in told(ida, capsys, typed)
         until(lambda thing=thing: thing not in told(ida, capsys, "prices"))
 
@@ -71,14 +71,14 @@ def test_a_sentence_is_for_one_trade_only_if_no_other_can_be_meant(
     for typed in ("can we meet at 7 pm instead", "I have a waffle iron, 3 days"):
         assert refused(eva, capsys, typed)[0].endswith("?"), typed
     question, line = refused(ida, capsys, "Sorry, I can't take the tent after all")
-    assert "Call off tent" in question
+    assert "Cancel your agreed trade with Eva for tent" in question
     assert line.startswith("  passby trade cancel ")
     told(eva, capsys, "give bookshelf")
     finds(ida, capsys, "bookshelf")
     told(ida, capsys, "buy bookshelf --yes")
     until(lambda: "bookshelf" in told(eva, capsys, "trades"))
     said = told(eva, capsys, "yes, but can you fetch it tomorrow at 7 pm")
-    assert "You give bookshelf to Ida" in said
+    assert "Ida is getting bookshelf from you" in said
     for thing in ("walnuts", "tent"):
         assert not eva.says(capsys, "trade", "show", thing)["asked_later"]
 
@@ -119,5 +119,5 @@ def test_a_holiday_ends_in_one_word_and_a_copy_lies_in_the_home(
         assert "kettle" in back
     monkeypatch.chdir(tmp_path)
     assert str(eva.path) in told(eva, capsys, "export everything")
-    assert "where you are" in refused(eva, capsys, "export everything .")[0]
+    assert "in the current folder" in refused(eva, capsys, "export everything .")[0]
     assert not list(tmp_path.iterdir())

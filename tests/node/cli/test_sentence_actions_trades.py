@@ -21,14 +21,14 @@ def test_a_chest_is_asked_about_haggled_for_paid_and_complained_about(
     told(anna, capsys, "sell Kommode for 60 euro")
     finds(bo, capsys, "Kommode")
     said = told(bo, capsys, "ask Anna about the Kommode: is it still there, how wide is it?")
-    assert "Bo (on its way): is it still there, how wide is it?" in said
+    assert "Bo (sending): is it still there, how wide is it?" in said
     assert ": is the kommode still there?" in told(bo, capsys, "ask is the kommode still there?")
-    assert "You offer Anna 45.00 EUR for Kommode" in told(bo, capsys, "buy Kommode for 45 euro")
-    assert "You offer Anna 48.00 EUR" in told(bo, capsys, "offer anna 48 for the Kommode")
+    assert "You offered Anna 45.00 EUR for Kommode" in told(bo, capsys, "buy Kommode for 45 euro")
+    assert "You offered Anna 48.00 EUR" in told(bo, capsys, "offer anna 48 for the Kommode")
     until(lambda: "offers 48.00 EUR" in told(anna, capsys, "messages"))
     told(anna, capsys, "quote kommode 50 euro")
     until(lambda: "50.00 EUR" in told(bo, capsys, "prices"))
-    assert "Anna lets you have it for 50.00 EUR" in refused(bo, capsys, "buy Kommode")[0]
+    assert "Anna has quoted you 50.00 EUR" in refused(bo, capsys, "buy Kommode")[0]
     assert "for 50.00 EUR, from Anna" in told(bo, capsys, "yes")
     code = code_of(bo, capsys, "kommode")
     until(lambda: anna.says(capsys, "trade", "show")["legs"][0]["committed"])
@@ -41,16 +41,19 @@ def test_a_chest_is_asked_about_haggled_for_paid_and_complained_about(
     for line in ("pay Anna 50 euro", "paid Anna", "pay Kommode"):
         assert "You owe Anna 50.00 EUR for Kommode." in told(bo, capsys, line)
     said = told(bo, capsys, "dispute Kommode a leg is broken")
-    assert "You told Anna: a leg is broken" in said
-    assert "to give it back: passby trade return" in said
+    assert "Sent to Anna: a leg is broken" in said
+    assert "return the item: passby trade return" in said
     assert "arrived broken" in told(bo, capsys, "Kommode arrived broken")
     until(lambda: "arrived broken" in told(anna, capsys, "messages bo"))
     back = told(anna, capsys, "return Kommode").rpartition(": ")[2]
-    assert "reads you four words" in refused(bo, capsys, "return Kommode")[0]
+    assert "four-word return code" in refused(bo, capsys, "return Kommode")[0]
     assert "40.00 EUR paid" in told(anna, capsys, "got 40 euro from Bo")
     # Code words that look like chat or a date are still checked as a code.
     for wrong in ("deliver inspire august measure", "also media inside goose"):
-        assert "not the giver's code" in refused(bo, capsys, f"bring back the Kommode {wrong}")[0]
+        assert (
+            "isn't the right return code"
+            in refused(bo, capsys, f"bring back the Kommode {wrong}")[0]
+        )
     told(bo, capsys, f"return the Kommode {back}")
     until(lambda: anna.says(capsys, "trade", "show", "kommode")["legs"][0]["returned"])
     assert "you owe Bo  40.00 EUR  Kommode" in told(anna, capsys, "owed")
@@ -87,7 +90,7 @@ def test_a_swap_leaves_no_debt_and_the_first_who_asked_is_accepted(
         assert "handed over" in told(anna, capsys, f"handover bo {code}")
     until(lambda: "handed over" in told(bo, capsys, "trade show jam"))
     for one in pair:
-        assert "you owe nobody" in told(one, capsys, "owed")
+        assert "you don't owe anyone" in told(one, capsys, "owed")
 
 
 def test_the_price_that_somebody_would_pay_is_accepted_with_a_yes(
@@ -98,7 +101,7 @@ def test_the_price_that_somebody_would_pay_is_accepted_with_a_yes(
     finds(bo, capsys, "toaster")
     told(bo, capsys, "buy the toaster for 3 euro")
     until(lambda: "3.00 EUR" in told(anna, capsys, "prices"))
-    assert "You ask 3.00 EUR from Bo" in told(anna, capsys, "accept 3 euro for the toaster")
+    assert "You quoted Bo 3.00 EUR" in told(anna, capsys, "accept 3 euro for the toaster")
     until(lambda: "3.00 EUR" in told(bo, capsys, "prices"))
     assert "for 3.00 EUR, from Anna" in told(bo, capsys, "ja")
 

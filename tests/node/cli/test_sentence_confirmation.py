@@ -101,12 +101,12 @@ def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, 
     told(ida, capsys, "request cake tin")
     until(lambda: "cake tin" in told(tom, capsys, "book --wanted"))
     assert ": I have a round one" in told(tom, capsys, "ask cake tin I have a round one")
-    assert "Nothing like that is here" in at_terminal(tom, "walnut sideboard", "1")
+    assert "No matching listings" in at_terminal(tom, "walnut sideboard", "1")
     assert "Usage" in told(tom, capsys, "help bid")
     assert "7.00 EUR" in told(tom, capsys, "read 6 is too little, I could do 7")
     says(tom, "6 is too little, I could do 7", "7.00 EUR")
     until(lambda: "7.00 EUR" in told(ida, capsys, "prices"))
-    says(ida, "ok 7 is fine and I will take the magazines", "Accept 7.00 EUR?", "Ask for")
+    says(ida, "ok 7 is fine and I will take the magazines", "Accept 7.00 EUR?", "Request ")
     until(
         lambda: (
             len(tom.says(capsys, "trade", "list")["trades"]) >= 2
@@ -117,7 +117,7 @@ def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, 
     code = until(lambda: ida.says(capsys, "trade", "show", "toaster")["code"])
     until(lambda: "handover" in told(tom, capsys, "trade show toaster"))
     told(tom, capsys, f"handover toaster {code}")
-    says(tom, "receive toaster --money --paid 5", "the other 2.00 EUR are then no longer owed")
+    says(tom, "receive toaster --money --paid 5", "waives the remaining 2.00 EUR")
 
 
 def test_a_yes_follows_the_askers_words_and_stars_wait_for_the_money(
@@ -133,8 +133,8 @@ def test_a_yes_follows_the_askers_words_and_stars_wait_for_the_money(
     until(lambda: "handover" in told(ida, capsys, "trade show kettle"))
     says(tom, "can we move the kettle to thursday at 5 pm", "new date Thursday")
     told(ida, capsys, f"handover kettle {code}")
-    assert "★★★★ are kept here" in told(ida, capsys, "rate kettle 4")
-    assert "★★★★ are kept here" in told(ida, capsys, "trade show kettle")
+    assert "(★★★★) is saved" in told(ida, capsys, "rate kettle 4")
+    assert "(★★★★) is saved" in told(ida, capsys, "trade show kettle")
 
 
 @pytest.mark.parametrize(
@@ -158,4 +158,4 @@ def test_an_explicit_command_asks_too(pair: Pair, says, line: str, shown: str) -
 def test_yes_and_exact_options_skip_the_question(pair: Pair) -> None:
     for line in ("sell colander 2 euro --yes", "offer --title sieve --price 2EUR"):
         assert "[Y/n]" not in (shown := at_terminal(pair[0], line, "n"))
-        assert "On offer" in shown
+        assert "Listed: " in shown

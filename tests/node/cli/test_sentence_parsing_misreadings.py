@@ -14,11 +14,11 @@ def test_whoever_borrows_is_offered_no_sale(pair: Pair, capsys: Capture) -> None
     finds(bo, capsys, "sewing machine")
     said = told(bo, capsys, "need a sewing machine for a day")
     assert "to borrow for 1 day" in said
-    assert "Anna sells one for 90.00 EUR" in said
-    assert "take it" not in said
-    assert "for sale, and not lent" in refused(bo, capsys, "borrow a sewing machine")[0]
+    assert "Anna is selling one for 90.00 EUR" in said
+    assert "to request it" not in said
+    assert "for sale, not for loan" in refused(bo, capsys, "borrow a sewing machine")[0]
     told(anna, capsys, "lend sewing machine for 2 days")
-    until(lambda: "take it" in told(bo, capsys, "need a sewing machine for a day"))
+    until(lambda: "to request it" in told(bo, capsys, "need a sewing machine for a day"))
 
 
 def test_who_looks_sees_what_there_is_and_how_to_ask_around(pair: Pair, capsys: Capture) -> None:
@@ -56,7 +56,7 @@ def test_another_hour_is_on_the_day_that_was_agreed(pair: Pair, capsys: Capture)
     until(lambda: bo.says(capsys, "trade", "show", "armchair")["legs"][0]["committed"])
     (asked,) = bo.says(capsys, "come for the armchair at 7pm instead")["asked_later"]
     assert asked["until_ms"] == window["from_ms"] + 3_600_000
-    assert "still promised" in refused(anna, capsys, "put the armchair up again")[0]
+    assert "still reserved" in refused(anna, capsys, "put the armchair up again")[0]
 
 
 def test_what_is_over_is_offered_again_as_it_was(pair: Pair, capsys: Capture) -> None:
@@ -64,7 +64,7 @@ def test_what_is_over_is_offered_again_as_it_was(pair: Pair, capsys: Capture) ->
     told(anna, capsys, "3 jars of chutney, 2 euro each")
     told(anna, capsys, "close chutney")
     assert "chutney, 3 pc, 2.00 EUR each" in told(anna, capsys, "offer the chutney again")
-    assert "already" in told(anna, capsys, "put the chutney up again")
+    assert "Already listed" in told(anna, capsys, "put the chutney up again")
 
 
 def test_a_price_without_a_verb_is_an_offer_unless_it_may_be_a_bid(
@@ -74,7 +74,7 @@ def test_a_price_without_a_verb_is_an_offer_unless_it_may_be_a_bid(
     assert "30.00 EUR per h" in told(anna, capsys, "guitar lessons, 30 euro an hour")
     finds(bo, capsys, "guitar lessons")
     question, offer, buy = refused(bo, capsys, "guitar lessons, 25 euro an hour")
-    assert question.endswith("or would you buy one?")
+    assert "Do you want to sell or buy" in question
     assert offer.startswith("  passby offer guitar")
     assert buy.startswith("  passby buy guitar")
 
@@ -97,7 +97,7 @@ def test_an_answer_is_about_what_is_open(pair: Pair, capsys: Capture) -> None:
     told(bo, capsys, "bid garden bench 40 euro")
     until(lambda: "40.00" in told(anna, capsys, "quotes"))
     assert "about garden bench" in told(anna, capsys, "no, 40 euro is too little")
-    assert "You ask 50.00 EUR" in told(anna, capsys, "50 and it's yours bo")
+    assert "You quoted Bo 50.00 EUR" in told(anna, capsys, "50 and it's yours bo")
     until(lambda: "50.00" in told(bo, capsys, "quotes"))
     assert "1 pc for 50.00 EUR, from Anna" in told(bo, capsys, "ok great, I take it for 50")
     until(lambda: bo.says(capsys, "trade", "show", "garden bench")["state"] == "CONFIRMED")
@@ -111,7 +111,7 @@ def test_an_answer_is_about_what_is_open(pair: Pair, capsys: Capture) -> None:
     until(lambda: "receive" in told(bo, capsys, "trades"))
     assert "received" in told(bo, capsys, "got it, thanks")
     assert "paid" in told(anna, capsys, "the money from bo is here, thank you")
-    until(lambda: "5 of 5: lovely" in told(bo, capsys, "thanks anna, lovely, 5 stars"))
+    until(lambda: "5 out of 5: lovely" in told(bo, capsys, "thanks anna, lovely, 5 stars"))
 
 
 def test_a_reason_goes_along_with_a_no_and_what_is_agreed_asks_first(
@@ -124,10 +124,10 @@ def test_a_reason_goes_along_with_a_no_and_what_is_agreed_asks_first(
         told(bo, capsys, f"buy {thing} --yes")
         until(lambda thing=thing: thing in told(anna, capsys, "trades"))
     assert "declined" in told(anna, capsys, "sorry bo, the hutch is already taken")
-    assert "set aside" in told(anna, capsys, "of course bo can have the aquarium")
+    assert "reserved" in told(anna, capsys, "of course bo can have the aquarium")
     until(lambda: bo.says(capsys, "trade", "show", "aquarium")["state"] == "CONFIRMED")
     question, line = refused(bo, capsys, "sorry anna, I found another aquarium")
-    assert question.startswith("passby: Call off aquarium")
+    assert question.startswith("passby: Cancel your agreed trade with Anna for aquarium")
     assert line.startswith("  passby trade cancel")
 
 

@@ -21,8 +21,8 @@ def test_a_loan_is_found_asked_for_and_handed_over_by_plain_words(
     finds(bo, capsys, "ladder")
     message, hint = refused(bo, capsys, "buy ladder")
     assert "free, from Anna" in message
-    assert "To ask for it: passby trade propose" in hint
-    assert "You get ladder from Anna: asked" in told(bo, capsys, "buy ladder --yes")
+    assert "To request it: passby trade propose" in hint
+    assert "You're getting ladder from Anna: asked" in told(bo, capsys, "buy ladder --yes")
     assert "You have no trades to accept" in refused(bo, capsys, "accept")[0]
     until(lambda: "ladder" in told(anna, capsys, "trades"))
     told(anna, capsys, "yes")
@@ -30,7 +30,7 @@ def test_a_loan_is_found_asked_for_and_handed_over_by_plain_words(
     until(lambda: anna.says(capsys, "trade", "show")["legs"][0]["committed"])
     assert "handed over" in told(anna, capsys, f"handover bo {code}")
     until(lambda: bo.says(capsys, "trade", "show")["legs"][0]["handed_over"])
-    assert "You get ladder from Anna" in told(bo, capsys, "receive")
+    assert "You're getting ladder from Anna" in told(bo, capsys, "receive")
     back = until(lambda: anna.says(capsys, "trade", "show", "ladder")["return_code"])
     told(bo, capsys, f"return the ladder {back}")
     until(lambda: anna.says(capsys, "trade", "show", "ladder")["legs"][0]["returned"])
@@ -48,10 +48,10 @@ def test_of_several_each_gets_a_command_to_copy(pair: Pair, capsys: Capture) -> 
         told(anna, capsys, f"sell sofa for {price} euro")
     until(lambda: len(bo.says(capsys, "find", "sofa")["lots"]) == 2)
     assert "At what price?" in refused(bo, capsys, "bid sofa")[0]
-    assert "You offer Anna 30.00 EUR for sofa" in at_terminal(bo, "bid sofa for 30 euro", "2\ny")
+    assert "You offered Anna 30.00 EUR for sofa" in at_terminal(bo, "bid sofa for 30 euro", "2\ny")
     until(lambda: "Bo offers 30.00 EUR for sofa" in told(anna, capsys, "prices"))
-    assert "You ask 35.00 EUR from Bo" in told(anna, capsys, "quote sofa 35 euro")
-    assert "Nobody waits" in told(anna, capsys, "prices")
+    assert "You quoted Bo 35.00 EUR" in told(anna, capsys, "quote sofa 35 euro")
+    assert "no open bids or quotes" in told(anna, capsys, "prices")
     question, *lines = refused(anna, capsys, "edit sofa --price 30EUR")
     assert question == "passby: Which sofa? “sofa” (40.00 EUR), or “sofa” (90.00 EUR)?"
     (dear,) = (line for line in lines if "90.00 EUR" in line)

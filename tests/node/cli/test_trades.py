@@ -41,16 +41,16 @@ def test_a_trade_by_quote_with_place_words_rating_and_receipt(
     fluid = ["offer", "Brake fluid", "--category", "fluids/brake-fluid", "--price", "4EUR"]
     lot = anna.says(capsys, *fluid, "--amount", "946 ml", "--per-person", "500 ml")["id"][:8]
     until(lambda: lot in bo.shows(capsys, "book"))
-    assert "One person" in bo.refuses(capsys, 4, "propose", lot, "--amount", "946 ml")
+    assert "per person" in bo.refuses(capsys, 4, "propose", lot, "--amount", "946 ml")
     bo.says(capsys, "bid", lot, "--price", "1.20", "--amount", "473 ml")
     until(lambda: "1.20 EUR" in anna.shows(capsys, "quotes"))
-    assert f"answer: passby trade quote {lot} --price" in anna.shows(capsys, "quotes")
-    assert "1 price to answer: passby trade quotes" in anna.shows(capsys, "status")
+    assert f"to reply: passby trade quote {lot} --price" in anna.shows(capsys, "quotes")
+    assert "1 bid to answer: passby trade quotes" in anna.shows(capsys, "status")
     anna.says(capsys, "quote", lot, "--lot", lot, "--price", "1.50", "--valid", "2 hours")
     assert "to answer" not in anna.shows(capsys, "status")
-    assert "Nobody waits" in anna.shows(capsys, "quotes")
+    assert "no open bids or quotes" in anna.shows(capsys, "quotes")
     quote = until(lambda: bo.says(capsys, "quotes")["quotes"])[0]
-    assert "1 price to take: passby trade quotes" in bo.shows(capsys, "status")
+    assert "1 quote to review: passby trade quotes" in bo.shows(capsys, "status")
     assert f"--quote {quote['id'][:8]}" in bo.shows(capsys, "quotes")
     mark = bo.says(capsys, "propose", lot, "--quote", quote["id"][:8])["id"][:8]
 
@@ -63,31 +63,33 @@ def test_a_trade_by_quote_with_place_words_rating_and_receipt(
     assert trade["legs"][0]["total_minor"] == 150
     assert trade["payments"][0]["epc"].splitlines()[7] == "EUR1.50"
     shown = bo.shows(capsys, "trade", "show", mark)
-    assert "come to Lindengracht 12, bell 3" in shown
+    assert "pickup at Lindengracht 12, bell 3" in shown
     assert "NL91ABNA0417164300" in shown
-    assert "not before" in shown  # whoever wants the code before the goods
+    assert "only once you have the goods" in shown  # whoever wants the code before the goods
     bo.says(capsys, "say", mark, "I am at the gate")
     until(lambda: f"trade show {mark}" in anna.shows(capsys, "status"))
     assert "I am at the gate" in anna.shows(capsys, "trade", "show", mark)
-    assert "to answer" not in bo.shows(capsys, "status")
+    assert "waiting for your reply" not in bo.shows(capsys, "status")
     (tmp_path / "words").write_text(trade["code"] + "\n", encoding="utf-8")
     until(lambda: anna.says(capsys, "trade", "show", mark)["legs"][0]["committed"])
     anna.says(capsys, "handover", mark, "--code-file", str(tmp_path / "words"))
     until(lambda: bo.says(capsys, "trade", "show", mark)["legs"][0]["handed_over"])
     same = bo.refuses(capsys, 2, "dispute", mark, "--amount", "473 ml", "--text", "hm")
-    assert "nothing is in dispute" in same
+    assert "nothing to dispute" in same
     bo.says(capsys, "dispute", mark, "--amount", "400 ml", "--text", "Some had leaked")
     until(lambda: anna.says(capsys, "trade", "show", mark)["state"] == "DISPUTED")
     until(lambda: "Some had leaked" in anna.shows(capsys, "trade", "show", mark, "--evidence"))
-    assert "finished" in bo.refuses(capsys, 4, "rate", mark, "5")
+    assert "once it's complete" in bo.refuses(capsys, 4, "rate", mark, "5")
     bo.says(capsys, "receive", mark)
     until(lambda: anna.says(capsys, "trade", "show", mark)["legs"][0]["disputed"] is False)
     assert anna.says(capsys, "receive", mark, "--money")["state"] == "SETTLED"
     until(lambda: bo.says(capsys, "trade", "show", mark)["state"] == "SETTLED")
-    assert "gives 5 of 5: as described" in bo.shows(capsys, "rate", mark, "5", "as described")
+    assert "rated it 5 out of 5: as described" in bo.shows(
+        capsys, "rate", mark, "5", "as described"
+    )
     until(lambda: anna.says(capsys, "trade", "show", mark)["ratings"])
     page = tmp_path / "receipt.html"
-    assert "Written" in bo.shows(capsys, "trade", "receipt", mark, "--html", str(page))
+    assert "Saved to" in bo.shows(capsys, "trade", "receipt", mark, "--html", str(page))
     assert "one and 50/100 EUR" in page.read_text(encoding="utf-8")
     assert "closed" in anna.says(capsys, "close", lot)
     until(lambda: lot not in bo.shows(capsys, "book"))
@@ -103,21 +105,23 @@ def test_another_day_is_agreed_on_and_whoever_calls_off_is_seen_by_both(
     until(lambda: lot in bo.shows(capsys, "book"))
     mark = bo.says(capsys, "propose", lot)["id"][:8]
     until(lambda: mark in anna.shows(capsys, "trade", "list"))
-    assert "You give Chairs to Bo: asked" in anna.shows(capsys, "trade", "show", mark)
+    assert "Bo is getting Chairs from you: asked" in anna.shows(capsys, "trade", "show", mark)
     anna.says(capsys, "accept", mark)
-    until(lambda: "You get Chairs from Anna: agreed" in bo.shows(capsys, "trade", "show", mark))
-    assert "Nobody has asked" in bo.refuses(capsys, 2, "later", mark)
+    until(
+        lambda: "You're getting Chairs from Anna: agreed" in bo.shows(capsys, "trade", "show", mark)
+    )
+    assert "Nobody has proposed" in bo.refuses(capsys, 2, "later", mark)
     asked = bo.shows(capsys, "later", mark, "2 weeks", "--text", "I have a cold")
-    assert "another day  you have asked for" in asked
+    assert "you proposed" in asked
     (day_asked,) = until(lambda: anna.says(capsys, "trade", "show", mark)["asked_later"])
     yes = f"passby trade reschedule {mark} {day(day_asked['until_ms'])} --home {anna.path}"
-    until(lambda: f"you: {yes} (to move it to" in anna.shows(capsys, "trade", "list"))
+    until(lambda: f"you: {yes} (to reschedule to" in anna.shows(capsys, "trade", "list"))
     shown = anna.shows(capsys, "trade", "show", mark)
-    assert "another day  Bo asks for" in shown
+    assert "Bo proposed" in shown
     assert re.search(r"Can we meet .+ instead\? I have a cold", shown)
     assert f"to agree     {yes}" in shown
     assert f"To agree: `{yes}`" in anna.refuses(capsys, 4, "accept", mark)
-    assert "as all agreed" in anna.shows(capsys, "later", mark)
+    assert "agreed by everyone" in anna.shows(capsys, "later", mark)
     agreed = until(lambda: bo.says(capsys, "trade", "show", mark)["put_off_until_ms"])
     (handover,) = bo.says(capsys, "trade", "show", mark)["waiting_for"]
     assert handover["by_ms"] == agreed
@@ -125,13 +129,13 @@ def test_another_day_is_agreed_on_and_whoever_calls_off_is_seen_by_both(
     bo.says(capsys, "later", mark, "3 weeks")
     assert bo.says(capsys, "trade", "show", mark)["put_off_until_ms"] == agreed
     bo.says(capsys, "cancel", mark, "--reason", "Found some")
-    early = "by Bo, 2 weeks before it was due"
+    early = "by Bo, 2 weeks before the deadline"
     for one in pair:
         until(lambda one=one: early in one.shows(capsys, "trade", "list", "--all"))
         shown = one.shows(capsys, "trade", "show", mark)
-        assert ": called off" in shown
-        assert f"called off  {early}" in shown
-        assert "Bo calls it off: Found some" in shown
+        assert ": cancelled" in shown
+        assert f"cancelled  {early}" in shown
+        assert "Bo called off the trade: Found some" in shown
         until(lambda one=one: "agreed trade:" in one.shows(capsys, "reputation", "Bo"))
         assert one.says(capsys, "audit")["exit"] == 0
         assert "cancelled after acceptance" in one.shows(capsys, "audit")
@@ -144,13 +148,13 @@ def test_an_offer_is_changed_paused_and_offered_again_under_its_first_id(
     anna, bo = pair
     eggs = ["offer", "Eggs", "--category", "food/eggs", "--amount", "12 pieces", "--price"]
     lot = anna.says(capsys, *eggs, "1EUR per 6 pieces")["id"][:8]
-    assert "Say what is new" in anna.refuses(capsys, 2, "edit", lot)
+    assert "Describe the change" in anna.refuses(capsys, 2, "edit", lot)
     until(lambda: lot in bo.shows(capsys, "book"))
     asked = bo.says(capsys, "propose", lot, "--amount", "6 pieces")["id"][:8]
     until(lambda: asked in anna.shows(capsys, "trade", "list"))
     changed = anna.shows(capsys, "edit", lot, "--name", "Brown eggs", "--price", "1EUR each")
     price = "1.00 EUR each instead of 1.00 EUR per 6 pc"
-    assert changed == f"Now: Brown eggs instead of Eggs, {price}. ({lot})\n"
+    assert changed == f"Updated: Brown eggs instead of Eggs, {price}. ({lot})\n"
     until(lambda: f"{lot}  Brown eggs  12 pc" in bo.shows(capsys, "book"))
     # Who had asked gets the new price, and may still be told yes at the old one.
     (quote,) = until(lambda: bo.says(capsys, "quotes")["quotes"])
@@ -172,10 +176,10 @@ def test_an_offer_is_changed_paused_and_offered_again_under_its_first_id(
     bo.says(capsys, "cancel", taken)
     until(lambda: f"{lot}  Brown eggs  12 pc" in bo.shows(capsys, "book"))
     assert "Paused until" in anna.shows(capsys, "pause", lot, "--until", "2 weeks")
-    again = f"Brown eggs. Offer it again: passby listing resume {lot} --home {anna.path}"
+    again = f"Brown eggs. To resume: passby listing resume {lot} --home {anna.path}"
     assert again in anna.shows(capsys, "book", "--own")
     until(lambda: lot not in bo.shows(capsys, "book"))
-    assert "Now: Brown eggs, 12 pc" in anna.shows(capsys, "resume", lot)
+    assert "Updated: Brown eggs, 12 pc" in anna.shows(capsys, "resume", lot)
     assert f"({lot})" in anna.shows(capsys, "pause", "--all")
     assert "nothing to pause" in anna.shows(capsys, "pause", "--all")
     assert f"({lot})" in anna.shows(capsys, "resume", "--all")
@@ -189,7 +193,7 @@ def test_a_request_can_be_withdrawn_by_hand(pair: Pair, capsys: Capture) -> None
     need = ["request", "Eggs", "--category", "food/eggs", "--price", "2EUR", "--amount", "6 pieces"]
     wish = bo.says(capsys, *need)["id"][:8]
     until(lambda: wish in anna.shows(capsys, "book", "--wanted"))
-    assert "yours" in anna.refuses(capsys, 4, "close", wish)
+    assert "isn't one of your listings" in anna.refuses(capsys, 4, "close", wish)
     assert "Closed your request for “Eggs”" in bo.shows(capsys, "close", wish)
     until(lambda: wish not in anna.shows(capsys, "book", "--wanted"))
 
@@ -219,13 +223,13 @@ def test_the_book_shows_the_nearest_first_and_all_that_a_lister_says(
     assert "09:00 to 10:00" in listed
     assert "Lids are tight" in bo.shows(capsys, "book", jam["id"][:8])
     assert "cash" in bo.shows(capsys, "book", jam["id"][:8])
-    assert "one person" in bo.shows(capsys, "book", own["id"][:8])
-    assert "Nothing like that" in bo.shows(capsys, "book", "--text", "no such thing")
+    assert "limit per person" in bo.shows(capsys, "book", own["id"][:8])
+    assert "No matching listings" in bo.shows(capsys, "book", "--text", "no such thing")
     assert "not both" in bo.refuses(capsys, 2, "book", jam["id"][:8], "--own")
     for one, lot in ((anna, jam), (anna, van), (bo, own)):
         one.says(capsys, "close", lot["id"][:8])
     until(lambda: not bo.says(capsys, "book", "--category", "jars")["lots"])
-    assert "no longer on offer" in bo.refuses(capsys, 4, "book", jam["id"][:8])
+    assert "has ended" in bo.refuses(capsys, 4, "book", jam["id"][:8])
 
 
 def test_what_is_swapped_or_lent_is_called_so_wherever_it_is_shown(
@@ -265,10 +269,10 @@ def test_what_a_seller_types_first_about_days_and_code_words_is_understood(
 ) -> None:
     anna, bo = pair
     lot = anna.says(capsys, "give", "Eggs", "--category", "food/eggs", "--until", "5 days")["id"]
-    assert "does not come back" in anna.shows(capsys, "pause", lot, "--until", "2 weeks")
+    assert "won't resume" in anna.shows(capsys, "pause", lot, "--until", "2 weeks")
     for every in ("saturday", "every week", "week", "weekly", "1 week"):
         assert "every 7 days" in anna.shows(capsys, "repeat", lot, "--every", every)
-    assert "does not come back" not in anna.shows(capsys, "pause", lot, "--until", "2 weeks")
+    assert "won't resume" not in anna.shows(capsys, "pause", lot, "--until", "2 weeks")
     anna.says(capsys, "resume", lot)
     until(lambda: lot[:8] in bo.shows(capsys, "book"))
     trade = bo.says(capsys, "propose", lot)["id"]
@@ -304,12 +308,12 @@ def test_nothing_is_proposed_to_whom_one_has_blocked(pair: Pair, capsys: Capture
     until(lambda: lot in bo.shows(capsys, "book"))
     told = bo.shows(capsys, "block", "Anna")
     assert (
-        f"You still say that you know them: passby neighbour vouch"
+        f"You still vouch for this person. To withdraw that: passby neighbour vouch"
         f" {anna.says(capsys, 'id')['author'][:8]}" in told
     )
     assert bo.shows(capsys, "reputation", "Anna").startswith("You have blocked Anna")
     refused = bo.refuses(capsys, 4, "propose", lot)
-    bo.says(capsys, "unblock", refused.split("`")[1].split()[2])
+    bo.says(capsys, *refused.split("`")[1].split()[1:4])
     assert "You have blocked" in refused
     assert "blocked" not in bo.shows(capsys, "reputation", "Anna")
     until(lambda: lot in bo.shows(capsys, "book"))

@@ -46,7 +46,7 @@ def test_goods_go_by_way_of_a_carrier_and_back_when_nobody_is_home(
         )
     )
     ask = ["propose", goods[:8], "--carrier", room["id"][:8]]
-    assert "Say with --room how many g" in bo.refuses(capsys, 2, *ask)
+    assert "Use --room to specify how much space they need, in g" in bo.refuses(capsys, 2, *ask)
     bo.refuses(capsys, 2, "propose", goods[:8], "--room", "900g")
     trade = bo.says(capsys, *ask, "--room", "900g")["id"]
     for one in (anna, cyd):
@@ -54,20 +54,20 @@ def test_goods_go_by_way_of_a_carrier_and_back_when_nobody_is_home(
         one.says(capsys, "accept", trade[:8])
     for one in street:
         until(lambda one=one: one.says(capsys, "trade", "show", trade[:8])["state"] == "CONFIRMED")
-    assert "carried by Cyd" in bo.shows(capsys, "trade", "show", trade[:8])
+    assert "delivered by Cyd" in bo.shows(capsys, "trade", "show", trade[:8])
     code = cyd.says(capsys, "trade", "show", trade[:8])["code"]
     anna.says(capsys, "handover", trade[:8], "--code", *code.split())
-    until(lambda: "with Cyd, who carries it" in cyd.shows(capsys, "trade", "show", trade[:8]))
+    until(lambda: "with Cyd (in transit)" in cyd.shows(capsys, "trade", "show", trade[:8]))
     shown = cyd.says(capsys, "trade", "show", trade[:8])
     assert {turn["step"] for turn in shown["your_turn"]} >= {"handover", "return"}
 
     # Bo is not at home: it goes back, and Anna puts it on offer again.
     told = until(lambda: anna.says(capsys, "trade", "show", trade[:8])["return_code"])
     assert "return code" in anna.shows(capsys, "trade", "show", trade[:8])
-    assert "keep the goods" in cyd.refuses(capsys, 4, "return", trade[:8], "--code", code)
+    assert "Don't hand anything back" in cyd.refuses(capsys, 4, "return", trade[:8], "--code", code)
     assert cyd.says(capsys, "return", trade[:8], "--code", *told.split())["state"] == "RETURNED"
     until(lambda: anna.says(capsys, "trade", "show", trade[:8])["state"] == "RETURNED")
     back = anna.says(capsys, "putback", trade[:8])
-    assert back["custody"][0]["words"] == "back with Anna, who gives it, on offer again"
+    assert back["custody"][0]["words"] == "back with Anna (the seller), on offer again"
     (lot,) = [lot for lot in anna.says(capsys, "book")["lots"] if lot["id"] == goods]
     assert lot["remaining"] == 1000

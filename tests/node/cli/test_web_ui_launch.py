@@ -42,7 +42,7 @@ def test_a_missing_browser_is_told_and_nobody_waits_for_it(
     web_ui_launch.show_page(LINK, tmp_path / "home")
     assert told.empty()
     (tmp_path / "served").touch()
-    assert "No browser has opened" in told.get(timeout=60).message
+    assert "Could not open a browser" in told.get(timeout=60).message
 
 
 def test_the_link_stands_in_no_argument_but_in_a_page_that_nobody_else_reads(

@@ -42,15 +42,15 @@ def test_the_language_is_the_systems(environment: dict[str, str], tag: str) -> N
     assert system_language(environment) == tag
 
 
-UNREADABLE = "{path} cannot be read: {error}."
+UNREADABLE = "Could not read {path}: {reason}."
 
 
 def test_a_text_comes_in_the_language_that_is_spoken() -> None:
     with use_catalogue(catalogue("de-AT")):
         assert current_language() == "de"
-        assert _(UNREADABLE, path="{x}", error=1) != "{x} cannot be read: 1."
+        assert _(UNREADABLE, path="{x}", reason=1) != "Could not read {x}: 1."
         assert _("") == ""
-    assert _(UNREADABLE, path="{x}", error=1) == "{x} cannot be read: 1."
+    assert _(UNREADABLE, path="{x}", reason=1) == "Could not read {x}: 1."
     assert [gettext_plural(n, "{number} chain", "{number} chains") for n in (1, 2000)] == [
         "1 chain",
         "2,000 chains",
@@ -58,12 +58,12 @@ def test_a_text_comes_in_the_language_that_is_spoken() -> None:
 
 
 def test_what_is_refused_is_said_in_that_language_wherever_it_is_shown() -> None:
-    text = "You can choose from none of this item left."
+    text = "There is none of this item left."
     with use_catalogue(catalogue("de")):
-        refusal = RefusedError(text, "Take less.")
+        refusal = RefusedError(text, "Choose a smaller amount.")
     assert (refusal.message, refusal.hint) == (
         "Von diesem Artikel ist nichts mehr übrig.",
-        "Nimm weniger.",
+        "Wähle eine kleinere Menge.",
     )
 
 
@@ -110,12 +110,12 @@ def test_whoever_makes_a_home_in_german_goes_on_in_german(tmp_path: Path) -> Non
         return done.stdout + done.stderr
 
     made = typed("init", "--name", "Eva", "--at", "52.375,4.884", "--yes", language="de_DE.UTF-8")
-    assert "Diese 24 Wörter sind dein Schlüssel." in made
-    assert "Der Knoten von" in typed("status", language="C.UTF-8")
-    assert "Verkauf etwas." in typed("offer", "--help", language="C.UTF-8")
-    assert '"message": "The node of' in typed("status", "--json", language="de_DE.UTF-8")
+    assert "Diese 24 Wörter sind deine Wiederherstellungsphrase." in made
+    assert "Der Knoten in" in typed("status", language="C.UTF-8")
+    assert "Etwas verkaufen." in typed("offer", "--help", language="C.UTF-8")
+    assert '"message": "The node in' in typed("status", "--json", language="de_DE.UTF-8")
     assert "language ist jetzt en." in typed("config", "set", "language", "en", language="C.UTF-8")
-    assert "The node of" in typed("status", language="de_DE.UTF-8")
+    assert "The node in" in typed("status", language="de_DE.UTF-8")
 
 
 @pytest.mark.slow

@@ -169,7 +169,7 @@ async def test_what_is_let_go_of_during_a_pause_comes_back_after_it(ann: Househo
 async def test_an_offer_of_which_all_is_promised_cannot_change(ann: Household) -> None:
     jam = await ann.list()
     await ann.reserve(jam, 6)
-    with pytest.raises(RefusedError, match="promised"):
+    with pytest.raises(RefusedError, match="already reserved"):
         await ann.offers.change(jam, {"name": "Plum jam"})
 
 
@@ -225,13 +225,13 @@ async def test_a_paused_offer_can_change_and_is_still_paused(ann: Household) -> 
     assert ann.shown() == {}
     await ann.offers.resume(jam)
     assert ann.shown() == {"Plum jam": (9, 300)}
-    with pytest.raises(RefusedError, match="not paused"):
+    with pytest.raises(RefusedError, match="isn't paused"):
         await ann.offers.resume(jam)
 
 
 async def test_a_pause_that_is_over_already_is_refused(ann: Household) -> None:
     jam = await ann.list()
-    with pytest.raises(UsageError, match="over already"):
+    with pytest.raises(UsageError, match="in the past"):
         await ann.offers.pause(jam, NOW_MS)
     assert ann.shown() == {"Jam": (6, 300)}
 
@@ -253,7 +253,7 @@ async def test_an_offer_ends_with_its_meeting_time_also_after_a_change(ann: Hous
         return {"from_ms": NOW_MS + days * DAY_MS, "until_ms": NOW_MS + days * DAY_MS + 3_600_000}
 
     jam = await ann.list(window=window(2), until_ms=None)
-    with pytest.raises(UsageError, match="ends with its meeting time"):
+    with pytest.raises(UsageError, match="past its pickup window"):
         await ann.offers.change(jam, {"until_ms": NOW_MS + 9 * DAY_MS})
     for changes in (
         {"window": window(9)},
@@ -273,7 +273,7 @@ async def test_a_request_changes_too(ann: Household) -> None:
 
 
 async def test_nobody_changes_anothers_offer(ann: Household) -> None:
-    with pytest.raises(RefusedError, match="neither an offer nor a request of yours"):
+    with pytest.raises(RefusedError, match="isn't one of your listings"):
         await ann.offers.change(bytes(32), {"name": "Mine"})
 
 

@@ -44,7 +44,7 @@ async def settled(ann: Household, ben: Household) -> bytes:
     await ann.participant.desk.accept(trade.id)
     await ann.sees(trade.id, TradeState.CONFIRMED)
     await ben.sees(trade.id, TradeState.CONFIRMED)
-    with pytest.raises(RefusedError, match="finished"):
+    with pytest.raises(RefusedError, match="once it's complete"):
         await rate(ben.participant.chains, ben.participant.desk.trade(trade.id), 5, None)
     await ann.participant.desk.handover(trade.id, ben.code(trade.id), None)
     await ben.sees(trade.id, TradeState.IN_CUSTODY)
@@ -79,7 +79,7 @@ async def test_a_closed_offer_leaves_the_book_and_nobody_closes_another_s(lane: 
     await eventually(lambda: ben.has_lot(lot) and wants(ann, wish))
     for one in (lot, wish):
         thief = ben if one == lot else ann
-        with pytest.raises(RefusedError, match="yours"):
+        with pytest.raises(RefusedError, match="isn't one of your listings"):
             await shut(thief, one)
     await ann.participant.say([Draft(EntryType.WITHDRAW, (wish,), (2,))])
     await shut(ann, lot)
@@ -103,9 +103,9 @@ async def test_each_side_of_a_settled_trade_rates_it_once_and_outsiders_do_not_c
             if event.get("step") == "rating":
                 break
     assert event["trade"] == trade.hex()
-    with pytest.raises(RefusedError, match="first word"):
+    with pytest.raises(RefusedError, match="already rated"):
         await rate(chains, ben.participant.desk.trade(trade), 1, "no, wait")
-    with pytest.raises(RefusedError, match="no party"):
+    with pytest.raises(RefusedError, match="not involved"):
         await rate(eve.participant.chains, ben.participant.desk.trade(trade), 5, None)
     # Whoever writes past the rules is not heard: a second word, and one by an outsider.
     for who in (ben, eve):

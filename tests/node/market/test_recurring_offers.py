@@ -78,9 +78,9 @@ async def test_what_is_closed_or_stopped_does_not_come_again(ann: Household) -> 
     for lot in (jam, tea):
         repeats.start(lot, WEEK_S)
     assert repeats.stop(tea) == tea
-    with pytest.raises(RefusedError, match="does not come again"):
+    with pytest.raises(RefusedError, match="isn't a recurring offer"):
         repeats.stop(tea)
-    with pytest.raises(UsageError, match="after an hour"):
+    with pytest.raises(UsageError, match="between one hour and one year"):
         repeats.start(tea, 60)
     record = ann.node.chains.reader.record(jam)
     assert record is not None

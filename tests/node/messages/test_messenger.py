@@ -76,9 +76,9 @@ async def test_words_about_a_trade_reach_the_other_side_alone(lane: Street) -> N
     await eventually(lambda: heard(ann, trade) == ["Is it still sealed?"])
     await eventually(lambda: states(ben, trade) == ["sent"])
     assert cem.participant.messenger.about(trade) == []
-    with pytest.raises(RefusedError, match="no party"):
+    with pytest.raises(RefusedError, match="not involved"):
         await MessagesApi(cem.participant).say(trade, "Me too")
-    with pytest.raises(UsageError, match="nothing"):
+    with pytest.raises(UsageError, match="empty"):
         await MessagesApi(ben.participant).say(trade, "  ")
 
 

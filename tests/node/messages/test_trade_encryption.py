@@ -75,7 +75,7 @@ async def test_words_to_somebody_without_a_box_key_are_refused_and_not_made_publ
     await eventually(lambda: ben.has_lot(lot))
     genesis = held(ben, ben.participant.chains.reader.run(ann.author, 1, 1, 10**6)[0].entry.id)
     await ben.participant.chains.erase(genesis.entry.id)
-    with pytest.raises(RefusedError, match="no key"):
+    with pytest.raises(RefusedError, match="hasn't published an encryption key"):
         await ben.participant.desk.propose(lot, 473, text=WORDS)
     assert (await ben.participant.desk.propose(lot, 473)).state is TradeState.PROPOSED
 

@@ -30,7 +30,7 @@ async def test_who_has_lent_hears_that_it_is_back_and_not_on_offer() -> None:
         anns, bens = news_of(ann), news_of(ben)
         await bring_back(ann, ben, await lent(ann, ben))
         await eventually(lambda: bool(ends(anns)))
-        assert ends(anns) == ["“Ladder” is back. Expected on offer again when you say so."]
+        assert ends(anns) == ["“Ladder” has been returned. You can relist it whenever you like."]
         assert ends(bens) == []
 
 
@@ -44,5 +44,5 @@ async def test_who_has_paid_hears_when_the_trade_can_be_rated() -> None:
         await ann.participant.desk.paid(trade, None)
         await ben.sees(trade, TradeState.SETTLED)
         await eventually(lambda: bool(ends(bens)))
-        assert ends(bens) == ["ann has your money for “Kettle”. You can rate it."]
+        assert ends(bens) == ["ann received your payment for “Kettle”. You can now leave a rating."]
         assert ends(anns) == []

@@ -86,19 +86,19 @@ async def test_what_others_write_reaches_the_command_as_text(tmp_path: Path, scr
 @pytest.mark.parametrize(
     ("command", "fault"),
     [
-        ("/no/such/program", "cannot be run"),
-        ("'half a quote", "cannot be read"),
-        ("false", "ended with 1"),
-        ("sleep 3600", "took over"),
+        ("/no/such/program", "Could not run"),
+        ("'half a quote", "Could not parse"),
+        ("false", "exited with code 1"),
+        ("sleep 3600", "timed out"),
     ],
 )
 async def test_a_command_that_fails_is_named_and_holds_nothing_up(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str, fault: str
 ) -> None:
-    if fault == "took over":
+    if fault == "timed out":
         monkeypatch.setattr(ways, "COMMAND_WITHIN_S", 0.1)
     teller = Notifier(NoticeStore(None, machine_clock), tmp_path, lambda: config(command))
-    assert teller.check() == (True, "by your command")
+    assert teller.check() == (True, "via your custom command")
     assert fault in (await teller.tell([notice("Hello")]))["command"]
     is_right, detail = teller.check()
     assert not is_right
@@ -180,7 +180,7 @@ def test_what_is_erased_is_in_no_notice_and_comes_not_again() -> None:
 def test_a_long_text_and_controls_are_cut_and_one_kind_is_counted() -> None:
     assert shortened("a\nb\x1b[1m") == "a b [1m"
     assert len(shortened("x" * 5000)) == 300
-    assert summarise([notice("a", "ask"), notice("b", "ask")]) == "2 requests for your things."
+    assert summarise([notice("a", "ask"), notice("b", "ask")]) == "2 requests for your items."
 
 
 # --- a desktop -----------------------------------------------------------------------------
@@ -255,7 +255,7 @@ async def test_a_desktop_shows_the_text_and_reads_no_markup_in_it(
     abilities: list[str], text: str
 ) -> None:
     told = notification_payload([notice("<b>Hello</b> & bye")])
-    assert "shows no notices" in (await ways.tell_desktop(told) or "")
+    assert "doesn't support notifications" in (await ways.tell_desktop(told) or "")
     async with gnome(abilities) as shown:
         assert await ways.tell_desktop(told) is None
         assert [one[2] for one in shown] == [text]
@@ -319,7 +319,7 @@ async def test_a_desktop_that_is_not_there_is_named(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(ways, "sys", SimpleNamespace(platform="linux"))
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/no/such/bus")
     fault = await ways.tell_desktop(notification_payload([notice("Hello")]))
-    assert "cannot be reached" in (fault or "")
+    assert "Could not reach" in (fault or "")
 
 
 def test_a_desktop_is_told_only_where_somebody_sits_at_it(monkeypatch: pytest.MonkeyPatch) -> None:

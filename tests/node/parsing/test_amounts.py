@@ -105,22 +105,22 @@ def test_ounces_are_a_weight_unless_the_goods_are_measured_by_volume() -> None:
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("", "empty"),
-        ("0", "least amount"),
-        ("0 l", "least amount"),
-        ("0.1 ml", "least amount"),
-        ("-3 l", "not an amount"),
+        ("", "no amount was entered"),
+        ("0", "smallest possible amount"),
+        ("0 l", "smallest possible amount"),
+        ("0.1 ml", "smallest possible amount"),
+        ("-3 l", "not a valid amount"),
         ("1,000 l", "1000 or 1.000"),
-        ("3 furlongs", '"furlongs" is not a unit'),
+        ("3 furlongs", 'unknown unit "furlongs"'),
         ("3 l of beer", "no number before"),
-        ("1/0 l", "divided by 0"),
-        ("1 kg 3 ml", "adds ml to g"),
-        ("half", "counted whole"),
-        ("1.5 seats", "counted whole"),
-        ("1 2 l", "not a unit"),
-        ("9" * 40 + " l", "more than passby can count"),
+        ("1/0 l", "division by zero"),
+        ("1 kg 3 ml", "mixes ml and g"),
+        ("half", "must be a whole number"),
+        ("1.5 seats", "must be a whole number"),
+        ("1 2 l", "unknown unit"),
+        ("9" * 40 + " l", "is too large"),
         ("9" * 5000, "5000 characters"),
-        ("\x00 3", "not an amount"),
+        ("\x00 3", "not a valid amount"),
     ],
 )
 def test_an_amount_that_cannot_be_read_says_why_and_what_to_write(text: str, says: str) -> None:
@@ -191,7 +191,7 @@ def test_a_file_names_its_unit_beside_its_number() -> None:
     assert amount_in(Fraction(1, 2), "LTR") == TypedAmount(500, ML)
     with pytest.raises(UsageError, match="0 ml"):
         amount_in(Fraction(0), "LTR")
-    with pytest.raises(UsageError, match="not a unit"):
+    with pytest.raises(UsageError, match="unknown unit"):
         amount_in(Fraction(1), "XYZ")
 
 
@@ -236,7 +236,7 @@ def test_a_bare_price_is_for_each_piece_and_for_all_of_what_is_measured() -> Non
     assert four.price(TypedAmount(946, ML)) == Price(400, 946, "EUR")
     assert parse_price("4EUR in all").price(TypedAmount(6, PC)) == Price(400, 6, "EUR")
     assert parse_price("4EUR per l").price(TypedAmount(946, ML)) == Price(400, 1000, "EUR")
-    with pytest.raises(UsageError, match="the price is per 1 l, the amount is 6 pc"):
+    with pytest.raises(UsageError, match="the price is per 1 l, but the amount is 6 pc"):
         parse_price("4EUR per l").price(TypedAmount(6, PC))
 
 
@@ -250,12 +250,12 @@ def test_a_bare_price_is_for_each_piece_and_for_all_of_what_is_measured() -> Non
         ("4 ABC", 'unknown currency "ABC"'),
         ("4 XAU", 'unknown currency "XAU"'),
         ("$4", "several currencies"),
-        ("-4 EUR", "not a price"),
-        ("four", "not a price"),
-        ("EUR 4 USD", "not a price"),
-        ("1,000 EUR", "may be 1000 or 1.00 EUR"),
-        ("9" * 20 + " EUR", "beyond counting"),
-        ("4 EUR per furlong", "not a unit"),
+        ("-4 EUR", "not a valid price"),
+        ("four", "not a valid price"),
+        ("EUR 4 USD", "not a valid price"),
+        ("1,000 EUR", "could mean 1000 or 1.00 EUR"),
+        ("9" * 20 + " EUR", "negative or too large"),
+        ("4 EUR per furlong", "unknown unit"),
     ],
 )
 def test_a_price_that_cannot_be_read_says_why_and_what_to_write(text: str, says: str) -> None:
@@ -334,7 +334,7 @@ def test_zeros_that_a_spreadsheet_dropped_are_put_back_where_asked() -> None:
 
 
 def test_a_wrong_check_digit_is_told_the_right_one() -> None:
-    with pytest.raises(UsageError, match="ends in 2, where its check digit would be 1"):
+    with pytest.raises(UsageError, match="ends in 2, but its check digit should be 1"):
         parse_gtin("4006381333932")
 
 

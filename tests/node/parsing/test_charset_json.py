@@ -34,9 +34,9 @@ def test_a_document_is_read_in_any_letters(saved: bytes, tmp_path: Path) -> None
     [
         (b"", "is empty"),
         (b'{"a": 1,}', "line 1, column 9"),
-        (b'{"a": NaN}', "values that JSON does not have"),
-        (b"[" * 100_000, "values that JSON does not have"),
-        ('{"name": "Тормозная жидкость"}'.encode("cp1251"), "in old letters"),
+        (b'{"a": NaN}', "values that aren't valid JSON"),
+        (b"[" * 100_000, "values that aren't valid JSON"),
+        ('{"name": "Тормозная жидкость"}'.encode("cp1251"), "legacy text encoding"),
     ],
 )
 def test_what_cannot_be_read_is_refused_with_its_reason(

@@ -86,7 +86,7 @@ def test_a_warranty_counts_from_when_it_was_bought() -> None:
 def test_what_is_said_of_a_known_thing_has_no_name() -> None:
     assert said("the attic", is_named=False) == ("", {}, {"place": ["attic"]})
     assert said("weighs 14 kg", is_named=False) == ("", {"grams": 14_000}, {})
-    with pytest.raises(UsageError, match="no weight"):
+    with pytest.raises(UsageError, match="not a valid weight"):
         said("weighs 14 litres")
 
 

@@ -34,19 +34,19 @@ def read(text: str, lend: bool | None = None) -> Sentence:
         ),
         (
             "three jars of jam, one a person, 2 euro each",
-            "jam | 3 jars | 2.00 EUR each, 6.00 EUR for all | 1 a person",
+            "jam | 3 jars | 2.00 EUR each, 6.00 EUR in total | 1 per person",
         ),
         (
             "ladder this weekend, for nothing",
-            "ladder | 1 pc | free | lent for 2 days | Sat 2026-12-26 - 2026-12-27",
+            "ladder | 1 pc | free | on loan for 2 days | Sat 2026-12-26 - 2026-12-27",
         ),
         (
             "eggs every Saturday, six a person",
-            "eggs | 30 pc | 6 a person | every week | Sat 2026-12-26",
+            "eggs | 30 pc | 6 per person | every week | Sat 2026-12-26",
         ),
         (
             "eggs for 3 euro, six a person",
-            "eggs | 30 pc | 3.00 EUR per 6 pc, 15.00 EUR for all | 6 a person",
+            "eggs | 30 pc | 3.00 EUR per 6 pc, 15.00 EUR in total | 6 per person",
         ),
         (
             "guitar lessons, 30 euro an hour",
@@ -58,24 +58,24 @@ def read(text: str, lend: bool | None = None) -> Sentence:
         ),
         (
             "eggs every Saturday, 6 a person",
-            "eggs | 30 pc | 6 a person | every week | Sat 2026-12-26",
+            "eggs | 30 pc | 6 per person | every week | Sat 2026-12-26",
         ),
-        ("4 chairs for 20 euro", "chairs | 4 pc | 20.00 EUR for all"),
+        ("4 chairs for 20 euro", "chairs | 4 pc | 20.00 EUR in total"),
         ("honey, 500 g, 6 euro a jar", "honey, 500 g | 1 jar | 6.00 EUR"),
         ("bread, baked today, 4 euro", "bread, baked today | 1 pc | 4.00 EUR"),
         ("sofa, free, must be gone by Friday", "sofa | 1 pc | free | until Fri 2026-12-25"),
-        ("trailer to borrow, 10 euro a day", "trailer | 1 pc | 10.00 EUR | lent for 24 hours"),
-        ("drill for 3 days, 5 euro a day", "drill | 1 pc | 15.00 EUR | lent for 3 days"),
+        ("trailer to borrow, 10 euro a day", "trailer | 1 pc | 10.00 EUR | on loan for 24 hours"),
+        ("drill for 3 days, 5 euro a day", "drill | 1 pc | 15.00 EUR | on loan for 3 days"),
         ("Golf 7 GTI, 14.500,- €", "Golf 7 GTI | 1 pc | 14500.00 EUR"),
         (
             "French lessons 25 euro/hour, Tuesdays",
             "French lessons | 8 h | 25.00 EUR per h | every week | Tue 2026-12-22",
         ),
-        ("eggs, 6 for 2 euro", "eggs | 6 pc | 2.00 EUR for all"),
+        ("eggs, 6 for 2 euro", "eggs | 6 pc | 2.00 EUR in total"),
         ("apples, 2 euro a kilo", "apples | 1 kg | 2.00 EUR"),
-        ("5 kg apples, 2 euro a kilo", "apples | 5 kg | 2.00 EUR per kg, 10.00 EUR for all"),
-        ("drill for 3 days, 5 euro", "drill | 1 pc | 5.00 EUR | lent for 3 days"),
-        ("lend a drill until Friday", "drill | 1 pc | lent until Fri 2026-12-25"),
+        ("5 kg apples, 2 euro a kilo", "apples | 5 kg | 2.00 EUR per kg, 10.00 EUR in total"),
+        ("drill for 3 days, 5 euro", "drill | 1 pc | 5.00 EUR | on loan for 3 days"),
+        ("lend a drill until Friday", "drill | 1 pc | on loan until Fri 2026-12-25"),
         (
             "chair, slightly damaged, 5 euro, at the school",
             "chair, slightly damaged | 1 pc | 5.00 EUR | at the school",
@@ -90,11 +90,11 @@ def read(text: str, lend: bool | None = None) -> Sentence:
         ),
         (
             "Leiter am Wochenende, umsonst",
-            "Leiter | 1 pc | free | lent for 2 days | Sat 2026-12-26 - 2026-12-27",
+            "Leiter | 1 pc | free | on loan for 2 days | Sat 2026-12-26 - 2026-12-27",
         ),
         (
             "drei Gläser Marmelade, 2 Euro das Glas, bis Freitag",
-            "Marmelade | 3 Gläser | 2.00 EUR each, 6.00 EUR for all | until Fri 2026-12-25",
+            "Marmelade | 3 Gläser | 2.00 EUR each, 6.00 EUR in total | until Fri 2026-12-25",
         ),
         ("fiets 28 inch voor 50 euro", "fiets 28 inch | 1 pc | 50.00 EUR"),
         (
@@ -102,7 +102,7 @@ def read(text: str, lend: bool | None = None) -> Sentence:
             "Mitfahrt nach Utrecht | 1 pc | 5.00 EUR | Fri 2026-12-25 18:00 | to Utrecht",
         ),
         ('"7 days to go", 3 euro', "7 days to go | 1 pc | 3.00 EUR"),
-        ("I have a dozen eggs for 3 euro", "eggs | 12 pc | 3.00 EUR for all"),
+        ("I have a dozen eggs for 3 euro", "eggs | 12 pc | 3.00 EUR in total"),
     ],
 )
 def test_a_sentence_is_said_again_as_it_was_understood(text: str, understood: str) -> None:
@@ -202,10 +202,10 @@ def test_what_neighbours_write_is_understood() -> None:
 @pytest.mark.parametrize(
     ("text", "note"),
     [
-        ("eggs every Saturday, six a person", "30 pc are enough for 5 people"),
+        ("eggs every Saturday, six a person", "30 pc, enough for 5 people"),
         ("sofa 150 € VB", '"VB" was left out, because buyers can always offer less'),
-        ("sofa, 150 euro, fixed price", '"fixed price" is left out: you can say no'),
-        ("French lessons, Tuesdays and Thursdays, 20 euro", "Make another one for Thursdays"),
+        ("sofa, 150 euro, fixed price", '"fixed price" was left out, because you can'),
+        ("French lessons, Tuesdays and Thursdays, 20 euro", "Create another offer for Thursdays"),
     ],
 )
 def test_what_was_guessed_or_left_out_is_said(text: str, note: str) -> None:

@@ -131,7 +131,7 @@ def test_a_share_is_in_any_unit(text: str, share: int, whole: int) -> None:
 
 
 def test_a_share_in_another_unit_than_the_whole_is_refused() -> None:
-    with pytest.raises(UsageError, match="cannot be counted in 10 kg"):
+    with pytest.raises(UsageError, match="different unit than the total of 10 kg"):
         read("10 kg flour, free, 2 per person")
 
 
@@ -176,5 +176,5 @@ def test_hours_that_were_named_are_all_there_are() -> None:
 def test_what_is_left_in_a_name_is_told(text: str, left: str) -> None:
     found = read(text)
     assert left in found.name
-    assert f'"{left}" stays in the name' in found.notes[-1]
+    assert f'"{left}" stays in the title' in found.notes[-1]
     assert (found.until_ms, found.window, found.every_s) == (None, None, None)

@@ -204,7 +204,7 @@ def test_a_date_in_the_past_is_rejected() -> None:
 
 @pytest.mark.parametrize("text", ["oil, 6 l left of 5 l", "oil, 2 kg left of 5 l"])
 def test_an_impossible_remainder_is_refused(text: str) -> None:
-    with pytest.raises(UsageError, match="what is left of 5 l"):
+    with pytest.raises(UsageError, match=r"original size \(5 l\)"):
         read(text)
 
 
@@ -228,7 +228,7 @@ def test_a_date_that_has_just_passed_is_not_moved_to_next_year(text: str, day: s
     at_ms = parse_best_before(text, now)
     assert f"{datetime.fromtimestamp(at_ms // 1000, UTC):%Y-%m-%d}" == day
     if day < "2026-12-26":
-        with pytest.raises(UsageError, match="is over"):
+        with pytest.raises(UsageError, match="in the past"):
             parse_future_best_before(text, now)
         with pytest.raises(UsageError):
             read(f"oat milk, best before {text}")

@@ -59,7 +59,7 @@ def test_a_time_to_come_is_read_as_people_write_it(text: str, expected: int) -> 
 
 @pytest.mark.parametrize("text", ["2020-01-01", "today 17:00", "2026-11-22T18:29", "0 days"])
 def test_what_is_over_is_refused_with_the_time_it_is(text: str) -> None:
-    with pytest.raises(UsageError, match="is over: it is 2026-11-22 18:30 now"):
+    with pytest.raises(UsageError, match=r"in the past \(it is now 2026-11-22 18:30\)"):
         parse_until(text, NOW, TZ)
 
 
@@ -67,7 +67,7 @@ def test_what_is_over_is_refused_with_the_time_it_is(text: str) -> None:
     "text", ["", "P", "PT", "next blue moon", "2026-13-01", "25:00", "9" * 6 + " years", "9" * 999]
 )
 def test_what_is_no_time_is_told_how_to_write_one(text: str) -> None:
-    with pytest.raises(UsageError, match="is not a time") as refused:
+    with pytest.raises(UsageError, match="is not a valid date or time") as refused:
         parse_until(text, NOW, TZ)
     assert "tomorrow 18:00" in refused.value.hint
 
@@ -105,12 +105,12 @@ def test_a_window_is_read_as_people_write_it(text: str, start: int, end: int) ->
     ["", "/", "x", "18:00", "18:00-18:00", "yesterday 18-20", "2026-11-23T18:00/2026-11-22T20:00"],
 )
 def test_what_is_no_window_is_refused(text: str) -> None:
-    with pytest.raises(UsageError, match="is not a span"):
+    with pytest.raises(UsageError, match="is not a valid time range"):
         parse_window(text, NOW, TZ)
 
 
 def test_a_window_that_is_over_is_refused() -> None:
-    with pytest.raises(UsageError, match="is over"):
+    with pytest.raises(UsageError, match="in the past"):
         parse_window("2020-01-01 18:00-20:00", NOW, TZ)
 
 

@@ -93,14 +93,14 @@ async def test_whoever_is_told_no_hears_it_once_and_who_said_it_does_not(lane: S
     at_kims, at_bos = Listener(kim), Listener(bo)
     _, trade = await ask(bo, kim)
     await kim.participant.desk.cancel(trade)
-    said = "kim said no to your request for “Drill”."
+    said = "kim declined your request for “Drill”."
     assert await at_bos.hears() == ("declined", said)
     assert shown(bo) == [said]
     bo.look_at_the_clock()
     # Whatever comes after it has been looked at when this is told.
     _, other = await ask(bo, kim, name="Saw")
     await kim.participant.desk.cancel(other)
-    assert await at_bos.hears() == ("declined", "kim said no to your request for “Saw”.")
+    assert await at_bos.hears() == ("declined", "kim declined your request for “Saw”.")
     assert at_kims.heard() == []
     assert shown(kim) == []
 
@@ -130,7 +130,7 @@ async def test_what_is_taken_back_or_goes_to_somebody_else_is_told_to_who_waits(
     at_bos = Listener(bo)
     desk, _ = await ask(bo, kim, name="Desk")
     await close(kim.participant.chains, record_of(kim, desk))
-    assert await at_bos.hears() == ("gone", "“Desk” is no longer listed.")
+    assert await at_bos.hears() == ("gone", "“Desk” is no longer available.")
     drill, _ = await ask(bo, kim)
     cems = await ask_for(cem, kim, drill)
     await kim.participant.desk.accept(cems)
@@ -148,14 +148,14 @@ async def test_what_is_only_changed_is_not_gone_and_what_comes_back_is_no_ending
     cheaper = await offers.change(changed, {"price": DRILL["price"] | {"minor": 400}})
     paused, trade = await ask(bo, kim)
     await offers.pause(paused)
-    assert await at_bos.hears() == ("gone", "“Drill” is not on offer for now.")
+    assert await at_bos.hears() == ("gone", "“Drill” is temporarily unavailable.")
     await offers.resume(paused)
     await eventually(lambda: shown(bo) == [])
     await kim.participant.desk.accept(trade)
     await bo.sees(trade, TradeState.CONFIRMED)
     assert at_bos.heard() == []
     await close(kim.participant.chains, record_of(kim, cheaper))
-    assert await at_bos.hears() == ("gone", "“Lamp” is no longer listed.")
+    assert await at_bos.hears() == ("gone", "“Lamp” is no longer available.")
 
 
 @pytest.mark.slow
@@ -164,13 +164,13 @@ async def test_a_lister_hears_that_who_asked_no_longer_wants_it(lane: Street) ->
     at_kims, at_bos = Listener(kim), Listener(bo)
     lot, trade = await ask(bo, kim)
     await bo.participant.desk.cancel(trade)
-    assert await at_kims.hears() == ("withdrawn", "bo no longer asks for “Drill”.")
+    assert await at_kims.hears() == ("withdrawn", "bo withdrew their request for “Drill”.")
     trade = await ask_for(bo, kim, lot)
     await kim.participant.desk.accept(trade)
     for household in (kim, bo):
         await household.sees(trade, TradeState.CONFIRMED)
     await bo.participant.desk.cancel(trade)
-    assert await at_kims.hears() == ("called-off", "bo called off the hand-over of “Drill”.")
+    assert await at_kims.hears() == ("called-off", "bo cancelled the pickup of “Drill”.")
     assert at_bos.heard() == []
 
 
@@ -186,7 +186,7 @@ async def test_a_yes_that_is_taken_back_is_told_and_one_that_nobody_confirms(lan
     await bo.join(kim)
     assert await at_bos.hears() == (
         "withdrawn",
-        "kim took back the yes to your request for “Drill”.",
+        "kim cancelled your reservation of “Drill”.",
     )
     at_kims = Listener(kim)
     trade = await ask_for(bo, kim, lot)
@@ -197,14 +197,14 @@ async def test_a_yes_that_is_taken_back_is_told_and_one_that_nobody_confirms(lan
     assert await at_kims.hears() == ("unanswered", words)
     await bo.start()
     await bo.join(kim)
-    await eventually(lambda: any("Ask again" in text for text in shown(bo)))
+    await eventually(lambda: any("request it again" in text for text in shown(bo)))
 
 
 async def test_who_asks_and_steps_back_without_end_hides_no_other_ending(lane: Street) -> None:
     kim, bo = await lane.settle("kim", "bo")
     lot, trade = await ask(bo, kim)
     await bo.participant.desk.cancel(trade)
-    said = "bo no longer asks for “Drill”."
+    said = "bo withdrew their request for “Drill”."
     await eventually(lambda: shown(kim) == [said])
     fickle, now_ms = Author("fickle"), kim.clock()
     fickle.genesis()

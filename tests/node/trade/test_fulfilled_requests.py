@@ -157,11 +157,11 @@ async def test_a_propose_is_for_no_request_where_several_fit_or_none_is_meant(la
     assert (await desk.propose(ProposeBody(lot.hex())))["request"] is None
     named = await desk.propose(ProposeBody(lot.hex(), request=other.hex()))
     assert named["request"] == other.hex()
-    with pytest.raises(RefusedError, match="no open request of yours"):
+    with pytest.raises(RefusedError, match="not one of your open requests"):
         await desk.propose(ProposeBody(lot.hex(), request=lot.hex()))
     ladder = await ben.list(**WANTED | {"name": "Ladder"})
     await eventually(lambda: asks(ben, ladder))
-    with pytest.raises(RefusedError, match="does not fit"):
+    with pytest.raises(RefusedError, match="doesn't match that request"):
         await desk.propose(ProposeBody(lot.hex(), request=ladder.hex()))
 
 

@@ -53,7 +53,7 @@ def stars(one: Household, trade: bytes) -> list[int]:
 
 async def test_the_last_stars_are_published_when_the_money_has_come(agreed: Agreed) -> None:
     ann, ben, trade = agreed
-    with pytest.raises(RefusedError, match="once it is finished"):
+    with pytest.raises(RefusedError, match="once it's complete"):
         await ben.participant.kept_ratings.give(trade, 5, None)
     await hand_over(*agreed)
     with pytest.raises(UsageError):

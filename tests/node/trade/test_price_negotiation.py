@@ -111,7 +111,7 @@ async def test_a_price_below_what_was_quoted_is_not_accepted(lane: Street) -> No
     message = await quoted(ann, ben, 150)
     trade = await take(ben, message, 149)
     await ann.sees(trade, TradeState.PROPOSED)
-    with pytest.raises(RefusedError, match="terms differ"):
+    with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.desk.accept(trade)
 
 
@@ -122,7 +122,7 @@ async def test_a_quote_to_one_is_no_quote_to_another(lane: Street) -> None:
     await eventually(lambda: eve.has_lot(message.body.lot))  # type: ignore[union-attr]  # narrowed above, not within the lambda
     trade = await take(eve, message)
     await ann.sees(trade, TradeState.PROPOSED)
-    with pytest.raises(RefusedError, match="terms differ"):
+    with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.desk.accept(trade)
 
 
@@ -157,7 +157,7 @@ async def test_a_quote_is_good_for_one_trade(lane: Street) -> None:
     assert ben.participant.quotes.open() == []
     again = await take(ben, message)
     await ann.sees(again, TradeState.PROPOSED)
-    with pytest.raises(RefusedError, match="terms differ"):
+    with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.desk.accept(again)
     body = message.body
     assert isinstance(body, Quote)
@@ -192,7 +192,7 @@ async def test_a_quote_that_is_over_binds_nobody(lane: Street) -> None:
     assert ben.participant.quotes.standing() == []
     trade = await take(ben, message)
     await ann.sees(trade, TradeState.PROPOSED)
-    with pytest.raises(RefusedError, match="terms differ"):
+    with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.desk.accept(trade)
 
 
@@ -278,15 +278,15 @@ async def test_made_up_neighbours_of_a_neighbour_learn_nothing_of_a_lowest_price
 async def test_a_lowest_price_is_below_the_price_and_of_an_own_offer(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
-    with pytest.raises(UsageError, match="above the price"):
+    with pytest.raises(UsageError, match="higher than the asking price"):
         ann.participant.lowest_prices.keep(lot, 401, 946)
     await eventually(lambda: ben.has_lot(lot))
-    with pytest.raises(RefusedError, match="not an offer of yours"):
+    with pytest.raises(RefusedError, match="isn't one of your offers"):
         ben.participant.lowest_prices.keep(lot, 1, 946)
     low = {"minor": 1, "per_amount": 1, "currency": "EUR"}
-    with pytest.raises(UsageError, match="What a wish may cost"):
+    with pytest.raises(UsageError, match="Only offers can have a lowest price"):
         await ann.list(side="request", lowest=low)
-    with pytest.raises(UsageError, match="above the price"):
+    with pytest.raises(UsageError, match="higher than the asking price"):
         await ann.list(lowest=low)
 
 

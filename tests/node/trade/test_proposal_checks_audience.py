@@ -32,7 +32,7 @@ async def test_who_is_trusted_is_served_first_and_all_later(lane: Street) -> Non
             and ben.author in ben.participant.chains.reader.vouched_by(ann.author)
         )
     )
-    with pytest.raises(RefusedError, match="first for people whom its owner trusts"):
+    with pytest.raises(RefusedError, match="only for people the seller trusts"):
         await cem.participant.desk.propose(lot, 100)
     trade = await ben.participant.desk.propose(lot, 100)
     await ben.sees(trade.id, TradeState.CONFIRMED)

@@ -463,11 +463,11 @@ def test_a_recall_before_pickup_notifies_both_parties_and_offers_to_cancel(scene
         assert RECALL in scene.cli(user, "news")
         assert re.search(f"recalled +passby trade show {trade[:8]}", scene.cli(user, "status"))
     shown = scene.cli(scene.buyer, f"trade show {trade}")
-    assert shown.index(RECALL) < shown.index("your code")
+    assert shown.index(RECALL) < shown.index("your pickup code")
     assert RECALL in scene.buyer_app.read("/")
     page = scene.buyer_app.get(f"/trade/{trade}/words").page
     assert page.index(RECALL) < page.index('id="slip"')
-    (cancel,) = re.findall(r"To cancel the trade: passby (cancel \w+)", shown)
+    (cancel,) = re.findall(r"To cancel the trade: passby (trade cancel \w+)", shown)
     scene.cli(scene.buyer, cancel)
     scene.seller.wait_for_state(trade, "CANCELLED")
 
@@ -490,10 +490,10 @@ def test_a_plain_offer_asks_whether_it_is_the_recalled_item(scene: Scene) -> Non
     assert offered_at_once(["sell jam for 2 euro", "--home", str(seller.home.path)]) is None
     shown = scene.cli(seller, "offer jam 2 euro", 2)
     assert question in shown
-    (hint,) = re.findall(r"passby (thing offer .* --anyway)", shown)
-    assert f"recalls this: {RECALL}\n" in scene.cli(seller, hint)
-    assert "On offer" in scene.cli(seller, "offer jam 2 euro --not-recalled")
-    assert "On offer" in scene.cli(seller, "offer jam funnel 2 euro")
+    (hint,) = re.findall(r"passby (item offer .* --anyway)", shown)
+    assert f"has recalled this item: {RECALL}\n" in scene.cli(seller, hint)
+    assert "Listed: " in scene.cli(seller, "offer jam 2 euro --not-recalled")
+    assert "Listed: " in scene.cli(seller, "offer jam funnel 2 euro")
     page = app.post("/offer", what="jam", way="give")
     assert question in words(page)
     assert app.post("/offer", **_hidden(page.page), not_recalled="yes").status == 303

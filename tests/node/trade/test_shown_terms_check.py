@@ -67,12 +67,12 @@ def test_what_is_no_worse_goes_through(now: dict[str, Any]) -> None:
         ({"amount": 4}, "The amount of “Jam” has changed from 3 pc to 4 pc."),
         ({"amount": 2}, "The amount of “Jam” has changed from 3 pc to 2 pc."),
         ({"unit": "GRM"}, "The amount of “Jam” has changed from 3 pc to 3 g."),
-        ({"window": {"from_ms": 2_001, "until_ms": 3_000}}, "fetched at another time now"),
-        ({"window": {"from_ms": 2_000, "until_ms": 2_999}}, "fetched at another time now"),
+        ({"window": {"from_ms": 2_001, "until_ms": 3_000}}, "The pickup time for"),
+        ({"window": {"from_ms": 2_000, "until_ms": 2_999}}, "The pickup time for"),
         ({"lent_s": 599}, "“Jam” can now only be borrowed for 9 minutes."),
         ({"lent_s": None}, "“Jam” is no longer offered as a loan."),
-        ({"cell": "881969516bfffff"}, "at another place now: in"),
-        ({"carry_to": "881969516bfffff"}, "goes somewhere else now:"),
+        ({"cell": "881969516bfffff"}, "m and is now in"),
+        ({"carry_to": "881969516bfffff"}, "The destination of"),
         ({"name": "Mustard"}, "“Jam” has been renamed to “Mustard”."),
         ({"lot": "77aa01bc"}, "This now refers to a different offer: Jam."),
     ],
@@ -91,9 +91,9 @@ def test_what_is_worse_is_said_and_refused(now: dict[str, Any], said: str) -> No
 
 def test_of_what_one_gives_no_less_money_goes_through_and_no_other_lots() -> None:
     check_seen([seen(), seen()], [seen(), seen(total_minor=700)], given=1)
-    with pytest.raises(ChangedError, match="costs 5"):
+    with pytest.raises(ChangedError, match="to 5"):
         check_seen([seen(), seen()], [seen(), seen(total_minor=500)], given=1)
-    with pytest.raises(ChangedError, match="Other things"):
+    with pytest.raises(ChangedError, match="items in this trade have changed"):
         check_seen([seen()], [seen(), seen()])
 
 
@@ -128,7 +128,7 @@ async def test_a_price_that_falls_or_rises_by_itself_costs_at_most_what_was_seen
         lane.pass_time(10 * MINUTE_MS, ann, ben)
         check = as_seen([DisplayedTerms(total_minor=shown)])
         if is_dearer:
-            with pytest.raises(ChangedError, match="costs"):
+            with pytest.raises(ChangedError, match="The price of"):
                 await ben.participant.desk.propose(lot, 1, check=check)
         else:
             trade = await ben.participant.desk.propose(lot, 1, check=check)
@@ -169,13 +169,13 @@ async def test_of_several_lots_and_a_carrier_each_is_compared(lane: Street) -> N
     for number, lot in enumerate(("Brake fluid DOT 4", "Funnel")):
         less = [*shown]
         less[number] = DisplayedTerms(total_minor=1)
-        with pytest.raises(ChangedError, match=f"“{lot}” costs"):
+        with pytest.raises(ChangedError, match=f"The price of “{lot}” has changed"):
             await ben.participant.desk.propose(
                 goods, None, more=[(more, None)], carriers=[(room, 1_500)], check=as_seen(less)
             )
     # A sum by itself is for all of it; and who has seen nothing is told what there is.
     for seen_before, told in (
-        ([DisplayedTerms(total_minor=929)], "costs 9.30 EUR now, not"),
+        ([DisplayedTerms(total_minor=929)], "changed from 9.29 EUR to 9.30 EUR"),
         (None, "yet"),
     ):
         with pytest.raises(ChangedError, match=told) as refused:

@@ -71,7 +71,7 @@ async def test_a_cars_seats_and_boot_go_together_by_one_code(lane: Street) -> No
     await eventually(lambda: ann.participant.circle.has(ben.author))
     await ann.participant.desk.accept(trade)
     await all_see(trade, TradeState.CONFIRMED, ann, ben)
-    with pytest.raises(UsageError, match="Several things"):
+    with pytest.raises(UsageError, match="several items"):
         await ann.participant.desk.handover(trade, ben.code(trade), 1)
     await ann.participant.desk.handover(trade, ben.code(trade), None)
     assert all(leg.handover for leg in ann.participant.desk.trade(trade).legs)
@@ -246,7 +246,7 @@ async def test_a_swap_is_one_trade_and_costs_nothing_as_the_offer_says(lane: Str
         node = household.participant
         found = shown_trade(node, node.desk.trade(trade), entries=True)
         assert found["role"] == role
-        assert "carries" not in receipt(found, 0)
+        assert "transport" not in receipt(found, 0)
         assert "carr" not in repr([found["custody"], found["your_turn"], found["waiting_for"]])
 
 
@@ -282,7 +282,7 @@ async def test_the_code_that_takes_the_eggs_in_claims_no_jam_as_given_back(lane:
     await ann.sees(trade, TradeState.IN_CUSTODY)
     await ann.participant.desk.handover(trade, ben.code(trade), None)
     await eventually(lambda: ben.participant.desk.trade(trade).legs[0].handover is not None)
-    with pytest.raises(RefusedError, match="giver's code"):
+    with pytest.raises(RefusedError, match="right return code"):
         await ben.participant.desk.give_back(trade, learnt)
 
 
@@ -308,13 +308,13 @@ async def test_a_gift_that_asks_for_a_swap_is_not_had_for_nothing(
     eggs = await ben.list(**EGGS, price=FREE)
     await eventually(lambda: ben.has_lot(jam) and ann.has_lot(eggs))
     propose = ben.participant.desk.propose
-    with pytest.raises(RefusedError, match="no gift"):
+    with pytest.raises(RefusedError, match="isn't free"):
         await propose(jam, 1)
     with monkeypatch.context() as lax:  # as somebody's own client would
         lax.setattr("passby.node.trade.trade_service.is_swapped_only", lambda _price, _swap: False)
         taken = await propose(jam, 1)
     await ann.sees(taken.id, TradeState.PROPOSED)
-    with pytest.raises(RefusedError, match="nothing is given"):
+    with pytest.raises(RefusedError, match="offers nothing in exchange"):
         await ann.participant.desk.accept(taken.id)
     await ann.participant.desk.cancel(taken.id)
     swapped = await propose(jam, 1, given=[(eggs, 6)])
@@ -338,9 +338,9 @@ async def test_what_cannot_be_one_trade_is_refused(lane: Street) -> None:
     propose = ben.participant.desk.propose
     with pytest.raises(UsageError, match="twice"):
         await propose(lots[0], 5, more=[(lots[0], 5)])
-    with pytest.raises(UsageError, match="At most 6"):
+    with pytest.raises(UsageError, match="at most 6"):
         await propose(lots[0], None, more=[(lot, None) for lot in lots[1:]])
-    with pytest.raises(UsageError, match="one thing for another"):
+    with pytest.raises(UsageError, match="one item for another"):
         await propose(lots[0], None, given=[(lot, None) for lot in mine])
-    with pytest.raises(RefusedError, match="offer of your own"):
+    with pytest.raises(RefusedError, match="one of your own offers"):
         await propose(lots[0], None, given=[(lots[1], None)])

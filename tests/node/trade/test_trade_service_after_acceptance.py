@@ -116,7 +116,7 @@ async def test_a_late_loan_is_told_to_both_and_put_right_by_bringing_it_back(
         (late,) = marks(household, trade)
         assert (late["kind"], late["put_right"], late["command"]) == ("late", False, command)
         assert late["parties"] == [{"party": ben.author.hex(), "name": "ben"}]
-        assert late["words"] == "ben was to bring “Ladder” back 3 days ago"
+        assert late["words"] == "ben should have returned “Ladder” 3 days ago"
         node = household.participant
         (told,) = late_loans(node, node.desk.open_trades())
         assert told == {"trade": trade.hex(), "words": late["words"], "command": command}
@@ -136,7 +136,7 @@ async def test_a_late_loan_is_told_to_both_and_put_right_by_bringing_it_back(
     await bring_back(ann, ben, trade)
     (late,) = marks(ann, trade)
     assert (late["put_right"], late["command"]) == (True, None)
-    assert late["words"] == "ben brought “Ladder” back 3 days late"
+    assert late["words"] == "ben returned “Ladder” 3 days late"
     await eventually(lambda: counted(ann, ben) == {"late": (1, 1)})
     assert counted(ben, ann) == {}
     assert audited(ben) == ["trade incident, no rule broken: the loan was returned 72 h late"]
@@ -268,7 +268,7 @@ async def test_less_of_a_gift_is_marked_with_both_numbers_and_settles_without_mo
         (mark,) = marks(household, trade)
         assert (mark["kind"], mark["said"], mark["came"]) == ("less_came", 12, 10)
         assert mark["put_right"]
-        assert mark["words"] == "ann handed over 12 pc, and ben got 10 pc; ann agrees"
+        assert mark["words"] == "ann handed over 12 pc, but ben received 10 pc; ann agrees"
     await eventually(lambda: counted(ben, ann) == {"less_came": (1, 1)})
 
 
@@ -283,7 +283,7 @@ async def test_a_carrier_who_works_for_nothing_judges_itself_if_less_came(lane: 
     await ben.participant.desk.receive(delivery.id, 400)
     await delivery.all_see(TradeState.DISPUTED)
     (mark,) = marks(ann, delivery.id)
-    assert mark["words"] == "cyd handed over 473 ml, and ben got 400 ml"
+    assert mark["words"] == "cyd handed over 473 ml, but ben received 400 ml"
     assert marks(cyd, delivery.id)[0]["command"] == f"passby accept {delivery.id.hex()[:8]}"
     await cyd.participant.desk.accept(delivery.id)
     await delivery.all_see(TradeState.DELIVERED)
@@ -329,7 +329,7 @@ async def test_who_is_owed_money_says_with_it_that_less_came(lane: Street) -> No
     await ben.participant.desk.receive(trade, 900)
     await ann.sees(trade, TradeState.DISPUTED)
     assert marks(ann, trade)[0]["command"] == f"passby receive {trade.hex()[:8]} --money"
-    with pytest.raises(RefusedError, match="Money is owed for what came"):
+    with pytest.raises(RefusedError, match="Payment is still due for what was delivered"):
         await ann.participant.desk.accept(trade)
     await ann.participant.desk.paid(trade, 380)
     for household in (ann, ben):

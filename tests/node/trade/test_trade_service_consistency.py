@@ -169,7 +169,11 @@ async def test_nobody_is_told_to_accept_what_is_partly_gone(lane: Street) -> Non
     await eventually(lambda: ben.has_lot(pump))
     both = await proposed(ben, ann, can, more=[(pump, None)], respond_within_s=24 * 3600)
     alone = await proposed(ben, ann, pump)
-    assert {command.split()[1] for command in commands(ann, both)} == {"accept", "cancel"}
+    short_id = both.hex()[:8]
+    assert {*commands(ann, both)} == {
+        f"passby accept {short_id}",
+        f"passby trade cancel {short_id}",
+    }
     await ann.participant.desk.accept(alone)
     await ann.sees(alone, TradeState.CONFIRMED)
     assert not [line for line in commands(ann, both) if line == f"passby accept {both.hex()[:8]}"]

@@ -29,7 +29,7 @@ async def test_goods_go_from_hand_to_hand_and_each_is_paid(lane: Street) -> None
     await delivery.stock_is(goods=(473, 473), room=(4527, 473))
     assert ann.participant.desk.code(delivery.trade()) is None
     assert ben.code(delivery.id) != cyd.code(delivery.id)
-    with pytest.raises(RefusedError, match="not the receiver's code"):
+    with pytest.raises(RefusedError, match="isn't the recipient's pickup code"):
         await ann.participant.desk.handover(delivery.id, ben.code(delivery.id), None)
     with pytest.raises(RefusedError, match="has not handed over"):
         await cyd.participant.desk.handover(delivery.id, ben.code(delivery.id), None)
@@ -60,7 +60,7 @@ async def test_what_came_is_not_measured_by_the_room_of_a_carrier_who_says_nothi
     await ann.participant.desk.handover(delivery.id, cyd.code(delivery.id), None)
     await delivery.all_see(TradeState.IN_CUSTODY)
     delivery.pass_time(3 * HOUR_MS)
-    with pytest.raises(UsageError, match="not said how much"):
+    with pytest.raises(UsageError, match="hasn't recorded how much"):
         await ben.participant.desk.receive(delivery.id, None)
     await ben.participant.desk.receive(delivery.id, 473)
 
@@ -140,19 +140,19 @@ async def test_goods_that_nobody_takes_go_back_and_are_on_offer_again(lane: Stre
     code = ann.participant.desk.return_code(delivery.trade())
     assert code is not None
     assert ben.participant.desk.return_code(delivery.trade()) is None
-    with pytest.raises(RefusedError, match="not the giver's code"):
+    with pytest.raises(RefusedError, match="isn't the right return code"):
         await cyd.participant.desk.give_back(delivery.id, ben.code(delivery.id))
-    with pytest.raises(RefusedError, match="Nothing of this trade"):
+    with pytest.raises(RefusedError, match="nothing from this trade to return"):
         await ben.participant.desk.give_back(delivery.id, code)
     await cyd.participant.desk.give_back(delivery.id, code)
     await delivery.all_see(TradeState.RETURNED)
     await delivery.stock_is(goods=(473, 0), room=(5000, 0))
     assert "back with ann" in delivery.shown(ben)["custody"][0]["words"]
-    with pytest.raises(RefusedError, match="473 came back, not 474"):
+    with pytest.raises(RefusedError, match="returned amount is 473, not 474"):
         await ann.participant.desk.put_back(delivery.id, 474)
     await ann.participant.desk.put_back(delivery.id, None)
     await delivery.stock_is(goods=(946, 0), room=(5000, 0))
-    with pytest.raises(RefusedError, match="has come back"):
+    with pytest.raises(RefusedError, match="has been returned to you"):
         await ann.participant.desk.put_back(delivery.id, None)
     await delivery.all_see(TradeState.RETURNED)
 
@@ -163,23 +163,23 @@ async def test_each_party_is_told_whose_turn_it_is_and_where_the_goods_are(lane:
     ann, ben, cyd = delivery.all
     told = delivery.shown(ann)
     assert told["role"] == "lister"
-    assert told["custody"][0]["words"] == "with ann, who gives it"
+    assert told["custody"][0]["words"] == "with ann (the seller)"
     assert [turn["words"] for turn in told["your_turn"]] == [
-        "to hand over to cyd, who carries it on"
+        "to hand over to cyd, who will transport it"
     ]
     assert [(w["name"], w["words"]) for w in delivery.shown(ben)["waiting_for"]] == [
-        ("ann", "to hand over to cyd, who carries it on")
+        ("ann", "to hand over to cyd, who will transport it")
     ]
     await ann.participant.desk.handover(delivery.id, cyd.code(delivery.id), None)
     await delivery.all_see(TradeState.IN_CUSTODY)
     told = delivery.shown(cyd)
     assert told["role"] == "carrier"
-    assert told["custody"][0]["words"] == "with cyd, who carries it"
+    assert told["custody"][0]["words"] == "with cyd (in transit)"
     assert told["custody"][0]["holder"] == cyd.author.hex()
     assert {turn["words"] for turn in told["your_turn"]} == {
         "to hand over to ben",
         "to confirm receipt",
-        "to give it back to ann, if nobody takes it",
+        "to return it to ann, if nobody takes it",
     }
     assert delivery.shown(ann)["return_code"] is not None
 
@@ -195,13 +195,13 @@ async def test_only_room_carries_and_only_what_fits_in_it(lane: Street) -> None:
     own = await ann.list(**ROOM)
     await eventually(lambda: all(map(ben.has_lot, (goods, more, small, heavy, own))))
     desk = ben.participant.desk
-    with pytest.raises(RefusedError, match="goods, and no room"):
+    with pytest.raises(RefusedError, match="not an offer of transport"):
         await desk.propose(goods, 473, carriers=[(more, None)])
-    with pytest.raises(RefusedError, match="Only 100 ml is left"):
+    with pytest.raises(RefusedError, match="Only 100 ml left"):
         await desk.propose(goods, 473, carriers=[(small, None)])
-    with pytest.raises(UsageError, match="counted in ml, the room in g"):
+    with pytest.raises(UsageError, match="measured in ml, but the cargo space in g"):
         await desk.propose(goods, 473, carriers=[(heavy, None)])
-    with pytest.raises(RefusedError, match="carry to itself"):
+    with pytest.raises(RefusedError, match="can't appear twice"):
         await desk.propose(goods, 473, carriers=[(own, None)])
     trade = await desk.propose(goods, 473, carriers=[(heavy, 450)])
     assert [leg.amount for leg in trade.legs] == [473, 450]
@@ -216,7 +216,7 @@ async def test_a_carrier_that_leaves_before_the_goods_are_there_is_not_proposed(
     soon = {"from_ms": now_ms + HOUR_MS, "until_ms": now_ms + 2 * HOUR_MS}
     goods, room = await ann.list(window=late), await cyd.list(**ROOM, window=soon)
     await eventually(lambda: ben.has_lot(goods) and ben.has_lot(room))
-    with pytest.raises(RefusedError, match="only after its carrier is on the way"):
+    with pytest.raises(RefusedError, match="until after the carrier has left"):
         await ben.participant.desk.propose(goods, 473, carriers=[(room, None)])
 
 

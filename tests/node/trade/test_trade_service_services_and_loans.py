@@ -143,7 +143,7 @@ async def test_the_fee_of_a_loan_can_be_confirmed_once_the_thing_is_back(lane: S
     await ann.sees(trade, TradeState.RETURNED)
     await desk.put_back(trade, None)
     await eventually(lambda: awaits_person(ann.participant, desk.trade(trade)))
-    with pytest.raises(RefusedError, match="These goods went from you"):
+    with pytest.raises(RefusedError, match="only the recipient can confirm"):
         await desk.receive(trade, None)
     (turn,) = shown_trade(ann.participant, desk.trade(trade))["your_turn"]
     assert turn["command"] == f"passby receive {trade.hex()[:8]} --money"
@@ -215,7 +215,7 @@ async def test_the_words_for_what_comes_in_a_swap_do_not_give_back_what_went(lan
         await household.sees(trade, TradeState.CONFIRMED)
     await ben.participant.desk.handover(trade, ann.code(trade), None)
     await ann.sees(trade, TradeState.IN_CUSTODY)
-    with pytest.raises(RefusedError, match="not the giver's code"):
+    with pytest.raises(RefusedError, match="isn't the right return code"):
         await ann.participant.desk.give_back(trade, ben.code(trade))
     await ann.participant.desk.handover(trade, ben.code(trade), None)
     await ben.sees(trade, TradeState.IN_CUSTODY)
@@ -236,7 +236,7 @@ async def test_where_nobody_came_it_says_so_and_waits_for_nobody(
     assert shown_trade(ann.participant, found)["waiting_for"] == []
     tell(Session(None, as_json=False), shown)
     words = capsys.readouterr().out
-    assert "You get Brake fluid DOT 4 from ann: nobody came" in words
+    assert "You're getting Brake fluid DOT 4 from ann: nobody came" in words
     assert "no longer reserved" in words
-    assert f"you may    passby receive {trade.hex()[:8]} --amount AMOUNT" in words
+    assert f"optional      passby receive {trade.hex()[:8]} --amount AMOUNT" in words
     assert "your turn" not in words

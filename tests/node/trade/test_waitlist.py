@@ -141,7 +141,7 @@ async def test_one_person_gets_no_more_than_its_share(lane: Street) -> None:
     await ann.vouch(ben, cem)
     lot = await ann.list(per_person=400, per_day=250, price=FREE)
     await eventually(lambda: ben.has_lot(lot) and cem.has_lot(lot))
-    with pytest.raises(RefusedError, match="at most"):
+    with pytest.raises(RefusedError, match="The limit is 250 ml"):
         await ben.participant.desk.propose(lot, 251)
     first, second = await ask(ben, ann, lot, 200), await ask(ben, ann, lot, 100)
     await ann.participant.desk.accept(first)
@@ -198,7 +198,7 @@ async def test_strangers_starve_no_shelf_however_the_rules_are(
     assert [ann.participant.desk.trade(trade).state for trade in asked] == [TradeState.PROPOSED] * 2
     await ann.participant.desk.accept(asked[0])
     more = await ask(eve, ann, lot, 100)
-    with pytest.raises(RefusedError, match="one thing set aside"):
+    with pytest.raises(RefusedError, match="one item at a time"):
         await ann.participant.desk.accept(more)
 
 

@@ -52,7 +52,7 @@ def test_an_invite_comes_back_from_its_link() -> None:
     ("author", "token"), [(b"a" * 31, b"t" * 16), (b"a" * 32, b"t" * 15), (b"", b"")]
 )
 def test_an_invite_with_half_a_key_is_none(author: bytes, token: bytes) -> None:
-    with pytest.raises(UsageError, match="cannot be read"):
+    with pytest.raises(UsageError, match="incomplete or invalid"):
         Invite.parse(Invite((), "85", "Anna", author, token).link())
 
 
@@ -142,6 +142,6 @@ async def test_an_invite_where_nobody_answers_says_so(here: Street) -> None:
     await ann.stop()
     with pytest.raises(LocalError):
         await use(ben, link)
-    with pytest.raises(UsageError, match="names no address"):
+    with pytest.raises(UsageError, match="doesn't contain an address"):
         await use(ben, Invite((), "85", "ann").link())
     assert vouched(ben) == []

@@ -69,5 +69,5 @@ async def test_two_people_of_one_name_stay_two(lane: Street) -> None:
     await other.join(ann, ben)
     await other.participant.names.publish("ann")
     await eventually(lambda: ben.participant.names.of(other.author) == "ann")
-    with pytest.raises(RefusedError, match="2 authors"):
+    with pytest.raises(RefusedError, match="2 people"):
         reputation(ben, "ann")

@@ -212,12 +212,12 @@ async def test_a_lister_that_sleeps_after_its_commit_keeps_nobody_from_asking(la
 
 async def test_before_the_lister_is_bound_nothing_is_to_be_paid(lane: Street) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
-    with pytest.raises(RefusedError, match="does not know whom to ask"):
+    with pytest.raises(RefusedError, match="has no witness policy"):
         await WitnessesApi(ben.participant).check(bytes(32))
     ben.policy = policy(1, carl)
     carl.participant.own_witness.is_on = False
     trade = await reserved(ann, ben)
-    with pytest.raises(RefusedError, match="nothing is to be paid"):
+    with pytest.raises(RefusedError, match="no advance payment is due"):
         await WitnessesApi(ben.participant).check(trade)
 
 

@@ -126,5 +126,5 @@ def test_a_restored_device_has_a_witness_key_of_its_own(tmp_path: Path) -> None:
 def test_a_witness_key_that_is_no_key_is_damage(home: Home) -> None:
     witness_seed(home)
     (home.path / "keys" / "witness.key").write_text("not a key")
-    with pytest.raises(DamagedError, match="does not hold a key"):
+    with pytest.raises(DamagedError, match="does not contain a valid key"):
         witness_seed(home)

@@ -29,5 +29,5 @@ def test_a_policy_is_the_same_however_it_was_saved(encoding: str, end: str, tmp_
 def test_a_policy_that_is_too_long_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "policy.txt"
     path.write_text(TEXT + "#" * 3 * POLICY_MAX)
-    with pytest.raises(ConfigError, match="size"):
+    with pytest.raises(ConfigError, match="too large"):
         parse_policy(read_policy(path))
