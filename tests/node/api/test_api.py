@@ -224,7 +224,7 @@ def test_an_offer_is_reported_taken_down_and_shown_again(ann: LocalNode, ben: Lo
     assert "A rung is broken" in thread["last"]["text"]
     assert ann.post("/v1/taken-down", {"lot": lot})["offers"][0]["taken_down"] is None
     assert lot in [one["id"] for one in _book(ann)]
-    with pytest.raises(LocalError, match="not taken this down"):
+    with pytest.raises(LocalError, match="haven't taken this offer down"):
         ann.post("/v1/taken-down", {"lot": lot})
     assert ann.post("/v1/flags", {"lot": lot, "why": "nothing"})["offers"][0]["flags"] == []
 
@@ -255,7 +255,7 @@ def test_a_thing_s_history_is_seen_by_who_looks_at_its_offer(
     assert (seen["amount"], seen["owners"], seen["product"]["batch"]) == (946, 1, "L7")
     assert "Garage" not in json.dumps(seen)
     assert ann.get(path)["notes"]["place"] == ["Garage"]
-    with pytest.raises(LocalError, match="cannot have happened"):
+    with pytest.raises(LocalError, match="event isn't possible"):
         ann.post(f"{path}/happened", {"kind": "used", "amount": 947})
     account = ann.get("/v1/things/account", figure="came", thing=whole["id"])
     assert account["all"]["kept"] == {
@@ -267,7 +267,7 @@ def test_a_thing_s_history_is_seen_by_who_looks_at_its_offer(
     }
     assert [entry["amount"] for entry in account["entries"]] == [946]
     assert not ann.get("/v1/things/account", maker="Bosch", year=2020)["years"]
-    with pytest.raises(LocalError, match="no figure"):
+    with pytest.raises(LocalError, match="Unknown statistic"):
         ann.get("/v1/things/account", figure="sold")
     ann.post(f"/v1/things/{off['id']}/forget")
     assert [one["id"] for one in ann.get("/v1/things", gone=1)["things"]] == [whole["id"]]
@@ -295,7 +295,7 @@ def test_things_go_from_home_to_home_in_documents(ann: LocalNode, ben: LocalNode
     assert [event["kind"] for event in events] == ["registered", "repaired"]
     again = ben.post("/v1/things/documents", {"document": history})
     assert (again["things"], again["known"]) == ([], [copy["id"]])
-    with pytest.raises(LocalError, match="among yours already"):
+    with pytest.raises(LocalError, match="already in your inventory"):
         ann.post("/v1/things/documents", {"document": history})
 
     with pytest.raises(LocalError, match="never published"):
@@ -307,9 +307,9 @@ def test_things_go_from_home_to_home_in_documents(ann: LocalNode, ben: LocalNode
     (second,) = ben.post("/v1/things/documents", {"document": passport})["things"]
     assert second["product"]["grams"] == 25_000
     assert "did:key:z6Mk" in second["notes"]["text"]
-    with pytest.raises(LocalError, match="no form"):
+    with pytest.raises(LocalError, match="Unknown format"):
         ann.get(f"{path}/document", form="pdf")
-    with pytest.raises(LocalError, match="no EPCIS document"):
+    with pytest.raises(LocalError, match="not an EPCIS document"):
         ann.post("/v1/things/documents", {"document": [7]})
 
 
@@ -339,7 +339,10 @@ def test_a_maker_reaches_whoever_has_its_things(ann: LocalNode, ben: LocalNode) 
     assert (notice["is_makers_word"], notice["maker_name"]) == (True, "ann")
     assert ben.get("/v1/maker-notices", thing=bottle["id"])["notices"] == [notice]
     (told,) = wait_for("news", lambda: _of_kind(ben, "recall"))
-    assert (told["text"], told["thing"]) == ("ann recalls Brake fluid: It boils.", bottle["id"])
+    assert (told["text"], told["thing"]) == (
+        "ann has recalled Brake fluid: It boils.",
+        bottle["id"],
+    )
     ben.post(f"/v1/maker-notices/{sent['id']}/answer", {"thing": bottle["id"], "text": "Mine?"})
     (mine,) = wait_for("the answer", lambda: ann.get("/v1/own-notices")["notices"][0]["answers"])
     assert (mine["text"], mine["who"] == _author(ben)) == ("Mine?", False)
@@ -371,8 +374,8 @@ def test_an_export_of_another_program_is_looked_at_and_then_kept(ann: LocalNode)
     assert len(ann.get("/v1/things")["things"]) == before + 2
     assert raw(ann, "POST", "/v1/things/import/undo?dry_run=1")[1]["erased"] == 2
     assert raw(ann, "POST", "/v1/things/import/undo")[1] == {"erased": 2, "kept": []}
-    is_refused(raw(ann, "POST", "/v1/things/import/undo"), status=409, words="No import is left")
-    is_refused(raw(ann, "POST", f"{path}&dates=year", export), words="the day or the month")
+    is_refused(raw(ann, "POST", "/v1/things/import/undo"), status=409, words="no more imports")
+    is_refused(raw(ann, "POST", f"{path}&dates=year", export), words="day or month")
 
 
 def test_settings_passes_and_a_copy(ann: LocalNode) -> None:
@@ -386,13 +389,13 @@ def test_settings_passes_and_a_copy(ann: LocalNode) -> None:
     with pytest.raises(LocalError, match="pay_to"):
         ann.post("/v1/settings", {"key": "pay_to", "value": "DE00 1234"})
     assert "/enter/" in ann.post("/v1/page")["link"]
-    with pytest.raises(LocalError, match="Phones cannot reach"):
+    with pytest.raises(LocalError, match="Phones can't reach"):
         ann.post("/v1/page", {"scope": "door", "name": "phone"})
     assert ann.get("/v1/passes")["passes"] == []
-    with pytest.raises(LocalError, match="No browser"):
+    with pytest.raises(LocalError, match="No signed-in browser"):
         ann.post("/v1/passes/00000000/take-back")
     assert ann.get("/v1/words") == {"kept": False, "asked": []}
-    with pytest.raises(LocalError, match="not here any more"):
+    with pytest.raises(LocalError, match="no longer stored here"):
         ann.post("/v1/words")
     assert ann.get("/v1/status")["backup"]["copied_ms"] is None
     status, copy = raw_bytes(ann, "GET", "/v1/backup")
@@ -444,7 +447,7 @@ def test_the_24_words_are_answered_to_nobody_once_they_are_put_away(ann: LocalNo
     assert len(raw(ann, "POST", "/v1/words", b"{}", headers=key)[1]["words"]) == 24
     kept.unlink()
     after = raw(ann, "POST", "/v1/words", b"{}", headers=key)
-    is_refused(after, status=409, words="not here any more")
+    is_refused(after, status=409, words="no longer stored here")
 
 
 def test_a_copy_of_everything_names_no_topic_at_which_others_could_listen(ann: LocalNode) -> None:
@@ -528,8 +531,8 @@ def test_a_trade_by_the_api_from_offer_to_receipt(ann: LocalNode, ben: LocalNode
     assert ann.post(f"{path}/paid")["state"] == "SETTLED"
     wait_for("the end", lambda: _state(ben, path) == "SETTLED")
     words = [entry["words"] for entry in ben.get(path)["entries"]]
-    assert words[0] == "ben asks for it"
-    assert "ann has the money" in words
+    assert words[0] == "ben requested it"
+    assert "ann received the money" in words
     assert trade["id"] in [each["id"] for each in ben.get("/v1/trades")["trades"]]
     assert trade["id"] not in [each["id"] for each in ben.get("/v1/trades", state="open")["trades"]]
     left = [each for each in ben.get("/v1/book", own="0")["lots"] if each["id"] == offer]
@@ -604,42 +607,42 @@ def test_events_tell_of_a_new_lot_and_too_many_listeners_are_told_so(ann: LocalN
 BAD_LOTS: dict[str, tuple[dict[str, Any], str]] = {
     "unit": ({"unit": "furlong"}, "unit"),
     "no unit": ({"unit": None}, "unit"),
-    "currency": ({"price": EURO | {"currency": "XQX"}}, "not a currency"),
+    "currency": ({"price": EURO | {"currency": "XQX"}}, "unknown currency"),
     "small currency": ({"price": EURO | {"currency": "eur"}}, "currency"),
-    "empty currency": ({"price": EURO | {"currency": ""}}, "not a currency"),
-    "gold": ({"price": EURO | {"currency": "XAU"}}, "not a currency"),
+    "empty currency": ({"price": EURO | {"currency": ""}}, "unknown currency"),
+    "gold": ({"price": EURO | {"currency": "XAU"}}, "unknown currency"),
     "no price": ({"price": None}, "price"),
     "price per nothing": ({"price": EURO | {"per_amount": 0}}, "at least one unit"),
     "negative price": ({"price": EURO | {"minor": -1}}, "minor"),
     "price beyond counting": (
         {"price": EURO | {"minor": 2**53 - 1, "per_amount": 1}},
-        "more than can be counted",
+        "is too large",
     ),
-    "amount 0": ({"amount": 0}, "amount is 0"),
+    "amount 0": ({"amount": 0}, "greater than 0"),
     "amount below 0": ({"amount": -1}, "amount"),
     "amount no number": ({"amount": "946"}, "amount"),
     "amount in parts": ({"amount": 1.5}, "amount"),
     "amount true": ({"amount": True}, "amount"),
     "amount huge": ({"amount": 10**30}, "amount"),
-    "below the step": ({"amount": 100, "step": 500}, "below the step"),
-    "below the minimum": ({"amount": 100, "minimum": 500}, "below the minimum"),
+    "below the step": ({"amount": 100, "step": 500}, "less than the step size"),
+    "below the minimum": ({"amount": 100, "minimum": 500}, "less than the minimum"),
     "step 0": ({"step": 0}, "at least 1"),
     "best-before": ({"best_before_ms": 1_000_000_000_000}, "best-before is in the past"),
     "last day": ({"until_ms": 1}, "last day is in the past"),
     "year 300000": ({"until_ms": 10**16}, "until_ms"),
     "window": ({"window": {"from_ms": 2**47, "until_ms": 2**46}}, "window ends before"),
     "window past": ({"window": {"from_ms": 1, "until_ms": 2}}, "end of the window is in the past"),
-    "check digit": ({"gtin": "4006381333932"}, "check digit would be 1"),
-    "no gtin": ({"gtin": "x" * 10_000}, "not a GTIN"),
-    "nowhere": ({"lat": 91, "lon": 4.9}, "no latitude"),
-    "half a place": ({"lat": 52.3}, "latitude and longitude"),
-    "no cell": ({"cell": "zzz"}, "no H3 cell"),
-    "a country": ({"cell": "821967fffffffff"}, "wider than a neighbourhood"),
+    "check digit": ({"gtin": "4006381333932"}, "check digit should be 1"),
+    "no gtin": ({"gtin": "x" * 10_000}, "not a valid barcode number"),
+    "nowhere": ({"lat": 91, "lon": 4.9}, "not a valid latitude"),
+    "half a place": ({"lat": 52.3}, "a latitude and a longitude"),
+    "no cell": ({"cell": "zzz"}, "not a valid H3 cell"),
+    "a country": ({"cell": "821967fffffffff"}, "larger than a neighbourhood"),
     "no name": ({"name": ""}, "name"),
     "blank name": ({"name": " \t "}, "name"),
     "long name": ({"name": "x" * 121}, "name"),
     "name no text": ({"name": 5}, "name"),
-    "no category": ({"category": "//"}, "no category"),
+    "no category": ({"category": "//"}, "not a valid category"),
     "long text": ({"text": "x" * 1501}, "1500 characters"),
     "text of many bytes": ({"text": "\U0001f600" * 1400}, "bytes"),
     "side": ({"side": "swap"}, "side"),
@@ -666,7 +669,7 @@ def test_text_is_put_into_one_form_and_half_a_surrogate_is_none(ann: LocalNode) 
     names = [each["name"] for each in ann.get("/v1/book", text="Caf\u00e9")["lots"]]
     assert names == ["Caf\u00e9"]
     for body in (rb'{"lots":[{"name":"\ud800"}]}', b'{"lots":[{"name":"\xed\xa0\x80"}]}'):
-        is_refused(raw(ann, "POST", "/v1/lots", body), words="cannot be read")
+        is_refused(raw(ann, "POST", "/v1/lots", body), words="Could not parse the request")
 
 
 BAD_BODIES: dict[str, bytes] = {
@@ -696,12 +699,12 @@ POSTS = (
 @pytest.mark.parametrize("body", BAD_BODIES.values(), ids=BAD_BODIES.keys())
 def test_a_body_that_cannot_be_read_is_refused_on_every_route(ann: LocalNode, body: bytes) -> None:
     for target in POSTS:
-        is_refused(raw(ann, "POST", target, body), words="cannot be read")
+        is_refused(raw(ann, "POST", target, body), words="Could not parse the request")
 
 
 def test_a_request_too_large_is_refused(ann: LocalNode) -> None:
-    is_refused(raw(ann, "POST", "/v1/lots", b" " * (API_BODY_MAX + 1)), words="may have")
-    with pytest.raises(LocalError, match=f"At most {API_LOTS_MAX} lots"):
+    is_refused(raw(ann, "POST", "/v1/lots", b" " * (API_BODY_MAX + 1)), words="can be at most")
+    with pytest.raises(LocalError, match=f"At most {API_LOTS_MAX} listings"):
         ann.post("/v1/lots", {"lots": [{}] * (API_LOTS_MAX + 1)})
 
 
@@ -762,20 +765,20 @@ def test_odd_numbers_in_a_search_are_no_trouble(ann: LocalNode) -> None:
 
 
 BAD_PROPOSALS: dict[str, tuple[dict[str, Any], str]] = {
-    "amount 0": ({"amount": 0}, "At least 1"),
-    "amount below 0": ({"amount": -5}, "At least 1"),
-    "amount huge": ({"amount": 10**30}, "Only 946 ml is left"),
-    "wrong unit": ({"amount": 1, "unit": "GRM"}, "counted in"),
-    "no unit": ({"amount": 1, "unit": "furlong"}, "cannot be read"),
+    "amount 0": ({"amount": 0}, "minimum amount is 1"),
+    "amount below 0": ({"amount": -5}, "minimum amount is 1"),
+    "amount huge": ({"amount": 10**30}, "Only 946 ml left"),
+    "wrong unit": ({"amount": 1, "unit": "GRM"}, "measured in"),
+    "no unit": ({"amount": 1, "unit": "furlong"}, "Could not parse the request"),
     "hand-over in the past": ({"handover_until_ms": 5}, "in the past"),
-    "hand-over before time": ({"handover_until_ms": -5}, "no time"),
-    "hand-over beyond time": ({"handover_until_ms": 2**70}, "no time"),
+    "hand-over before time": ({"handover_until_ms": -5}, "not a valid time"),
+    "hand-over beyond time": ({"handover_until_ms": 2**70}, "not a valid time"),
     "an answer at once": ({"respond_within_s": 0}, "1 second"),
     "an answer never": ({"respond_within_s": 10**18}, "30 days"),
     "long text": ({"text": "x" * 5000}, "1500 characters"),
-    "text of many bytes": ({"text": "\U0001f600" * 1400}, "one entry"),
+    "text of many bytes": ({"text": "\U0001f600" * 1400}, "too long for a ledger entry"),
     "a request that is none": ({"request": "00000000"}, "No entry"),
-    "another lot as request": ({"request": "LOT"}, "no open request of yours"),
+    "another lot as request": ({"request": "LOT"}, "not one of your open requests"),
 }
 
 
@@ -826,7 +829,7 @@ def test_a_step_out_of_turn_names_whose_turn_it_is(ann: LocalNode, ben: LocalNod
         ("paid", {"amount_minor": 5}),
     ]
     for step, body in steps:
-        with pytest.raises(LocalError, match="ann has not said yes or no") as caught:
+        with pytest.raises(LocalError, match="ann hasn't accepted or declined") as caught:
             ben.post(f"{path}/{step}", body)
         assert caught.value.exit_code is Exit.REFUSED
     assert ben.get("/v1/status")["head"] == before
@@ -839,7 +842,11 @@ def test_a_step_out_of_turn_names_whose_turn_it_is(ann: LocalNode, ben: LocalNod
         assert len(caught.value.message) < 200
     ann.post(f"{path}/handover", {"code": ben_code(ben, path), "amount": 946})
     wait_for("the handover", lambda: _state(ben, path) == "IN_CUSTODY")
-    for amount, why in ((-1, "0 or more"), (2**53, "more than 946"), (10**40, "more than 946")):
+    for amount, why in (
+        (-1, "0 or more"),
+        (2**53, "the maximum is 946"),
+        (10**40, "the maximum is 946"),
+    ):
         with pytest.raises(LocalError, match=why):
             ben.post(f"{path}/receive", {"amount": amount})
     with pytest.raises(LocalError, match="0 or more"):
@@ -928,11 +935,11 @@ def test_who_joined_by_invite_is_vouched_for_and_a_vouch_can_be_taken_back(
 @pytest.mark.parametrize(
     ("author", "message"),
     [
-        ("nobody", "No author"),
-        ("", "No author"),
+        ("nobody", "Could not find anyone"),
+        ("", "Could not find anyone"),
         ("ann", "You can't vouch for yourself"),
-        ("0" * 64, "nobody's key"),
-        ("z" * 64, "No author"),
+        ("0" * 64, "not a valid public key"),
+        ("z" * 64, "Could not find anyone"),
     ],
 )
 def test_a_vouch_for_nobody_is_refused(ann: LocalNode, author: str, message: str) -> None:

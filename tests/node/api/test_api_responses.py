@@ -213,7 +213,7 @@ def of_people(bo: Caller) -> None:
         bo("GET /v1/which", query="?for=person&words=Anna+is+here&name_max=3")["rest"] == "is here"
     )
     bo("POST /v1/followed", author="Anna", follows=False)
-    with pytest.raises(LocalError, match="blocked nobody called “”"):
+    with pytest.raises(LocalError, match="haven't blocked anyone called “”"):
         bo("POST /v1/blocked", who="", blocks=False)
     bo("POST /v1/blocked", who="198.51.100.0/24", blocks=False)
     bo("POST /v1/bans/lift", whom="192.0.2.0/24")
@@ -372,7 +372,7 @@ def of_a_no(anna: Caller, bo: Caller) -> None:
     trade = bo("POST /v1/trades", lot=lot)["id"]
     wait_for("it", lambda: [x for x in anna("GET /v1/trades")["trades"] if x["id"] == trade])
     anna("POST /v1/trades/{id}/{step}", trade, "cancel")
-    said = "Anna said no to your request for “Last can”."
+    said = "Anna declined your request for “Last can”."
     wait_for("the answer", lambda: said in [event.get("text") for event in bo.events])
     assert said in bo("GET /v1/status")["notes"]
 

@@ -106,12 +106,12 @@ def test_a_refusal_is_raised_with_its_words_and_its_code(said: Said) -> None:
     ],
 )
 def test_an_answer_that_breaks_off_is_one_clear_error(said: Said, answer: bytes) -> None:
-    with pytest.raises(BrokenOffError, match="broke off"):
+    with pytest.raises(BrokenOffError, match="was cut off"):
         said.ask(answer, get)
 
 
 def test_an_answer_that_is_no_json_is_one_clear_error(said: Said) -> None:
-    with pytest.raises(BrokenOffError, match="no JSON"):
+    with pytest.raises(BrokenOffError, match="not valid JSON"):
         said.ask(OK + b"\r\n<html>", get)
 
 
@@ -136,7 +136,7 @@ def test_a_daemon_that_says_nothing_is_not_waited_for_for_ever(tmp_path: Path) -
     with socket.socket(socket.AF_UNIX) as mute:
         mute.bind(str(home.socket_path))
         mute.listen()
-        with pytest.raises(LocalError, match="did not answer"):
+        with pytest.raises(LocalError, match="did not respond"):
             Client(home, "passby up").call("GET", "/healthz", within_s=0.01)
 
 

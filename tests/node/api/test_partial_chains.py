@@ -47,7 +47,7 @@ def test_a_partial_chain_is_reported_everywhere_until_the_user_vouches(
             assert run([command, "--home", str(tmp_path / "Bo")]) == 0
             output = capsys.readouterr().out
             assert output.index(f"follow {author[:12]}") < output.index(f"vouch {author[:12]}")
-            assert "in step" not in output
+            assert "in sync" not in output
 
         def passby(name: str, *words: str) -> tuple[int, str]:
             code = run([*words, "--home", str(tmp_path / name)])

@@ -35,7 +35,10 @@ async def test_carried_goods_are_counted_as_their_giver_counts_them_and_not_as_r
             await giver.participant.desk.handover(delivery.id, code, None)
             await delivery.all_see(TradeState.IN_CUSTODY)
             await eventually(partial(has_goods, delivery, receiver.name))
-        for amount, words in ((400, "ben has 400 ml of the goods"), (None, "ben has the goods")):
+        for amount, words in (
+            (400, "ben received 400 ml of the goods"),
+            (None, "ben received the goods"),
+        ):
             await desk.receive(delivery.id, amount)
             shown = delivery.shown(ben)
             assert words in [entry["words"] for entry in shown["entries"]]

@@ -172,7 +172,7 @@ def test_a_second_daemon_on_one_home_and_a_taken_port_are_refused(
     process = daemon.up()
     code, message, hint = daemon.refusal()
     assert code == Exit.FAILED
-    assert f"already runs on {daemon.home.path}, process {process.pid}" in message
+    assert f"already running in {daemon.home.path}, process {process.pid}" in message
     assert hint
     other = Daemon(tmp_path / "ben")
     address = daemon.client.call("GET", "/v1/id")["addresses"][0].partition("/p2p/")[0]
@@ -226,7 +226,7 @@ def test_a_home_open_to_others_is_refused(daemon: Daemon) -> None:
         path.chmod(mode)
         code, message, hint = daemon.refusal()
         assert (code, hint) == (Exit.BAD_CONFIG, f"chmod {kept & 0o777:o} {path}")
-        assert "open to other users" in message
+        assert "accessible to other users" in message
         path.chmod(kept)
 
 

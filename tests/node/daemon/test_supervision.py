@@ -171,9 +171,9 @@ def test_without_a_manager_autostart_says_what_else_can_be_done(
     for asked in ("on", "off"):
         assert run(["autostart", asked, *home]) == Exit.FAILED
         said = capsys.readouterr().err
-        assert "no systemd of your own" in said
+        assert "No systemd user instance" in said
         assert f"passby node autostart print --home {daemon.home.path}" in said
     assert run(["autostart", "print", *home]) == Exit.DONE
     assert str(daemon.home.path) in capsys.readouterr().out
     assert run(["autostart", *home]) == Exit.DONE
-    assert "does not start by itself" in capsys.readouterr().out
+    assert "doesn't start automatically" in capsys.readouterr().out

@@ -66,7 +66,7 @@ def test_a_write_that_fails_leaves_what_was_held(tmp_path: Path) -> None:
     held.write(("ann",))
     (folder / "names.json").unlink()
     folder.rmdir()
-    with pytest.raises(LocalError, match="cannot be written"):
+    with pytest.raises(LocalError, match="Could not write"):
         held.write(("bo",))
     assert held.read() == ("ann",)
 

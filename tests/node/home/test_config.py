@@ -63,7 +63,7 @@ def test_what_is_written_is_read_back(
     ("line", "named", "hint"),
     [
         ("radius = 5", "'radius'", "radius_m"),
-        ("colour = 'red'", "'colour'", "Known keys"),
+        ("colour = 'red'", "'colour'", "Available settings"),
         ("radius_m = '5'", "radius_m", "whole number"),
         ("radius_m = -1", "radius_m", "whole number"),
         ("radius_m = 1.5", "radius_m", "whole number"),
@@ -91,7 +91,7 @@ def test_a_setting_of_another_version_is_passed_over_and_named_once(
     path = tmp_path / "config.toml"
     path.write_text(LEAST + 'colour = "red"\n')
     assert load(path) == load(path) == parse(LEAST)
-    assert caplog.text.count("there is no key 'colour'. Expected ignored.") == 1
+    assert caplog.text.count("unknown setting 'colour'. It will be ignored.") == 1
     with pytest.raises(ConfigError, match="colour"):
         load(path, strict=True)
     changed = with_value(path.read_text(), "currency", "GBP")
@@ -167,7 +167,7 @@ def test_broken_toml_names_the_line() -> None:
 def test_a_file_that_is_not_text_is_an_error_for_people(tmp_path: Path) -> None:
     path = tmp_path / "config.toml"
     path.write_bytes(f"{LEAST}place = 'Café'".encode("cp1252"))
-    with pytest.raises(ConfigError, match="not UTF-8 in line"):
+    with pytest.raises(ConfigError, match="invalid UTF-8 on line"):
         load(path)
     with pytest.raises(ConfigError, match="cannot be read"):
         load(tmp_path / "none")
@@ -248,5 +248,5 @@ def test_none_empties_a_list() -> None:
 
 @pytest.mark.parametrize("key", ["bootstrap", "relay"])
 def test_an_address_that_names_no_peer_is_refused_where_it_is_typed(key: str) -> None:
-    with pytest.raises(UsageError, match="which peer"):
+    with pytest.raises(UsageError, match="doesn't include a peer ID"):
         with_value(LEAST, key, "/ip4/192.0.2.1/tcp/4411")

@@ -91,7 +91,7 @@ def test_what_others_could_read_is_refused_with_the_mend(
 
 
 def test_no_home_names_the_command_that_makes_one(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="no passby home") as caught:
+    with pytest.raises(ConfigError, match="no passby data directory") as caught:
         Home.open(tmp_path / "nowhere")
     assert "passby init" in caught.value.hint
 
@@ -120,7 +120,7 @@ def test_an_empty_folder_becomes_a_private_home(tmp_path: Path) -> None:
 def test_an_init_that_was_cut_short_can_be_done_again(home: Home) -> None:
     before = home.ledger_seed
     home.config_path.unlink()
-    with pytest.raises(ConfigError, match="no passby home"):
+    with pytest.raises(ConfigError, match="no passby data directory"):
         Home.open(home.path)
     again, _ = create_home(home.path, CONFIG, now_ms=NOW_MS)
     assert again.ledger_seed != before
@@ -128,7 +128,7 @@ def test_an_init_that_was_cut_short_can_be_done_again(home: Home) -> None:
 
 def test_a_folder_that_cannot_be_made_is_an_error_for_people(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
-    with pytest.raises(LocalError, match="cannot be written"):
+    with pytest.raises(LocalError, match="Could not write"):
         create_home(tmp_path / "file" / "home", CONFIG, now_ms=NOW_MS)
 
 
@@ -175,7 +175,7 @@ def test_a_socket_folder_that_somebody_else_prepared_is_refused(tmp_path: Path) 
     folder.symlink_to(mine)
     try:
         for ask in (home.prepare_socket, home.reachable_socket):
-            with pytest.raises(ConfigError, match="is a link"):
+            with pytest.raises(ConfigError, match="is a symbolic link"):
                 ask()
     finally:
         folder.unlink()
@@ -183,7 +183,7 @@ def test_a_socket_folder_that_somebody_else_prepared_is_refused(tmp_path: Path) 
     folder.chmod(0o755)
     try:
         for ask in (home.prepare_socket, home.reachable_socket):
-            with pytest.raises(ConfigError, match="open to other users"):
+            with pytest.raises(ConfigError, match="accessible to other users"):
                 ask()
     finally:
         folder.rmdir()

@@ -75,13 +75,13 @@ def test_with_the_words_the_new_device_is_its_persons_and_without_them_nobodys(
 
 
 def test_a_home_that_shows_whose_it_is_does_not_begin_anew(tmp_path: Path) -> None:
-    with pytest.raises(RefusedError, match="shows whose"):
+    with pytest.raises(RefusedError, match="not a trip device"):
         renew(made(tmp_path, trip=False), NOW_MS)
 
 
 def test_a_running_node_is_not_moved_from_under_itself(tmp_path: Path) -> None:
     home = made(tmp_path)
-    with home.lock(), pytest.raises(LocalError, match="already runs"):
+    with home.lock(), pytest.raises(LocalError, match="already running"):
         renew(home, NOW_MS)
     assert secrets(home)
 
@@ -143,6 +143,6 @@ def test_keys_that_are_older_than_the_person_wants_are_new_at_the_next_start(
     assert secrets(home) == before
     renew_if_due(session)
     assert not secrets(home) & before
-    assert "New keys" in capsys.readouterr().err
+    assert "Created new keys" in capsys.readouterr().err
     assert run(["trip", "new", "--json", "--home", str(home.path)]) == 0
     assert Home.open(home.path).ledger_seed not in before

@@ -28,13 +28,13 @@ def test_an_own_name_stands_for_its_place_until_it_is_removed(places: OwnPlaces)
     assert [one.name for one in places.landmarks()] == ["home", "school"]
     assert places.search("scho")[0].name == "school"
     places.remove("SCHOOL")
-    with pytest.raises(RefusedError, match="named no place"):
+    with pytest.raises(RefusedError, match="no saved place"):
         places.remove("school")
 
 
 def test_home_is_there_by_itself_and_moves_with_the_node(places: OwnPlaces) -> None:
     assert parse_cell(places.find("home").cell) == cell_at(52.38, 4.64)
-    with pytest.raises(UsageError, match="Home is where"):
+    with pytest.raises(UsageError, match="is reserved"):
         places.add("home", "Haarlem")
 
 
@@ -57,9 +57,9 @@ def test_degrees_and_cells_get_the_name_of_a_town(places: OwnPlaces, text: str) 
 def test_there_is_room_for_so_many_names(places: OwnPlaces) -> None:
     for number in range(LANDMARKS_MAX):
         places.add(f"customer {number}", "52.37,4.88")
-    with pytest.raises(RefusedError, match="kept already"):
+    with pytest.raises(RefusedError, match="at most"):
         places.add("one more", "52.37,4.88")
-    with pytest.raises(UsageError, match="no name for a place"):
+    with pytest.raises(UsageError, match="not a valid place name"):
         places.add(" ", "52.37,4.88")
 
 

@@ -142,7 +142,7 @@ async def test_what_compose_refuses_reaches_who_asked(path: Path) -> None:
             facts=(UNTIL_MS, named("secret")),
             move=ReserveStock(offer.entry.seq, 6),
         )
-        with pytest.raises(RefusedError, match="Only 5 of it is left"):
+        with pytest.raises(RefusedError, match="Not enough left: 5 available"):
             await say(storage, reserve)
         assert storage.reader.counts().entries == 2
 
@@ -178,7 +178,7 @@ async def test_a_full_disk_fails_the_step_and_not_the_node(path: Path) -> None:
             store._db.execute(f"PRAGMA max_page_count={pages}")
 
         await storage.call(lambda store: limit(store, 1))
-        with pytest.raises(LocalError, match="No space is left"):
+        with pytest.raises(LocalError, match="No disk space is left"):
             await say(storage, *[WISH] * 300)
         await storage.call(lambda store: limit(store, 10**6))
         await say(storage, WISH)
@@ -197,7 +197,7 @@ def test_one_that_finds_no_room_does_not_take_others_with_it(path: Path) -> None
         ada.note(b"\xc4\xc8" + b"x" * 200)
     large, small = Admission(ada.records, SignatureCheck.RUNS), OwnAppend(OWN, note)
     writer.serve([large, small])
-    with pytest.raises(LocalError, match="No space"):
+    with pytest.raises(LocalError, match="No disk space"):
         large.outcome()
     assert len(small.outcome()) == 1
     writer.close()
@@ -297,7 +297,7 @@ async def test_a_restored_backup_refuses_to_append(home: Path) -> None:
     restore(home, "backup")
     refusal = await append(home)
     assert refusal is not None
-    assert "ends at entry 2, though 5 were written" in refusal.message
+    assert "ends at entry 2, but 5 entries were written" in refusal.message
     assert "passby init" in refusal.hint
 
 
@@ -383,7 +383,7 @@ async def test_a_ledger_put_back_beside_its_guard_catches_up_and_goes_on(home: P
     restore(home, "backup")
     async with open_storage(home, OWN, machine="m") as storage:
         await storage.admit(chain[2:4], SignatureCheck.RUNS)
-        with pytest.raises(RefusedError, match="ends at entry 4, though 5"):
+        with pytest.raises(RefusedError, match="ends at entry 4, but 5"):
             await storage.append(OWN, note)
         await storage.admit(chain[4:], SignatureCheck.RUNS)
         assert storage.refusal is None
@@ -424,7 +424,7 @@ async def test_a_vouched_head_goes_on(home: Path) -> None:
     async with open_storage(home, OWN, machine="m") as storage:
         head = storage.reader.head(OWN)
         assert head is not None
-        with pytest.raises(RefusedError, match="not 7"):
+        with pytest.raises(RefusedError, match="should end at entry 7"):
             await storage.vouch(Head(7, named("later"), NOW_MS))
         await storage.vouch(head)
         await storage.append(OWN, note)

@@ -152,7 +152,7 @@ def test_an_author_is_found_by_the_name_that_it_says_last(town: Town, capsys: Ca
 def test_a_name_that_two_chains_have_is_asked_about(town: Town, capsys: Capture) -> None:
     assert town.run("audit", "--author", "Zoë") == 64
     shown = capsys.readouterr().err
-    assert "2 chains answer to Zoë" in shown
+    assert "2 chains match Zoë" in shown
     assert town.phone.public.hex()[:8] in shown
 
 
@@ -200,7 +200,7 @@ def test_what_cannot_be_asked_has_its_code(
 def test_a_lot_is_no_trade_and_a_trade_no_lot(town: Town, capsys: Capture) -> None:
     assert town.run("audit", "--lot", town.deal.propose.id.hex()) == 64
     assert town.run("audit", "--trade", town.deal.offers[0].id.hex()) == 64
-    assert "is no trade" in capsys.readouterr().err
+    assert "is not a trade" in capsys.readouterr().err
 
 
 def test_quiet_says_nothing_but_by_its_code(town: Town, capsys: Capture) -> None:
@@ -228,7 +228,7 @@ def test_an_own_chain_that_ends_before_its_last_entry_is_incomplete(
     assert town.run("doctor", "--json") == 1
     checks = {check["name"]: check for check in said(capsys)["checks"]}
     assert (checks["database"]["ok"], checks["database"]["detail"]) == (False, finding["text"])
-    assert "neighbours" in checks["database"]["mend"]
+    assert "from your peers" in checks["database"]["mend"]
     assert town.run("doctor", "--mend") == 0
     assert finding["text"] in capsys.readouterr().out
 
@@ -241,7 +241,7 @@ def test_a_ledger_that_lost_its_log_is_not_called_old(town: Town, capsys: Captur
     connection.close()
     assert database.stat().st_size == 4096
     assert town.run("audit") == 78
-    assert "its log is lost or damaged" in capsys.readouterr().err
+    assert "log is missing or damaged" in capsys.readouterr().err
 
 
 def test_no_bar_is_drawn_where_nobody_looks(town: Town, capsys: Capture) -> None:
@@ -294,7 +294,7 @@ def test_a_bundle_has_its_page_too(town: Town, tmp_path: Path) -> None:
     trade = town.deal.propose.id.hex()
     assert town.run("proof", trade, "--out", str(bundle)) == 0
     assert run(["audit", "--bundle", str(bundle), "--html", str(path), "--quiet"]) == 0
-    assert f"a bundle about trade {trade[:8]}" in path.read_text(encoding="utf-8")
+    assert f"a proof bundle for trade {trade[:8]}" in path.read_text(encoding="utf-8")
 
 
 # --- bundles ---------------------------------------------------------------------------

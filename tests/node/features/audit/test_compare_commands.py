@@ -27,7 +27,9 @@ def test_a_database_equals_its_export(tmp_path: Path, capsys: Capture) -> None:
     assert [key for key in (*result, *result["chains"][0]) if f"`{key}`" not in documented] == []
 
 
-@pytest.mark.parametrize(("length", "note"), [(4, "lacks #5-6"), (0, "lacks the whole chain")])
+@pytest.mark.parametrize(
+    ("length", "note"), [(4, "is missing #5-6"), (0, "is missing the whole chain")]
+)
 def test_a_truncated_or_deleted_chain_passes_an_audit_but_not_a_comparison(
     tmp_path: Path, capsys: Capture, length: int, note: str
 ) -> None:
@@ -82,7 +84,7 @@ def test_exactly_one_other_replica_is_required(capsys: Capture, words: str) -> N
 @pytest.mark.parametrize(
     ("seq", "script", "note"),
     [
-        (3, "SET carried = zeroblob(24)", "#3 in this copy; the other copy lacks #5-6"),
+        (3, "SET carried = zeroblob(24)", "#3 in this copy; the other copy is missing #5-6"),
         (6, "SET raw = zeroblob(200)", "#6 in this copy; the other copy ends at #4"),
     ],
 )

@@ -114,8 +114,8 @@ def test_other_files_are_refused_with_the_reason(tmp_path: Path, capsys: Capture
     for name, reason in (
         ("notes.txt", "is not a ledger database, an export or a proof bundle"),
         ("pipe", "is not a regular file"),
-        ("absent", "absent cannot be read"),
-        (".", "passby.db cannot be read"),
+        ("absent", f"Could not read {tmp_path / 'absent'}"),
+        (".", f"Could not read {tmp_path / 'passby.db'}"),
     ):
         code, output = passby(capsys, "audit", tmp_path / name)
         assert (code, reason in output) == (74, True), output

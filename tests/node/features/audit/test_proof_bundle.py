@@ -396,5 +396,5 @@ def test_a_healed_fork_is_in_no_bundle() -> None:
     assert gather(store, BundleSubject.ENTRY, kept.entry.id).proofs
     store.add_statement(person.heal(kept))
     assert not gather(store, BundleSubject.ENTRY, kept.entry.id).proofs
-    with pytest.raises(RefusedError, match="Nothing is proven"):
+    with pytest.raises(RefusedError, match="no proof of misbehaviour"):
         gather(store, BundleSubject.AUTHOR, phone.public)

@@ -90,7 +90,7 @@ def test_a_changed_file_proves_nothing(
     path.write_bytes(data)
     capsys.readouterr()
     assert run(["audit", "--bundle", str(path)]) == 2
-    assert "proves nothing" in capsys.readouterr().err
+    assert "is not a valid proof" in capsys.readouterr().err
 
 
 def test_what_cannot_be_proven_is_said(

@@ -119,7 +119,7 @@ def test_a_schema_with_code_is_rejected(tmp_path: Path, capsys: Capture, script:
     ("script", "message"),
     [
         ("PRAGMA application_id = 7", "not a passby ledger"),
-        ("PRAGMA user_version = 999", "later passby"),
+        ("PRAGMA user_version = 999", "newer version of passby"),
         ("PRAGMA user_version = 0", "copy passby.db-wal too"),
     ],
 )

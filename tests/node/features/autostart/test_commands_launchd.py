@@ -63,7 +63,7 @@ def test_what_stands_in_the_way_is_named(
 ) -> None:
     with home.lock():
         assert run(["autostart", "on", "--home", str(home.path)]) == Exit.FAILED
-    assert "started it by hand" in capsys.readouterr().err
+    assert "started it manually" in capsys.readouterr().err
     (tmp_path / "no-screen").touch()
     assert run(["autostart", "on", "--home", str(home.path)]) == Exit.FAILED
     assert "Bootstrap failed: 125" in capsys.readouterr().err

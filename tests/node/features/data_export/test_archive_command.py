@@ -74,7 +74,7 @@ def test_everything_is_in_the_copy_but_what_is_secret(
     (said,) = json.loads(files[target / "data" / "trades.json"])
     assert said["legs"][0]["name"] == EVIL
     text = files[target / "everything.txt"]
-    for words in ("Pacific/Auckland", "Nothing secret", "@noon", "Cot", "VW Golf 2009", "Ladder"):
+    for words in ("Pacific/Auckland", "recovery phrase", "@noon", "Cot", "VW Golf 2009", "Ladder"):
         assert words in text
     assert target.stat().st_mode & 0o077 == 0
 
@@ -89,7 +89,7 @@ def test_a_copy_goes_into_a_new_zip_file_and_replaces_nothing(
         assert packed.testzip() is None
         assert "mine/index.html" in packed.namelist()
     before = target.read_bytes()
-    assert "there already" in anna.refuses(capsys, 2, "export", "everything", str(target))
-    assert "there already" in anna.refuses(capsys, 2, "export", "everything", str(anna.path))
+    assert "already exists" in anna.refuses(capsys, 2, "export", "everything", str(target))
+    assert "already exists" in anna.refuses(capsys, 2, "export", "everything", str(anna.path))
     assert "everything" in anna.refuses(capsys, 2, "export", "all", str(target))
     assert target.read_bytes() == before

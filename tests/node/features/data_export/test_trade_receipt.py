@@ -93,7 +93,7 @@ async def test_a_dispute_shows_what_each_side_signed_and_said(lane: Street) -> N
     assert "disputed" in lines[0]
     assert "agreed 473 ml, handed over 473 ml, received 100 ml (disputed)" in lines[1]
     assert "leaked" in "\n".join(lines)
-    assert "No rule was broken" in lines[-1]
+    assert "don't prove any rule violation" in lines[-1]
     assert max(map(len, lines)) <= 100
 
 

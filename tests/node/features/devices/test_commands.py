@@ -109,9 +109,9 @@ def test_words_are_read_from_stdin_and_must_be_the_persons(
     assert phone.says("device", "add", key, "--words-file", "-")["device"] == key
     (tmp_path / "words").write_text(told["words"])
     said = phone.refuses(2, "device", "add", key, "--words-file", str(tmp_path / "words"))
-    assert "another person" in said
+    assert "doesn't belong to the owner" in said
     assert "--words-file" in phone.refuses(2, "device", "add", key)
-    assert "no device's key" in phone.refuses(2, "device", "add", "00" * 32)
+    assert "not a valid device key" in phone.refuses(2, "device", "add", "00" * 32)
 
 
 def test_a_certificate_of_another_device_is_refused(
@@ -119,9 +119,9 @@ def test_a_certificate_of_another_device_is_refused(
 ) -> None:
     laptop = Device(tmp_path / "laptop", capsys)
     laptop.init("--name", "Anna", "--for", root_of(phone))
-    assert "another device" in laptop.refuses(4, "device", "accept", phone.home.certificate.hex())
-    assert "no certificate" in laptop.refuses(2, "device", "accept", "abc")
-    assert "no root" in Device(tmp_path / "x", capsys).refuses(
+    assert "different device" in laptop.refuses(4, "device", "accept", phone.home.certificate.hex())
+    assert "not a valid certificate" in laptop.refuses(2, "device", "accept", "abc")
+    assert "not a valid root key" in Device(tmp_path / "x", capsys).refuses(
         2, "init", "--at", "52,4", "--name", "x", "--for", "12"
     )
 
@@ -142,9 +142,13 @@ def test_a_lost_device_is_listed_and_sealed(phone: Device, tmp_path: Path, capsy
     try:
         sealed = laptop.says("device", "seal", old[:8], *words)
         assert (sealed["device"], sealed["sealed_at"]) == (old, 2)
-        assert "not held" in laptop.refuses(4, "device", "seal", old[:8], "--at", "99", *words)
-        assert "None of your devices" in laptop.refuses(2, "device", "seal", "00" * 8, *words)
-        assert "is called “old fax”" in laptop.refuses(2, "device", "seal", "old", "fax", *words)
+        assert "doesn't have entry 99" in laptop.refuses(
+            4, "device", "seal", old[:8], "--at", "99", *words
+        )
+        assert "None of your device IDs" in laptop.refuses(2, "device", "seal", "00" * 8, *words)
+        assert "no device named “old fax”" in laptop.refuses(
+            2, "device", "seal", "old", "fax", *words
+        )
         assert laptop.code("device", "list") == 0
         shown = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
         assert [(one["device"], one["sealed_at"], one["here"]) for one in shown] == [
@@ -233,7 +237,9 @@ def test_a_strangers_trip_device_is_not_opened_by_ones_own_words(
     store.close()
     words = ["--words-file", str(tmp_path / "words")]
     me = key.public.hex()
-    assert "do not open it" in phone.refuses(4, "device", "seal", me[:8], *words)
+    assert "doesn't match your recovery phrase" in phone.refuses(
+        4, "device", "seal", me[:8], *words
+    )
 
 
 def eventually(holds: Callable[[], Any]) -> Any:
@@ -281,9 +287,9 @@ def test_an_innocent_fork_is_healed_in_public_and_the_device_goes_on(
         assert phone.says("device", "list")["frozen_from"] in (None, 3)
         eventually(lambda: phone.says("device", "list")["frozen_from"] == 3)
         eventually(lambda: bo.says("status")["lots_open"] == 0)
-        assert "a copy of it has spoken" in phone.refuses(4, *give)
+        assert "wrote conflicting entries" in phone.refuses(4, *give)
         assert phone.says("status")["frozen_from"] == 3
-        assert any("device heal" in note for note in phone.says("status")["notes"])
+        assert any("device repair" in note for note in phone.says("status")["notes"])
         healed = phone.says("device", "heal", me[:8], *words)
         assert (healed["device"], healed["healed_at"], healed["id"]) == (me, 3, kept)
         assert phone.says("device", "list")["frozen_from"] is None
@@ -327,7 +333,7 @@ def test_a_heal_that_would_be_void_is_refused(phone: Device, tmp_path: Path) -> 
     words = ["--words-file", str(tmp_path / "words")]
     forked(phone, binding=True)
     me = phone.home.ledger_key().public.hex()
-    assert "binds others" in phone.refuses(4, "device", "heal", me[:8], *words)
+    assert "other people rely on" in phone.refuses(4, "device", "heal", me[:8], *words)
     assert "branches begin with" in phone.refuses(
         2, "device", "heal", me[:8], "--keep", "00" * 8, *words
     )
@@ -335,4 +341,4 @@ def test_a_heal_that_would_be_void_is_refused(phone: Device, tmp_path: Path) -> 
     store = SqliteStore(phone.home.database_path)
     store.add_statement(ForkResolution.issue(root, phone.home.ledger_key().public, 2, b"x" * 32, 1))
     store.close()
-    assert "repaired before" in phone.refuses(4, "device", "heal", me[:8], *words)
+    assert "already been repaired" in phone.refuses(4, "device", "heal", me[:8], *words)

@@ -25,7 +25,7 @@ def test_a_copied_home_writes_again_by_the_words_of_its_person(
     words = ["--words-file", str(tmp_path / "words")]
     try:
         assert anna.up()[0] == 0
-        assert "write already" in anna.refuses(capsys, 4, "device", "unlock", *words)
+        assert "can already write" in anna.refuses(capsys, 4, "device", "unlock", *words)
         anna.says(capsys, *SAW)
         anna.down()
         shutil.copytree(anna.path, copy.path)
@@ -37,7 +37,7 @@ def test_a_copied_home_writes_again_by_the_words_of_its_person(
         (tmp_path / "bo").mkdir()
         begun(tmp_path / "bo", "Bo")
         others = ["--words-file", str(tmp_path / "bo" / "words")]
-        assert "another person" in copy.refuses(capsys, 2, "device", "unlock", *others)
+        assert "doesn't belong to the owner" in copy.refuses(capsys, 2, "device", "unlock", *others)
         assert copy.says(capsys, "device", "unlock", *words)["head"]["seq"] == 2
         assert copy.says(capsys, *SAW)["seq"] == 3
         copy.down()

@@ -145,11 +145,11 @@ def test_all_commands_agree_during_and_after_a_rebuild(tmp_path: Path, capsys: C
             database.write(bytes(4096))
 
         started = run_passby("up", "--detach", "--home", str(anna.path)).stdout
-        assert "This ledger is missing entries" in started
-        assert "This ledger is missing entries" in anna.shows(capsys, "status")
+        assert "The ledger is missing entries" in started
+        assert "The ledger is missing entries" in anna.shows(capsys, "status")
         health = anna.shows(capsys, "health")
         assert "entries were lost" in health
-        assert "Nothing can be published" in health
+        assert "Publishing is not possible" in health
         assert anna.code("audit") == 3
         assert failed_checks(anna, capsys).keys() == {"database", "ledger", "own chain"}
 
@@ -158,4 +158,4 @@ def test_all_commands_agree_during_and_after_a_rebuild(tmp_path: Path, capsys: C
         assert anna.shows(capsys, "health").startswith("Your node is healthy.\n")
         assert (anna.code("audit"), anna.code("doctor")) == (0, 0)
         assert "kept as passby.db.damaged-1" in anna.shows(capsys, "doctor")
-        assert "cannot read" not in anna.shows(capsys, "status")
+        assert "unreadable files" not in anna.shows(capsys, "status")

@@ -123,7 +123,7 @@ def test_a_node_that_is_killed_comes_back_and_the_others_stay(ada: Operator) -> 
 def test_a_trade_with_a_neighbour_elsewhere_outlives_the_host(ada: Operator) -> None:
     nia, node = ada.take("Nia"), ada.node("Nia")
     wait_for("her mailbox", lambda: node.call("GET", "/v1/mailbox")["uses"])
-    with pytest.raises(LocalError, match="200 things"):
+    with pytest.raises(LocalError, match="at most 200 active listings"):
         offered(node, "Rocking horse", times=201)
     lot = offered(node, "Rocking horse")
 

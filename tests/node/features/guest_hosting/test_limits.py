@@ -233,7 +233,7 @@ def test_an_import_lists_no_more_than_a_guest_may_have(
     home = str(ada.guests.home("Lea").path)
     done = run_passby("import", str(file), "--home", home)
     assert done.returncode
-    assert "200 things" in done.stderr
+    assert "at most 200 active listings" in done.stderr
     assert "Lamp 1" not in str(ada.node("Lea").call("GET", "/v1/book", query={"own": 1}))
 
 

@@ -108,12 +108,12 @@ def test_few_come_at_a_time_whom_nobody_has_invited(
     links = [let_come(guests, " Eva ", 1) for _ in range(COMING_MAX)]
     assert len({kept, *links}) == 1 + COMING_MAX
     assert guests.invited_by(kept, 1)
-    with pytest.raises(RefusedError, match="no room"):
+    with pytest.raises(RefusedError, match="can't accept new guests"):
         let_come(guests, "Eva", 1)
     assert let_come(guests, "Eva", COMING_FOR_MS + 1)
     for number in range(GUESTS_MAX - KEPT_FREE):
         guests.invite(f"Flat {number}", COMING_FOR_MS * 2)
-    with pytest.raises(RefusedError, match="no room"):
+    with pytest.raises(RefusedError, match="can't accept new guests"):
         let_come(guests, "Eva", COMING_FOR_MS * 3)
 
 

@@ -93,6 +93,6 @@ async def test_one_backup_is_held_in_memory_for_each_link(tmp_path: Path) -> Non
     async with trio.open_nursery() as nursery:
         nursery.start_soon(bring, trio.sleep_forever)
         await trio.testing.wait_all_tasks_blocked()
-        assert b"too much at once" in await bring(nothing)
+        assert b"Too many requests" in await bring(nothing)
         nursery.cancel_scope.cancel()
-    assert b"too much at once" not in await bring(nothing)
+    assert b"Too many requests" not in await bring(nothing)

@@ -93,7 +93,7 @@ def test_a_new_file_is_shown_and_waits_for_a_yes_and_a_known_one_does_not(
     assert fresh.says(capsys, "watch")["folder"] is None
     assert "2 added" in asked(fresh, capsys, "y\n", "import", str(file))
     file.write_text(file.read_text().replace("Kite,3", "Kite,2"))
-    assert "Publish it?" not in asked(fresh, capsys, "", "import", str(file))
+    assert "Publish these listings?" not in asked(fresh, capsys, "", "import", str(file))
     assert own(fresh, capsys)["Kite"]["remaining"] == 2
 
     file.write_text(BANK)  # the name of a file says nothing
@@ -166,7 +166,7 @@ def test_every_table_that_passby_writes_comes_back_as_it_was(
         if lot["trusted_until_ms"]:  # a table has whole seconds
             before[name]["trusted_until_ms"] -= before[name]["trusted_until_ms"] % 1000
         assert {key for key in lot if lot[key] != before[name][key]} <= APART, name
-    assert "wishes" in fresh.refuses(capsys, 2, "import", str(tables / "wishes.csv"))
+    assert "your private alerts" in fresh.refuses(capsys, 2, "import", str(tables / "wishes.csv"))
 
     (tmp_path / "plain.csv").write_text(table.replace("4.00 EUR", "5.00 EUR"), encoding="utf-8")
     assert anna.says(capsys, "import", str(tmp_path / "plain.csv"))["changed"] == 1
@@ -185,7 +185,7 @@ def test_what_somebody_has_comes_back_with_its_place_and_is_not_offered(
     anna.says(capsys, "thing", "import", str(file))
     anna.says(capsys, "export", "everything", str(tmp_path / "copy"))
     table = str(tmp_path / "copy" / "tables" / "belongings.csv")
-    assert "no list of offers" in fresh.refuses(capsys, 4, "import", table)
+    assert "not a list of offers" in fresh.refuses(capsys, 4, "import", table)
     (thing,) = fresh.says(capsys, "thing", "import", table)["examples"]
     notes = thing["notes"]
     assert (thing["amount"], notes["paid_minor"], notes["text"]) == (1500, 250, "dry")
@@ -230,12 +230,14 @@ def test_the_question_names_the_photos_that_would_go_with_it_and_none_from_elsew
     rows = (f"Vase {at},2 EUR,{name}\n" for at, name in enumerate(names))
     (folder / "vases.csv").write_text("name,price,photo\n" + "".join(rows))
     for words in (("watch", str(folder)), ("import", str(folder / "vases.csv"))):
-        assert "from its folder (1): own.png\n" in asked(fresh, capsys, "n\n", *words)
-    assert "5 photos were left out" in asked(fresh, capsys, "y\n", *words)
+        assert "from the same folder (1): own.png\n" in asked(fresh, capsys, "n\n", *words)
+    assert "5 photos were skipped" in asked(fresh, capsys, "y\n", *words)
     lots = own(fresh, capsys).items()
     assert [name for name, lot in lots if "Vase" in name and lot["pictures"]] == ["Vase 5"]
     fresh.says(capsys, "import", "--undo")
-    assert "Publish it?" in asked(fresh, capsys, "n\n", *words)  # taken back, it is new again
+    assert "Publish these listings?" in asked(
+        fresh, capsys, "n\n", *words
+    )  # taken back, it is new again
 
 
 def test_a_table_that_has_no_room_is_said_to_before_it_is_read(
@@ -281,8 +283,8 @@ def test_the_question_says_what_stays_out_and_an_export_of_it_changes_nothing(
 ) -> None:
     file, copy = tmp_path / "shop.csv", tmp_path / "copy.csv"
     file.write_text("name,amount,price\nMug,4,8 EUR\nCup,0,2 EUR\nJug,1,\n")
-    shown = asked(fresh, capsys, "y\n", "import", str(file)).partition("Publish it?")[0]
-    assert "hidden, and left out: 1\n" in shown
+    shown = asked(fresh, capsys, "y\n", "import", str(file)).partition("Publish these listings?")[0]
+    assert "sold out or hidden: 1\n" in shown
     assert "\n  line 4: " in shown
     mug = own(fresh, capsys)["Mug"]
     title, *rows = fresh.shows(capsys, "export", "--csv").splitlines()

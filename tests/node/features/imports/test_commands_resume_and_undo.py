@@ -82,6 +82,6 @@ def test_an_import_whose_node_is_killed_goes_on_and_is_taken_back(
 
     told = anna.says(capsys, "import", "--undo", "--dry-run")
     assert (told["closed"], told["kept"]) == (ROWS, [])
-    assert "is taken back" in anna.shows(capsys, "undo", "import")
+    assert "Undid" in anna.shows(capsys, "undo", "import")
     assert not on_offer(home)
     assert "no import" in anna.refuses(capsys, 4, "import", "--undo")

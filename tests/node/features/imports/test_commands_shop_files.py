@@ -52,23 +52,23 @@ def test_a_shop_lives_with_its_files(anna: Neighbour, capsys: Capture, tmp_path:
     plan = told(anna, capsys, "import", str(tuesday), "--dry-run")
     assert "new: Yoyo, 2 pc, 3.00 EUR each" in plan
     assert "changed: White kite, 4 pc, 6.00 EUR each" in plan
-    assert "would end: Pink kite" in plan
+    assert "would close: Pink kite" in plan
     shown = told(anna, capsys, "import", *str(tuesday).split())
-    assert "has the things of products of monday.csv" in shown
-    assert "has them no more, 1 lot" in shown
+    assert "has the same items as products of monday.csv" in shown
+    assert "No longer in this file but still open (1 lot)" in shown
     assert "Top" in shown
     after = {"Black kite": (5, 700), "White kite": (4, 600), "Yoyo": (2, 300), "Top": (1, 100)}
     assert on_offer(anna, capsys) == after
 
-    assert "1 lot ended" in told(anna, capsys, "import", str(tuesday), "--all-of-it")
+    assert "Closed 1 lot" in told(anna, capsys, "import", str(tuesday), "--all-of-it")
     assert "Top" not in on_offer(anna, capsys)
     anna.says(capsys, "close", "Yoyo")
-    assert "1 of those as before are not on offer" in told(anna, capsys, "import", str(tuesday))
+    assert "you closed them or they sold out: 1." in told(anna, capsys, "import", str(tuesday))
     anna.says(capsys, "resume", "Yoyo")
     assert anna.says(capsys, "import", str(tuesday))["off"] == 0
 
     asked = at_terminal(anna, "import --undo", "y")
-    assert "takes back the import of products of tuesday.csv" in asked
+    assert "Undo the import of products of tuesday.csv" in asked
     assert "Black kite" in on_offer(anna, capsys)
     assert on_offer(anna, capsys)["White kite"] == (4, 800)
     assert anna.says(capsys, "import", "--undo")["file"] == str(monday)

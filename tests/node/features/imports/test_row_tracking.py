@@ -330,7 +330,7 @@ async def test_a_file_with_too_many_rows_is_refused_before_any_is_listed(
     monkeypatch.setattr(stock_module, "STOCK_ROWS_MAX", 3)
     await shop.take(EGGS, MILK)
     await shop.stock.begin("shop.csv", keys_of([EGGS, MILK, TEA]))
-    with pytest.raises(RefusedError, match="Only 3 rows"):
+    with pytest.raises(RefusedError, match="At most 3 imported rows"):
         await shop.stock.begin("other.csv", keys_of([EGGS, TEA, WISH]))
 
 

@@ -98,7 +98,7 @@ def test_an_invitation_gives_one_place_whatever_its_guest_is_called(ada: Operato
 
     # No form of hers takes the 24 words, or a whole backup.
     assert ask(door(ada), "/node/restore", {}, Cookie=cleo.cookie, **LED).status == 403
-    assert "no such page" in ask(door(ada), "/node/lost/ab", Cookie=cleo.cookie, **LED).page
+    assert "Page not found" in ask(door(ada), "/node/lost/ab", Cookie=cleo.cookie, **LED).page
 
     # She invites, too: to the door that is open to all, and not to her own node.
     shown = ask(door(ada), "/invite", Cookie=cleo.cookie, **LED).page

@@ -46,8 +46,8 @@ def test_a_bottle_is_written_down_and_used_up_in_words(pair: Pair, capsys: Captu
     told(anna, capsys, "I opened the brake fluid")
     told(anna, capsys, "thing undo brake fluid")
     assert history(anna, capsys, "fluid") == ["registered", "used", "used"]
-    assert "only 700 ml is left" in refused(anna, capsys, "thing use brake fluid 3 l")[0]
-    assert "not counted in ml" in refused(anna, capsys, "thing use brake fluid 3 kg")[0]
+    assert "only have 700 ml" in refused(anna, capsys, "thing use brake fluid 3 l")[0]
+    assert "can't be converted to ml" in refused(anna, capsys, "thing use brake fluid 3 kg")[0]
     off = anna.says(capsys, "thing", "split", "fluid", "200", "ml")["id"]
     first = thing["id"]
     assert anna.says(capsys, "thing", "merge", off, "into", first)["amount"] == 700
@@ -91,22 +91,22 @@ def test_a_thing_is_sold_with_its_history_and_one_without_can_begin_one(
     until(lambda: lot[:8] in bo.shows(capsys, "book"))
     seen = until(lambda: told(bo, capsys, "thing history racing bike"))
     assert "mended: new chain" in seen
-    assert "Only told: " in seen
+    assert "are unverified." in seen
     assert "shed" not in seen
-    assert f"thing history {lot[:8]}" in bo.shows(capsys, "book", lot)
+    assert f"item history {lot[:8]}" in bo.shows(capsys, "book", lot)
     trade = traded(anna, bo, capsys, lot)
     until(lambda: bo.says(capsys, "thing", "list", "racing")["things"])
-    assert "came to you" in told(bo, capsys, "thing show racing bike")
-    assert "thing show" in bo.shows(capsys, "trade", "show", trade)
+    assert "acquired" in told(bo, capsys, "thing show racing bike")
+    assert "item show" in bo.shows(capsys, "trade", "show", trade)
     assert "already" in refused(bo, capsys, f"thing keep {trade[:8]}")[0]
-    until(lambda: "handed on" in told(anna, capsys, "thing list racing --gone"))
+    until(lambda: "passed on" in told(anna, capsys, "thing list racing --gone"))
 
     plain = anna.says(capsys, "offer", "Record player", "--price", "30EUR")["id"]
     bought = traded(anna, bo, capsys, plain)
-    assert f"thing keep {bought[:8]}" in bo.shows(capsys, "status")
+    assert f"item keep {bought[:8]}" in bo.shows(capsys, "status")
     (kept,) = bo.says(capsys, "thing", "keep")["things"]
     assert kept["notes"]["paid_minor"] == 3000
-    assert "thing keep" not in bo.shows(capsys, "status")
+    assert "item keep" not in bo.shows(capsys, "status")
     assert "already" in refused(bo, capsys, f"thing keep {bought[:8]}")[0]
     account = bo.says(capsys, "thing", "account", "--each", "kept")
     assert account["all"]["kept"] == {
@@ -116,7 +116,7 @@ def test_a_thing_is_sold_with_its_history_and_one_without_can_begin_one(
         "things": 2,
         "unweighed_things": 1,
     }
-    assert "kept in use 9 kg and one thing" in bo.shows(capsys, "totals")
+    assert "9 kg and one item kept in use" in bo.shows(capsys, "totals")
 
 
 def test_things_go_along_with_a_backup_and_a_copied_home(tmp_path: Path, capsys: Capture) -> None:

@@ -47,7 +47,7 @@ def test_what_is_there_once_is_not_offered_twice(pair: Pair, capsys: Capture) ->
     anna.says(capsys, "thing", "add", "30 bricks")
     told(anna, capsys, "thing give half of the bricks")
     told(anna, capsys, "thing offer 15 bricks 3 euro")
-    assert "on offer already" in refused(anna, capsys, "thing give 1 bricks")[0]
+    assert "is already listed" in refused(anna, capsys, "thing give 1 bricks")[0]
 
 
 def test_whoever_has_used_what_is_on_offer_is_told_how_to_offer_less(
@@ -56,10 +56,10 @@ def test_whoever_has_used_what_is_on_offer_is_told_how_to_offer_less(
     anna, _ = pair
     anna.says(capsys, "thing", "add", "10 candles")
     lot = anna.says(capsys, "thing", "give", "candles")["id"]
-    assert f"edit {lot[:8]} 7 pc left" in told(anna, capsys, "thing use 3 candles")
+    assert f"listing edit {lot[:8]} 7 pc left" in told(anna, capsys, "thing use 3 candles")
     assert anna.says(capsys, "edit", lot[:8], "7 pc left")
-    assert "still on offer" not in told(anna, capsys, "thing open candles")
-    assert f"close {lot[:8]}" in told(anna, capsys, "thing throw-away candles")
+    assert "still listed" not in told(anna, capsys, "thing open candles")
+    assert f"listing remove {lot[:8]}" in told(anna, capsys, "thing throw-away candles")
 
 
 def test_a_scanned_thing_that_nobody_knows_gets_its_name_with_the_code(
@@ -77,15 +77,15 @@ def test_what_went_without_passby_is_noted_in_words(pair: Pair, capsys: Capture)
     for thing in ("unicycle", "6 camping chairs", "standing lamp", "vase"):
         anna.says(capsys, "thing", "add", *thing.split())
     before = anna.says(capsys, "thing", "account")["all"]
-    assert "handed on: 40 euro" in told(anna, capsys, "thing sold unicycle 40 euro")
-    assert "handed on: 2 pc: for 15 euro" in told(
+    assert "passed on: 40 euro" in told(anna, capsys, "thing sold unicycle 40 euro")
+    assert "passed on: 2 pc: for 15 euro" in told(
         anna, capsys, "thing sold 2 camping chairs for 15 euro"
     )
     assert "to my sister" in told(anna, capsys, "thing gave the standing lamp to my sister")
     assert "thrown away: broken" in told(anna, capsys, "the vase is broken for good")
     anna.says(capsys, "thing", "add", "pogo stick")
     shown = " ".join(refused(anna, capsys, "I sold my pogo stick for 4 euro"))
-    assert "thing sold my pogo stick for 4 euro" in shown
+    assert "item sold my pogo stick for 4 euro" in shown
     anna.says(capsys, "thing", "forget", "pogo", "stick", "--yes")
     after = anna.says(capsys, "thing", "account")["all"]
     gone = {each: after[each]["pieces"] - before[each]["pieces"] for each in after}
@@ -106,7 +106,7 @@ def test_whoever_fills_a_garage_is_shown_where_things_are_written_down(
 ) -> None:
     anna, _ = pair
     shown = " ".join(refused(anna, capsys, "garage aluminium ladder 3 m"))
-    assert "thing add aluminium ladder 3 m" in shown
+    assert "item add aluminium ladder 3 m" in shown
     assert "garage" in told(anna, capsys, "garage").casefold()
     assert "things" in anna.says(capsys, "thing")
 
@@ -117,7 +117,7 @@ def test_halves_are_taken_off_and_one_thing_has_none(pair: Pair, capsys: Capture
     assert "1.5 l" in told(anna, capsys, "thing use half of the varnish")
     assert anna.says(capsys, "thing", "split", "varnish", "in", "half")["amount"] == 750
     anna.says(capsys, "thing", "add", "anvil")
-    assert "only one anvil" in refused(anna, capsys, "thing split anvil in half")[0]
+    assert "only have one anvil" in refused(anna, capsys, "thing split anvil in half")[0]
 
 
 def test_what_is_not_lost_is_shown_to_whoever_wants_to_find_it(pair: Pair, capsys: Capture) -> None:

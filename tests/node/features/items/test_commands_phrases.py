@@ -72,5 +72,5 @@ def test_a_thousands_separator_is_not_a_decimal_point(typed: str, value: int, un
 
 def test_an_ambiguous_measurement_is_not_guessed() -> None:
     assert measured(["1,200", "hours"]) == {"text": "1,200 hours"}
-    with pytest.raises(UsageError, match="may be 1500 or"):
+    with pytest.raises(UsageError, match="could mean 1500 or"):
         measured(["1,500", "kg"])

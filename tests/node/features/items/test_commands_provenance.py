@@ -37,7 +37,7 @@ def test_a_maker_says_how_much_and_the_code_fits_a_lid(
     fish = minted(anna, capsys, tmp_path, "2 trouts --gtin 4006381333931 --use-by 2030-03-31")
     assert "?17=300331" in fish[0]["link"]
     assert "use by" in bo.shows(capsys, "thing", "scan", fish[0]["link"])
-    assert "called" in bo.refuses(capsys, 2, "thing", "add", fish[0]["link"])
+    assert "No product name was found" in bo.refuses(capsys, 2, "thing", "add", fish[0]["link"])
     assert bo.says(capsys, "thing", "add", "trout", fish[0]["link"])["product"]["serial"] == "1"
 
 
@@ -48,17 +48,17 @@ def test_a_recall_is_told_before_it_is_offered_and_before_it_is_asked_for(
     jar, _ = minted(anna, capsys, tmp_path, "2 jars of honey --batch H")
     bo.says(capsys, "thing", "add", jar["code"])
     told(anna, capsys, "maker recall --batch H Glass splinters.")
-    recall = "Anna recalls this: Glass splinters."
+    recall = "Anna has recalled this item: Glass splinters."
     until(lambda: recall in told(bo, capsys, "thing show honey"))
     assert recall in bo.refuses(capsys, 2, "thing", "offer", "honey", "4 euro")
     lot = bo.says(capsys, "thing", "offer", "honey", "4 euro", "--anyway")
     assert lot["lot"]["text"] == recall
     assert "recalled" in told(bo, capsys, "thing list honey")
-    until(lambda: f"close {lot['id'][:8]}" in told(bo, capsys, "thing notices"))
+    until(lambda: f"listing remove {lot['id'][:8]}" in told(bo, capsys, "thing notices"))
     finds(anna, capsys, "honey")
     history = told(anna, capsys, f"thing history {lot['id'][:8]}")
     assert recall in history
-    assert "Signed by its maker, Anna: only that number 1 exists." in history
+    assert "Anna, has only confirmed that serial number 1 exists." in history
     assert "roven" not in history
     assert "(recalled) " in told(anna, capsys, "find honey")
     for asking in (["buy", "honey", "--yes"], ["propose", "honey"]):
@@ -74,14 +74,14 @@ def test_a_copied_code_is_marked_and_its_maker_s_own_jar_is_not(
     bo.says(capsys, "thing", "add", jar["code"])
     for one in pair:
         told(one, capsys, "thing offer mustard 4 euro")
-    until(lambda: "Anna offers the very same thing." in told(bo, capsys, "thing show mustard"))
+    until(lambda: "Anna is offering this exact item too." in told(bo, capsys, "thing show mustard"))
     finds(anna, capsys, "mustard")
     assert run(["buy", "mustard", "--yes", "--home", str(anna.path)]) == 2
-    assert "very same thing" in capsys.readouterr().err
+    assert "this exact item" in capsys.readouterr().err
     assert "(offered twice) mustard" in told(anna, capsys, "find mustard")
     genuine = told(bo, capsys, "thing history mustard")
-    assert "number 1, and that its way began at Anna" in genuine
-    assert "very same" not in genuine
+    assert "number 1 is genuine, and the item's history starts with Anna" in genuine
+    assert "this exact item" not in genuine
     assert told(bo, capsys, "find mustard").count("twice") == 1  # his own
     assert anna.says(capsys, "buy", "mustard", "--yes")["state"] == "PROPOSED"  # as programs do
 
@@ -100,12 +100,12 @@ def test_a_history_from_a_file_is_told_as_such(pair: Pair, capsys: Capture, tmp_
     told(bo, capsys, "thing offer drill 5 euro")
     finds(anna, capsys, "drill")
     history = told(anna, capsys, "thing history drill")
-    assert all(word in history for word in ("read from a file", "lost", "found again"))
+    assert all(word in history for word in ("imported from a file", "lost", "found again"))
     assert "one owner" not in history
 
     signed = anna.says(capsys, "thing", "export", "drill", "--as", "untp", "--signed")
     signed["credentialSubject"]["name"] = "Golden hammer"
     Path(file).write_text(json.dumps(signed), encoding="utf-8")
-    assert "Its signature is broken" in bo.shows(capsys, "thing", "import", file)
+    assert "The signature is invalid" in bo.shows(capsys, "thing", "import", file)
     (tmp_path / "my stock.csv").write_text("name,amount\nnails,3\n", encoding="utf-8")
     assert bo.says(capsys, "thing", "import", str(tmp_path / "my stock.csv"))["added"] == 1

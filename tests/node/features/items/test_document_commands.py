@@ -18,16 +18,16 @@ def test_a_thing_goes_from_home_to_home_in_a_file(
     anna.says(capsys, "thing", "add", "cargo", "bicycle,", "serial", "98")
     anna.says(capsys, "thing", "mend", "bicycle", "new", "chain")
     file = tmp_path / "bike.json"
-    assert "Written" in anna.shows(capsys, "thing", "export", "bicycle", str(file))
+    assert "Saved to" in anna.shows(capsys, "thing", "export", "bicycle", str(file))
     assert json.loads(file.read_text("utf-8"))["type"] == "EPCISDocument"
 
     file.write_text(file.read_text("utf-8"), "utf-16")  # as some editors save it
     seen = bo.shows(capsys, "thing", "import", str(file), "--dry-run")
-    assert "Nothing is kept yet." in seen
+    assert "Nothing was saved." in seen
     assert "bicycle" in seen
     assert not bo.says(capsys, "thing", "list")["things"]
     came = bo.shows(capsys, "thing", "import", str(file))
-    assert "One thing is written down." in came
+    assert "Added one item to your inventory." in came
     assert "new chain" in bo.shows(capsys, "thing", "show", "bicycle")
     assert "One was already in your inventory." in bo.shows(capsys, "thing", "import", str(file))
 
@@ -50,9 +50,9 @@ def test_a_file_without_things_says_why(pair: Pair, tmp_path: Path, capsys: Capt
         "epcList": ["urn:epc:id:sscc:4012345.0000000333"],
     }
     file.write_text(json.dumps({"epcisBody": {"eventList": [event]}}), "utf-8")
-    assert "is a parcel" in anna.refuses(capsys, 4, "thing", "import", str(file))
+    assert "identifies a parcel" in anna.refuses(capsys, 4, "thing", "import", str(file))
     file.write_text("no", "utf-8")
-    assert "is not JSON" in anna.refuses(capsys, 2, "thing", "import", str(file))
+    assert "is not valid JSON" in anna.refuses(capsys, 2, "thing", "import", str(file))
 
 
 def test_a_battery_tells_each_reader_what_they_may_know(pair: Pair, capsys: Capture) -> None:
@@ -76,12 +76,12 @@ def test_the_code_on_a_thing_is_a_picture_that_says_where_it_works(
     assert "page_home" in anna.refuses(capsys, 4, *label)
     file = tmp_path / "code.svg"
     named = (*label, "--host", "ada.example", "--save", str(file))
-    assert "Others who scan it see nothing." in anna.shows(capsys, *named)
+    assert "Others who scan it won't see any details." in anna.shows(capsys, *named)
     assert "<svg" in file.read_text("utf-8")
     assert "see: name, give-back" in anna.shows(
         capsys, *label, "--host", "ada.example", "--show", "name", "--found", "Ring at 12"
     )
     made = anna.says(capsys, *label, "--host", "ada.example", "--show", "nothing")
     assert (made["link"], made["shown"]) == (f"https://ada.example/life/{made['id']}", [])
-    assert "There are: name" in anna.refuses(capsys, 2, *label, "--show", "price")
-    assert "is no address" in anna.refuses(capsys, 2, *label, "--host", "a b")
+    assert "Valid values: name" in anna.refuses(capsys, 2, *label, "--show", "price")
+    assert "is not a valid address" in anna.refuses(capsys, 2, *label, "--host", "a b")

@@ -52,5 +52,5 @@ async def test_an_import_is_taken_back_but_for_what_has_changed_since(ann: House
     assert len((await imports.take_back()).erased) == 1
     assert {one.id for one in things.every()} == {kept.id, drill.id, lamp.id}
     assert [one.id for one in (await imports.take_back()).erased] == [kept.id]
-    with pytest.raises(RefusedError, match="No import is left"):
+    with pytest.raises(RefusedError, match="no more imports"):
         await imports.take_back()

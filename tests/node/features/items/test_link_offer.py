@@ -27,7 +27,7 @@ def test_a_plain_offer_gets_its_history_only_on_request(tmp_path: Path, capsys: 
         assert "passby item link" in capsys.readouterr().err
         finds(bo, capsys, "air purifier")
         assert bo.says(capsys, "book")["lots"][0]["thing"] is None
-        assert "on offer already" in refused(anna, capsys, "thing offer air purifier 90 euro")[0]
+        assert "is already listed" in refused(anna, capsys, "thing offer air purifier 90 euro")[0]
         told(anna, capsys, "thing link air purifier")
         until(lambda: [bool(lot["thing"]) for lot in bo.says(capsys, "book")["lots"]] == [True])
-        assert "on offer already" in refused(anna, capsys, "thing offer air purifier 90 euro")[0]
+        assert "is already listed" in refused(anna, capsys, "thing offer air purifier 90 euro")[0]

@@ -131,7 +131,7 @@ def test_what_went_without_an_offer_is_noted_and_its_offer_taken_back(
     assert ("than is left" in shown, "On offer" in shown) == (False, True)
     anna.post(f"{lamps}/happened", kind="handed_on", word="To my sister")
     assert "Sold or given away" in anna.read(lamps)
-    assert "Expected still on offer." in anna.read(lamps)
+    assert "It is still on offer." in anna.read(lamps)
     anna.post(f"{lamps}/withdraw")
     shown = anna.read(lamps)
     assert ("still on offer" in shown, "On offer" in shown) == (False, False)
@@ -180,7 +180,7 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     assert f'href="{oil}"' in anna.get(path).page
     seen(bo, path.rpartition("/")[2])
     page = wait_for("its life", lambda: _with(bo.read(path, whole="1"), "1 owner, opened."))
-    assert "Your node has just checked it" in page
+    assert "Just verified by your node" in page
     assert "Secret" not in page
     trade = bo.post(f"{path}/ask", amount="500").goes_to
     trade_id = trade.rpartition("/")[2]
@@ -193,7 +193,7 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     bo.home.wait_for_state(trade_id, "IN_CUSTODY")
     bo.post(f"{trade}/received")
     got = wait_for("the thing", lambda: _with(bo.read(trade), "It came with its history: 2 owners"))
-    assert "Expected among your things." in got
+    assert "It is among your things." in got
     assert "Chain oil 500 ml" in bo.read("/things")
     wait_for("the rest", lambda: "500 ml of 1 l" in anna.read(oil))
 
@@ -217,7 +217,7 @@ def test_what_came_without_a_history_is_kept_by_one_tap(both: tuple[Browser, Bro
     first, second = (bo.post("/at-home/got", trade=trade_id) for _ in range(2))
     assert first.goes_to == second.goes_to
     assert "Bought from Anna" in bo.read(first.goes_to)
-    assert "Expected among your things." in bo.read(trade)
+    assert "It is among your things." in bo.read(trade)
 
 
 @pytest.mark.e2e

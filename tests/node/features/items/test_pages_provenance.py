@@ -39,9 +39,11 @@ def test_a_maker_s_recall_takes_a_word_and_one_that_nobody_can_prove_only_inform
     path = bo.post(f"{coded}/offer", way="give", anyway="yes").goes_to.partition("?")[0]
     seen(anna, path.rpartition("/")[2])
     above = anna.read(path, whole="1").partition("Its life so far")[0]
-    assert above.count("Anna recalls this: Glass.") == 1  # the offer's own text repeats it
-    assert "Signed by its maker, Anna" in above
-    assert "Only told" in above
+    assert (
+        above.count("Anna has recalled this item: Glass.") == 1
+    )  # the offer's own text repeats it
+    assert "Signed by the maker, Anna" in above
+    assert "are unverified" in above
 
 
 def test_a_day_of_purchase_is_that_day(both: tuple[Browser, Browser]) -> None:

@@ -47,7 +47,7 @@ async def test_a_rule_asks_for_more_before_it_is_used_up(
     assert 20 < lasts.likely < 30
     await drafts.check()
     assert [one.reason[:30] for one in drafts.every()] == (
-        ["As it is used, it lasts for ab"] if fires else []
+        ["At the current rate of use, it"] if fires else []
     )
 
 

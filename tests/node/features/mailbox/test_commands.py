@@ -40,10 +40,10 @@ def test_words_reach_who_was_off_by_way_of_a_third(three: list[Neighbour], capsy
     until(lambda: trade in bo.shows(capsys, "trade", "list"))
 
     refused = bo.refuses(capsys, 4, "mailbox", "use", link)
-    assert "holds no mail" in refused
+    assert "doesn't provide a mailbox" in refused
     assert "mailbox serve --for" in refused
     assert "--none" in bo.refuses(capsys, 2, "mailbox", "use")
-    assert "nobody" in hal.shows(capsys, "mailbox", "status")
+    assert "doesn't host any mailboxes" in hal.shows(capsys, "mailbox", "status")
     until(lambda: "Bo" in hal.shows(capsys, "ledger", "heads"))
     assert hal.says(capsys, "mailbox", "serve", "--for", "Bo")["serves"] == "named"
     until(lambda: "Hal" in bo.shows(capsys, "peers"))
@@ -72,7 +72,7 @@ def test_words_reach_who_was_off_by_way_of_a_third(three: list[Neighbour], capsy
     code, _, said = hal.up("--listen", status["addresses"][0].partition("/p2p/")[0])
     assert code == 0, said
     assert held()
-    assert "in the other's mailbox" in anna.shows(capsys, "trade", "show", trade)
+    assert "in the recipient's mailbox" in anna.shows(capsys, "trade", "show", trade)
     anna.down()
     code, _, said = bo.up()
     assert code == 0, said
@@ -80,7 +80,7 @@ def test_words_reach_who_was_off_by_way_of_a_third(three: list[Neighbour], capsy
     until(lambda: not held())
     assert "1 message fetched" in bo.shows(capsys, "mailbox", "status")
     until(lambda: "Hal" in bo.shows(capsys, "peers"))
-    assert "They hold your mail" in bo.shows(capsys, "block", "Hal")
+    assert "Their node is your mailbox" in bo.shows(capsys, "block", "Hal")
     bo.says(capsys, "unblock", "Hal")
     bo.says(capsys, "mailbox", "use", "--none")
     assert bo.says(capsys, "mailbox", "status")["uses"] is None

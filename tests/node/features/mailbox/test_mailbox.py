@@ -284,7 +284,7 @@ async def test_steps_of_a_trade_reach_a_sleeper_by_sync_from_any_neighbour(lane:
 async def test_a_mailbox_is_named_changed_and_given_up_in_the_chain(lane: Street) -> None:
     ann, ben, hal = await lane.settle("ann", "ben", "hal")
     using = ann.participant.mailbox_client
-    with pytest.raises(RefusedError, match="holds no mail"):
+    with pytest.raises(RefusedError, match="doesn't provide a mailbox"):
         await using.use(hal.network.peer_id)
     with pytest.raises(RefusedError, match="connected"):
         await using.use("12D3KooWnobody")

@@ -22,7 +22,7 @@ def test_a_maker_numbers_things_and_reaches_whoever_has_one(
     codes = tmp_path / "codes.csv"
     mint = ["maker", "mint", "--serials", "A0001..A0300", "--name", "Brake fluid", *FLUID]
     said = anna.shows(capsys, *mint, "--out", str(codes))
-    assert "300 things are numbered" in said
+    assert "Registered 300 serial numbers" in said
     with codes.open(newline="") as file:
         rows = list(csv.DictReader(file))
     assert len(rows) == 300
@@ -32,25 +32,25 @@ def test_a_maker_numbers_things_and_reaches_whoever_has_one(
     bottle = bo.says(capsys, "thing", "add", rows[41]["code"])
     assert (bottle["product"]["name"], bottle["product"]["serial"]) == ("Brake fluid", "A0042")
     broken = rows[41]["code"][:-9]
-    assert "cut off" in bo.refuses(capsys, 2, "thing", "add", broken)
-    assert "No maker has anything" in bo.shows(capsys, "thing", "notices")
+    assert "is incomplete" in bo.refuses(capsys, 2, "thing", "add", broken)
+    assert "no maker notices" in bo.shows(capsys, "thing", "notices")
 
-    assert "Which things" in anna.refuses(capsys, 2, "maker", "notice", "recall", "It boils.")
+    assert "Which items" in anna.refuses(capsys, 2, "maker", "notice", "recall", "It boils.")
     anna.shows(capsys, "maker", "notice", "recall", *FLUID, "It boils too soon.")
     until(lambda: bo.says(capsys, "thing", "notices")["notices"])
     assert "It boils too soon." in bo.shows(capsys, "thing", "notices", "brake", "fluid")
-    until(lambda: "recalls Brake fluid: It boils too soon." in bo.shows(capsys, "news"))
+    until(lambda: "has recalled Brake fluid: It boils too soon." in bo.shows(capsys, "news"))
     bo.shows(capsys, "thing", "answer", "brake", "fluid", "Where can I return it?")
     (answer,) = until(lambda: anna.says(capsys, "maker", "answers")["notices"][0]["answers"])
     assert "Where can I return it?" in anna.shows(capsys, "maker", "answers")
     anna.shows(capsys, "maker", "answers", answer["id"], "To any garage.")
     until(lambda: "To any garage." in bo.shows(capsys, "thing", "notices"))
-    assert "You have answered this already" in bo.refuses(
+    assert "You have already answered" in bo.refuses(
         capsys, 2, "thing", "answer", "brake", "fluid", "And when?"
     )
-    assert "is called Zoe" in bo.refuses(capsys, 2, "thing", "mute", "Zoe")
-    assert "not even of recalls" in bo.shows(capsys, "thing", "mute", "Anna")
-    assert "No maker has anything" in bo.shows(capsys, "thing", "notices")
+    assert "maker named Zoe" in bo.refuses(capsys, 2, "thing", "mute", "Zoe")
+    assert "including recalls" in bo.shows(capsys, "thing", "mute", "Anna")
+    assert "no maker notices" in bo.shows(capsys, "thing", "notices")
     assert "again" in bo.shows(capsys, "thing", "mute", "Anna", "--off")
 
 
@@ -68,7 +68,7 @@ def test_a_batch_is_minted_and_recalled_in_words(
     (seen,) = bo.says(capsys, "thing", "scan", code)["codes"]
     assert seen["things"] == [jar["id"]]
     bo.shows(capsys, "thing", "mute", "Anna", "--off")
-    assert "Which things" in anna.refuses(capsys, 2, "maker", "recall", "soap", "It burns.")
+    assert "Which items" in anna.refuses(capsys, 2, "maker", "recall", "soap", "It burns.")
     anna.shows(capsys, "maker", "recall", "honey:", "The lid leaks.")
     until(lambda: "The lid leaks." in bo.shows(capsys, "thing", "notices", "honey"))
 
@@ -83,7 +83,7 @@ def test_serial_numbers_come_from_a_file_and_text_stays_text(
     assert anna.says(capsys, *mint)["count"] == 2
     assert codes.read_text(encoding="utf-8").splitlines()[1].startswith("'=1+1,passby://thing/")
     numbers.write_text("7\n7\n", encoding="utf-8")
-    assert "stands there twice" in anna.refuses(capsys, 2, *mint)
+    assert "duplicate serial number" in anna.refuses(capsys, 2, *mint)
 
 
 def test_a_leading_number_is_the_count_however_the_name_is_written(

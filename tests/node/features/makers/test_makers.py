@@ -109,7 +109,7 @@ async def test_an_answer_finds_its_way_and_a_reply_back(
     assert answer.name != cem.author
     await volt.makers.answers.reply(key, "To any garage.")
     await soon(lambda: answers.given(notice.id, thing.id).replies)
-    with pytest.raises(LocalError, match="answered this already"):
+    with pytest.raises(LocalError, match="already answered"):
         await answers.give(notice, thing.id, "Again")
 
 

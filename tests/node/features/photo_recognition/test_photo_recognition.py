@@ -140,7 +140,7 @@ def test_a_photo_finds_offers_and_own_things_and_nothing_of_it_leaves(
     assert "Among your things Grandma’s Skillet Near you" in page
     assert "Old frying pan" in page
     anna.read(f"{found}&several=1")
-    assert "not here any more" in anna.read("/photo", picture="ab" * 44)
+    assert "no longer available" in anna.read("/photo", picture="ab" * 44)
     seen(bo, listed(anna, name="Something else"))
     sent = folder.with_suffix(".sent").read_bytes().removeprefix(before)
     assert b"Something else" in sent
@@ -188,7 +188,7 @@ def test_several_things_become_several_offers_once_or_none_does(anna: Browser, b
         if what.startswith(("Frying", "Lemons"))
     }
     assert anna.post("/photo/offers", **form | {"what-2": "3 euro"}).status == 422
-    assert "the price, or how" in words(anna.post("/photo/offers", **form | {"what-2": "Hammer 3"}))
+    assert "or the quantity?" in words(anna.post("/photo/offers", **form | {"what-2": "Hammer 3"}))
     assert up() == []
     for _ in range(2):
         assert anna.post("/photo/offers", **form).goes_to == "/things"
@@ -200,7 +200,7 @@ def test_without_the_model_a_yes_is_asked_for_and_a_failure_is_told(bo: Browser)
     asked = bo.post_file("/photo/names", "photo", photo(RED))
     assert "Yes, download it (372 MB)" in words(asked)
     assert not (bo.home.home.path / FILE).parent.exists()
-    with pytest.raises(LocalError, match="model for photos is not here"):
+    with pytest.raises(LocalError, match="model isn't installed"):
         names(bo, photo(RED))
     assert bo.post("/photo/model", wanted="yes").goes_to == "/photo"
     wait_for("the failure", lambda: "not downloaded while HF_HUB_OFFLINE" in bo.read("/photo"))
@@ -215,12 +215,12 @@ def test_a_damaged_model_is_deleted_and_a_whole_one_when_that_is_asked(bo: Brows
     data[len(data) // 2] ^= 1
     file.write_bytes(data)
     said = words(bo.post_file("/photo/names", "photo", photo(RED)))
-    assert "damaged, and is deleted" in said
+    assert "damaged and has been deleted" in said
     assert "Yes, download it" in said
     file.write_bytes(data)
     keep(bo, "Lemonade", gtin="4012345111118")
     code = handed_in(bo, photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0))
-    assert re.search("Lemonade .* damaged, and is deleted", bo.read("/photo", picture=code))
+    assert re.search("Lemonade .* damaged and has been deleted", bo.read("/photo", picture=code))
     put_model(bo.home.home.path)
     bo.post("/photo/model")
     assert list(file.parent.iterdir()) == []

@@ -253,7 +253,7 @@ async def test_a_refusal_is_named_and_the_next_notice_tries_again(
 ) -> None:
     home.let_in(PushedBrowser(service, "phone"))
     service.answers = [(403, {})]
-    assert "refuses" in str(await home.phones.tell())
+    assert "rejected" in str(await home.phones.tell())
     assert await home.phones.tell() is None
     assert home.results == {"refused": 1, "sent": 1}
 
@@ -293,7 +293,7 @@ def test_a_known_name_that_leads_home_is_not_called(
     port = int(service.origin.rpartition(":")[2])
     found = [(2, 1, 6, "", ("127.0.0.1", port))]
     monkeypatch.setattr("socket.getaddrinfo", lambda *_, **__: found)
-    with pytest.raises(UsageError, match="home network"):
+    with pytest.raises(UsageError, match="private network"):
         post("https://fcm.googleapis.com/wp/a", {}, b"", ())
     assert service.came == []
 
@@ -306,7 +306,7 @@ async def test_a_topic_of_ntfy_hears_the_same(home: Home, service: PushService) 
     assert await teller.tell([notice]) == {"ntfy": None}
     assert (service.came[0].path, service.came[0].body) == (
         "/anna-7f3a",
-        b"Something waits for you",
+        b"You have a new notification",
     )
     assert "429" in str(await teller.tell([notice]))
     assert not teller.check()[0]

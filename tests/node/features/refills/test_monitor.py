@@ -236,17 +236,17 @@ async def test_a_refill_by_level_follows_the_stock_and_the_forecast(
     volt, owner, bottle, lot = await subscriber(lane, percent=20)
     await owner.subscribe()
     await owner.home.things.record_event(bottle, ItemEventKind.USED, amount=350)
-    assert await owner.status() == (False, "30 % is left.")
+    assert await owner.status() == (False, "30% left.")
     owner.forecast = (1, 2, 4)
     assert (await owner.status())[0]
     owner.forecast = None
     await owner.home.things.record_event(bottle, ItemEventKind.USED, amount=50)
-    assert await owner.status() == (True, "20 % is left.")
+    assert await owner.status() == (True, "20% left.")
     await owner.buy(volt, lot, 500)
     lane.pass_time(2 * DAY_MS, volt, owner.home)
-    assert await owner.status() == (False, "120 % is left.")
+    assert await owner.status() == (False, "120% left.")
     owner.sense(bottle, "level", 10)
-    assert await owner.status() == (True, "10 % is left.")
+    assert await owner.status() == (True, "10% left.")
     owner.sense(bottle, "level", 10, is_stale=True)
     assert not (await owner.status())[0]
 

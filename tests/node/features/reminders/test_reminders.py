@@ -29,5 +29,5 @@ async def test_a_reminder_is_told_once_also_after_a_night_without_the_node(tmp_p
     ]
     assert again.drop(later.id[:4]) == later
     assert again.look() is None
-    with pytest.raises(UsageError, match="over already"):
+    with pytest.raises(UsageError, match="in the past"):
         again.add("too late", HOUR_MS)

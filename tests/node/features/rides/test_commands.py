@@ -36,8 +36,8 @@ def test_a_ride_publishes_only_what_it_is_told_to_and_takes_it_back(
     assert len(cells) == len(set(cells)) >= 3
     assert {one["side"] for one in told["published"]} == {"request"}
     words = ann.shows(capsys, "ride")
-    assert "everybody can read, under your device's key" in words
-    assert "no points" in words
+    assert "Public, signed with your device's key" in words
+    assert "Exact positions stay private" in words
     offered = ann.says(capsys, *WAY, "--offer-seats", "2", "--boot", "200", "--boot-price", "5EUR")
     assert [one["name"] for one in offered["published"]] == ["Seat in a car", "Room in the boot"]
     gone = ann.says(capsys, "ride", "--drop", told["id"])
@@ -77,22 +77,22 @@ def test_a_lister_is_asked_where_exactly_and_the_answer_is_reckoned_with(
 @pytest.mark.parametrize(
     ("words", "says"),
     [
-        (("ride", "--from", "home", "--to", "nowhere"), "no place"),
-        (("ride", "--from", "52.3,4.9"), "two ends"),
-        (("ride", "--from", "52.3,4.9", "--to", "52.3,4.9"), "two ends"),
-        ((*WAY, "--window", "2020-01-01/2020-01-02"), "is over"),
-        ((*WAY, "--at", "2020-01-01 10:00"), "over already"),
-        ((*WAY, "--speed", "2000"), "--speed of 1 to 400"),
-        (("ride", "--from", "home", "--heading", "90", "--speed", "0"), "--speed of 1 to 400"),
-        (("ride", "--from", "home", "--heading", "90"), "needs a speed"),
-        (("ride", "--heading", "90", "--speed", "30"), "Where are you"),
-        ((*WAY, "--heading", "90", "--speed", "30"), "not both"),
+        (("ride", "--from", "home", "--to", "nowhere"), "Could not find a place"),
+        (("ride", "--from", "52.3,4.9"), "needs a start and a destination"),
+        (("ride", "--from", "52.3,4.9", "--to", "52.3,4.9"), "differs from its start"),
+        ((*WAY, "--window", "2020-01-01/2020-01-02"), "is in the past"),
+        ((*WAY, "--at", "2020-01-01 10:00"), "in the past"),
+        ((*WAY, "--speed", "2000"), "between 1 and 400"),
+        (("ride", "--from", "home", "--heading", "90", "--speed", "0"), "between 1 and 400"),
+        (("ride", "--from", "home", "--heading", "90"), "--heading needs a speed"),
+        (("ride", "--heading", "90", "--speed", "30"), "position is missing"),
+        ((*WAY, "--heading", "90", "--speed", "30"), "either --to or --heading"),
         ((*WAY, "--price", "2EUR"), "--publish"),
         ((*WAY, "--seat-price", "2EUR"), "--offer-seats"),
         ((*WAY, "--boot-price", "2EUR"), "--boot"),
         ((*WAY, "--capacity", "5l", "--capacity", "2l"), "twice"),
         ((*WAY, "--follow", "--offer-seats", "1"), "--follow"),
-        (("ride", "--track", __file__), "is no track"),
+        (("ride", "--track", __file__), "is not a valid GPS track"),
     ],
 )
 def test_what_makes_no_ride_is_told_in_a_line_that_says_what_to_do(

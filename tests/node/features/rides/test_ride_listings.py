@@ -174,9 +174,9 @@ async def test_seats_and_boot_are_taken_together_or_not_at_all(lane: Street) -> 
 async def test_room_on_a_way_that_leads_nowhere_or_is_no_offer_is_refused(lane: Street) -> None:
     (ben,) = await lane.settle("ben")
     moving = ride_from(ben, places=(centre_of(ben.home),), heading_deg=90.0)
-    with pytest.raises(UsageError, match="to a place"):
+    with pytest.raises(UsageError, match="needs a destination"):
         wayside(ben).drafts(moving, None, [SEATS])
-    with pytest.raises(UsageError, match="is an offer"):
+    with pytest.raises(UsageError, match="must be listed as offers"):
         wayside(ben).drafts(ride_from(ben), None, [EGGS])
-    with pytest.raises(UsageError, match="is a request"):
+    with pytest.raises(UsageError, match="Only requests"):
         wayside(ben).drafts(ride_from(ben), SEATS, [])

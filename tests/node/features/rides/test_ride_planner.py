@@ -166,9 +166,9 @@ async def test_the_topics_of_all_ways_are_told_and_taken_back() -> None:
 
 async def test_a_ride_without_a_way_or_in_the_past_is_refused() -> None:
     rides = Passer().rides
-    with pytest.raises(UsageError, match="no way"):
+    with pytest.raises(UsageError, match="no route"):
         rides.add(Ride())
-    with pytest.raises(UsageError, match="over already"):
+    with pytest.raises(UsageError, match="in the past"):
         rides.add(eastward(depart_ms=1))
 
 
@@ -177,7 +177,7 @@ async def test_there_are_only_so_many_rides() -> None:
     rides = Passer().rides
     for _ in range(RIDES_MAX):
         rides.add(eastward())
-    with pytest.raises(RefusedError, match="kept already"):
+    with pytest.raises(RefusedError, match="reached the limit"):
         rides.add(eastward())
 
 
@@ -248,7 +248,7 @@ async def test_a_speed_at_which_nobody_passes_by_is_refused(speed: float) -> Non
 async def test_a_way_of_one_place_is_refused() -> None:
     rides = Passer().rides
     for places in ((HERE,), (HERE, HERE)):
-        with pytest.raises(UsageError, match="two ends"):
+        with pytest.raises(UsageError, match="differs from its start"):
             rides.add(eastward(places=places))
 
 
@@ -262,7 +262,7 @@ async def test_who_may_set_out_later_reaches_later_hours() -> None:
     assert stop.lot.id == lot
     assert stop.meeting.passing_ms >= later.from_ms
     assert passer.rides.times_ms(ride)[1] == EPOCH_MS + 5 * HOUR_MS
-    with pytest.raises(UsageError, match="more than its window"):
+    with pytest.raises(UsageError, match="longer than the time window"):
         passer.rides.add(eastward(until_ms=EPOCH_MS + HOUR_MS + 60_000))
 
 

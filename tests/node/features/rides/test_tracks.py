@@ -55,14 +55,14 @@ def test_trips_are_told_apart_and_may_be_gzipped(tmp_path: Path) -> None:
 def test_what_is_no_track_is_said_to_be_none(tmp_path: Path, data: bytes, reason: str) -> None:
     path = tmp_path / "track.csv"
     path.write_bytes(data)
-    with pytest.raises(UsageError, match=f"is no track: {reason}"):
+    with pytest.raises(UsageError, match=f"is not a valid GPS track: {reason}"):
         read_trips(path)
 
 
 def test_what_is_packed_otherwise_is_no_track(tmp_path: Path) -> None:
     path = tmp_path / "track.csv.gz"
     path.write_text("lat,lon,time\n")
-    with pytest.raises(UsageError, match="is no track: it cannot be unpacked"):
+    with pytest.raises(UsageError, match="is not a valid GPS track: it cannot be unpacked"):
         read_trips(path)
 
 

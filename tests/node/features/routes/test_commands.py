@@ -72,7 +72,7 @@ def test_add_list_and_remove(lotte: Neighbour, capsys: Capture) -> None:
         assert "home → Utrecht" in shown, line
         assert "Monday to Friday at 07:30, back at 17:15" in shown, line
     assert "Nothing that you are looking for" in told(lotte, capsys, "route pickups")
-    assert "such a match on your way" in refused(lotte, capsys, "route request flour")[0]
+    assert "No such listing on your way" in refused(lotte, capsys, "route request flour")[0]
     told(lotte, capsys, "route remove Utrecht")
     assert routes(lotte, capsys) == []
 
@@ -134,7 +134,7 @@ def test_recurring_seats_are_offered_for_the_next_departure(
     lotte: Neighbour, capsys: Capture
 ) -> None:
     line = "ride offer to Utrecht every weekday 7:15, 2 seats, 3 euro each"
-    assert "next departure only" in printed(lotte, capsys, line)
+    assert "only the next departure" in printed(lotte, capsys, line)
     (lot,) = public(lotte, capsys)
     assert (lot["remaining"], lot["price"]["minor"]) == (2, 300)
     (ride,) = lotte.says(capsys, "ride")["rides"]
@@ -183,7 +183,7 @@ def test_commute_still_reads_track_files(
 )
 def test_on_my_way_saves_a_private_search(lotte: Neighbour, capsys: Capture, line: str) -> None:
     shown = printed(lotte, capsys, line)
-    assert "match along all your routes" in shown
+    assert "matched along all your routes" in shown
     assert "passby route add" in shown
     (search,) = lotte.says(capsys, "wish", "list")["wishes"]
     assert search["lot"]["name"] == "flour"
@@ -197,7 +197,7 @@ def test_a_request_keeps_its_grade_and_loses_the_way(lotte: Neighbour, capsys: C
 
 
 def test_two_places_need_no_prepositions(lotte: Neighbour, capsys: Capture) -> None:
-    assert "destination" in refused(lotte, capsys, "route add Den Haag --at 8")[0]
+    assert "Destination" in refused(lotte, capsys, "route add Den Haag --at 8")[0]
     told(lotte, capsys, "route add Den Haag Utrecht --at 8")
     (route,) = routes(lotte, capsys)
     assert [round(place["longitude"], 1) for place in route["places"]] == [4.3, 5.1]

@@ -135,5 +135,5 @@ def test_the_garage_keeps_what_is_added_and_names_what_fits(
         "passby.node.features.saved_searches.owned_vehicles_and_devices.GARAGE_MAX", 1
     )
     full = Garage(path)
-    with pytest.raises(RefusedError, match="1 things are kept already"):
+    with pytest.raises(RefusedError, match="limit of 1 "):
         full.add("Saab 9-3")

@@ -147,7 +147,7 @@ async def test_what_should_never_run_out_is_asked_for_and_then_its_maker_is_name
     assert told == []
     await ann.things.happened(bottle, ItemEventKind.USED, amount=700)
     await drafts.check()
-    assert "300 ml at least" in told[0].reason
+    assert "minimum stock is 300 ml" in told[0].reason
     request = bytes.fromhex((await drafts.agree(told[0].id)).entry)
     await eventually(lambda: request in node.market.requests)
     for days in (2, 3, 4, 9):
@@ -190,7 +190,7 @@ def test_the_ready_made_rules_can_all_be_followed() -> None:
         check_when(rule, "EUR")
     with pytest.raises(UsageError, match="limit"):
         check_when(InventoryRule(below="20 %", then="ask", price="5 EUR", alone=True), "EUR")
-    with pytest.raises(UsageError, match="says when"):
+    with pytest.raises(UsageError, match="needs a condition"):
         check_when(InventoryRule(then="remind"), "EUR")
 
 
@@ -348,13 +348,13 @@ async def test_a_proposal_tells_what_a_sensor_has_said_and_is_looked_at_again(la
         await drafts.check()
         return drafts.proposed()[0].reason
 
-    assert await reason_after(18, 10) == "Shelf said 18 % 10 minutes ago: 180 ml is left."
-    assert await reason_after(10) == "Shelf said 10 % 0 minutes ago: 100 ml is left."
+    assert await reason_after(18, 10) == "Shelf reported 18 % 10 minutes ago: 180 ml left."
+    assert await reason_after(10) == "Shelf reported 10 % 0 minutes ago: 100 ml left."
     now_ms += 25 * 3_600_000
     assert (await reason_after()).endswith("The last reading is over a day old.")
     assert (await reason_after(10, 10, 100)).endswith("there is enough again.")
     (draft,) = drafts.proposed()
     await sensors.take([says(100, now_ms + 1)])
-    with pytest.raises(RefusedError, match="no longer needed"):
+    with pytest.raises(RefusedError, match="no longer applies"):
         await drafts.agree(draft.id)
     assert not ann.participant.market.requests.by(ann.author)

@@ -131,7 +131,7 @@ async def test_a_broker_that_refuses_a_topic_is_named(tmp_path: Path) -> None:
     with mosquitto(tmp_path / "broker", settings) as broker:
         address = f"mqtt://127.0.0.1:{broker.port}"
         async with hearing(Sensors(None, machine_clock), address) as sources:
-            await eventually(lambda: "does not let your node hear #;" in faults(sources))
+            await eventually(lambda: "your node to subscribe to #;" in faults(sources))
             sources.remove(sources.add(address).id)
             part = sources.add(f"{address}/shelf/#")
             await eventually(lambda: not faults(sources))
@@ -149,7 +149,7 @@ async def test_a_wrong_password_is_named_and_tried_again_when_the_person_says_so
     with mosquitto(tmp_path / "broker", f"password_file {tmp_path / 'passwords'}\n") as broker:
         address = f"mqtt://ann:{{}}@127.0.0.1:{broker.port}"
         async with hearing(Sensors(None, machine_clock), address.format("wrong")) as sources:
-            await eventually(lambda: "refuses this name and password" in faults(sources))
+            await eventually(lambda: "rejected the username or password" in faults(sources))
             (running,) = sources._running.values()
             assert cast(Broker, running.heard)._pause_s == REFUSED_AGAIN_S
             sources.add(address.format("wrong"))

@@ -115,7 +115,7 @@ def test_many_rows_are_refused_before_their_texts_are_read(
 def test_a_damaged_file_is_refused(content: bytes, tmp_path: Path) -> None:
     path = tmp_path / "stock.ods"
     path.write_bytes(content)
-    with pytest.raises(UsageError, match="no spreadsheet that can be read"):
+    with pytest.raises(UsageError, match="not a readable spreadsheet"):
         read_file(path, READING)
 
 
@@ -126,7 +126,7 @@ def test_a_damaged_file_is_refused_however_it_was_packed(tmp_path: Path) -> None
     content = bytearray(path.read_bytes())
     content[30 + len("xl/workbook.xml") + 4] = 0xFF  # how it is compressed, behind both headers
     path.write_bytes(content)
-    with pytest.raises(UsageError, match="no spreadsheet that can be read"):
+    with pytest.raises(UsageError, match="not a readable spreadsheet"):
         read_file(path, READING)
 
 
@@ -143,7 +143,7 @@ def test_a_day_after_the_year_9999_stays_a_number(tmp_path: Path) -> None:
 def test_a_spreadsheet_of_before_2007_is_refused_with_what_to_do(tmp_path: Path) -> None:
     path = tmp_path / "stock.xls"
     path.write_bytes(b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1")
-    with pytest.raises(UsageError, match="old kind") as refused:
+    with pytest.raises(UsageError, match="old, unsupported") as refused:
         read_file(path, READING)
     assert ".xlsx" in refused.value.hint
 

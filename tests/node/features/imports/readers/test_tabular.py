@@ -79,7 +79,7 @@ def test_the_unreadable_row_is_named_by_line_and_the_rest_goes_in(tmp_path: Path
     bad = {row.line: row.reason for row in rows if isinstance(row, BadRow)}
     assert [row.line for row in rows if isinstance(row, LotDraft)] == [2, 4, 5, 6, 10]
     assert set(bad) == {8}
-    assert "3 fields, where the header has 2" in bad[8]
+    assert "3 fields, but the header has 2" in bad[8]
 
 
 def test_an_unclosed_quote_does_not_stop_the_reading(tmp_path: Path) -> None:
@@ -95,10 +95,10 @@ def test_an_unclosed_quote_does_not_stop_the_reading(tmp_path: Path) -> None:
     [
         (Columns(), "no column for the price"),
         (Columns(names={"name": "product"}), 'no column "product"'),
-        (Columns(constants={"price": "free", "colour": "red"}), '"colour" is not a field'),
+        (Columns(constants={"price": "free", "colour": "red"}), '"colour" is not a listing field'),
         (Columns(constants={"price": "4 furlongs"}), "price"),
-        (Columns(constants={"price": "free", "until": "2020-01-01"}), "is over"),
-        (Columns(constants={"price": "free", "amount": "0"}), "least amount"),
+        (Columns(constants={"price": "free", "until": "2020-01-01"}), "is in the past"),
+        (Columns(constants={"price": "free", "amount": "0"}), "smallest possible amount"),
     ],
 )
 def test_columns_that_do_not_fit_are_refused_before_any_row(

@@ -158,7 +158,7 @@ def test_the_sign_of_a_dollar_is_that_of_the_home() -> None:
 def test_it_says_in_one_line_how_the_table_was_read() -> None:
     found = read("old-letters.csv")
     assert found.understood == (
-        'Windows-1252, ";" between columns, titles on line 1; '
+        'Windows-1252, columns separated by ";", header on line 1; '
         'name in "Désignation", price in "Prix", amount in "Qté"; decimals like 2,50'
     )
     assert (found.unused, found.row_count) == ((), 2)
@@ -180,7 +180,9 @@ def test_it_names_some_columns_that_are_not_used_and_counts_the_others(tmp_path:
     path.write_text(f"Item,Price,{','.join(shelves)}\nTeapot,12.00{',x' * 8}\n")
     found = read_file(path, READING)
     assert isinstance(found, TableLots)
-    assert found.understood.endswith("not used: Shelf A, Shelf B, Shelf C, Shelf D and 4 more")
+    assert found.understood.endswith(
+        "ignored columns: Shelf A, Shelf B, Shelf C, Shelf D and 4 more"
+    )
     assert found.unused == tuple(shelves)
 
 
@@ -198,14 +200,14 @@ def test_it_says_which_dollars_and_which_bar_codes_it_took(tmp_path: Path) -> No
     path.write_text("Item,Price,EAN\nTeapot,$12.00,4006381333932\n")
     found = read_file(path, READING)
     assert isinstance(found, TableLots)
-    assert '"$" is USD' in found.understood
-    assert "left out: 4006381333932" in found.understood
+    assert '"$" means USD' in found.understood
+    assert "incorrect digit: 4006381333932" in found.understood
 
 
 def test_a_column_that_no_lot_shows_is_named() -> None:
     found = read("unknown-column.csv")
     assert found.unused == ("glaze",)
-    assert "not used: glaze" in found.understood
+    assert "ignored columns: glaze" in found.understood
 
 
 def test_a_minimum_beside_the_amount_to_order_again_binds_no_buyer() -> None:

@@ -50,8 +50,8 @@ def told(row: LotDraft | BadRow) -> str:
         ("payments", "Datum;Bezeichnung;Kategorie;Betrag\n02.01.2026;Miete;Wohnen;800,00\n"),
         ("", "Datum;Artikel;Menge;Betrag\n02.01.2026;Eier;12;0,30\n"),
         ("orders", "Order Date,Order ID,Title,Price,Ship to\n01/29/26,1-2,Soap,$10.00,Ann\n"),
-        ("people", "Name,Given Name,Phone 1 - Value\nAnn Lee,Ann,+31 20 000 0000\n"),
-        ("people", "Név,Szám,Levél\nAnn Lee,+31 20 000 0000,ann@example.org\n"),
+        ("contacts", "Name,Given Name,Phone 1 - Value\nAnn Lee,Ann,+31 20 000 0000\n"),
+        ("contacts", "Név,Szám,Levél\nAnn Lee,+31 20 000 0000,ann@example.org\n"),
         ("appointments", "Subject,Start Date,Start Time\nDentist,05/30/2027,10:00 AM\n"),
         ("readings", "entity_id,state,last_changed\nsensor.hall,19.50,2026-11-01T10:00:00Z\n"),
         ("passwords", '"Login Name","Password"\n"ann","a,b"\n"bo","c"\n"cy","d,e,f"\n'),
@@ -71,7 +71,7 @@ def test_what_is_no_list_of_goods_is_called_by_its_name(
 def test_who_is_told_how_to_give_a_price_hears_first_that_these_are_people(tmp_path: Path) -> None:
     with pytest.raises(UsageError) as refused:
         read(tmp_path, "Name,Email,Birthday\nAnn,ann@example.org,May\n")
-    assert refused.value.hint.startswith("This looks like people")
+    assert refused.value.hint.startswith("This looks like a list of contacts")
 
 
 @pytest.mark.parametrize(
@@ -171,8 +171,8 @@ def test_an_auction_sites_end_is_in_the_zone_that_it_names(tmp_path: Path, end: 
 
 def test_what_is_left_out_of_a_shops_rows_is_said(tmp_path: Path) -> None:
     table = read(tmp_path, "name,price,barcode,discountValue\nCap,5,3.65275E+11,20.0\n")
-    assert "shortened, left out: 3.65275E+11" in table.understood
-    assert 'discount in "discountValue" is not taken off' in table.understood
+    assert "truncated: 3.65275E+11" in table.understood
+    assert 'discount in "discountValue" is not applied' in table.understood
 
 
 async def test_a_watched_bank_statement_waits_and_ends_nothing(tmp_path: Path) -> None:
@@ -205,7 +205,7 @@ def test_an_own_copy_offers_nothing_closed_whichever_column_it_has_lost(tmp_path
     for lost in ("day", "kind", "amount", "left", "unit", "text", "id"):
         assert without(lost) == [("Drill: 3 for 300", True)], lost
     assert without("day", "kind", "id", called="Name") == [("Drill: 3 for 300", True)]
-    with pytest.raises(UsageError, match='lost its column "thing"'):
+    with pytest.raises(UsageError, match='missing the "thing" column'):
         without("thing")
 
 

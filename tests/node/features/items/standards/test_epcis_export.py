@@ -93,7 +93,7 @@ def test_the_signatures_of_its_owners_go_along() -> None:
 def test_a_document_that_was_changed_is_refused() -> None:
     document = epcis_document(fluid_life((ItemEventKind.USED, 100)), NOW_MS)
     document["epcisBody"]["eventList"][1]["quantityList"][0]["quantity"] = 10
-    with pytest.raises(UsageError, match="Event 2 says something else"):
+    with pytest.raises(UsageError, match="Event 2 has been altered"):
         read_epcis(document)
 
 
@@ -102,7 +102,7 @@ def test_a_document_with_a_gap_is_refused() -> None:
         fluid_life((ItemEventKind.OPENED, 0), (ItemEventKind.USED, 1)), NOW_MS
     )
     del document["epcisBody"]["eventList"][1]
-    with pytest.raises(UsageError, match="not whole"):
+    with pytest.raises(UsageError, match="is incomplete"):
         read_epcis(document)
 
 
@@ -115,9 +115,9 @@ def test_a_document_about_several_things_gives_a_draft_of_each() -> None:
     assert [(one.product.name, one.product.serial, one.amount) for one in read.drafts] == [
         ("Cargo bicycle", "B/42", 1),
         ("Cargo bicycle", "9876", 1),
-        ("Thing with the number 4012345motor-3", "4012345motor-3", 1),
-        ("Thing with the number 4012345222227", None, 2500),
-        ("Thing with the number 4012345333336", None, 25),
+        ("Item number 4012345motor-3", "4012345motor-3", 1),
+        ("Item number 4012345222227", None, 2500),
+        ("Item number 4012345333336", None, 25),
     ]
     bicycle = next(one for one in read.drafts if one.product.serial == "9876")
     assert [event.kind for event in bicycle.events] == [
@@ -154,18 +154,18 @@ def test_every_draft_can_be_written_down() -> None:
 @pytest.mark.parametrize(
     ("field", "value", "reason"),
     [
-        ("eventTime", "yesterday", "does not say when"),
-        ("epcList", [], "names no thing"),
+        ("eventTime", "yesterday", "no valid timestamp"),
+        ("epcList", [], "doesn't refer to any item"),
         (
             "epcList",
             ["urn:epc:id:gsrn:4012345.9876540000"],
-            "is a parcel, a paper, a place or a person",
+            "identifies a parcel, document, place or person",
         ),
-        ("epcList", [7], "something else than a text"),
+        ("epcList", [7], "not a string"),
         (
             "quantityList",
             [{"epcClass": "urn:x:y", "quantity": 1, "uom": "A93"}],
-            '"A93" is no unit',
+            '"A93" is not a supported unit',
         ),
         ("quantityList", [{"epcClass": "urn:x:y", "quantity": -1}], '"-1" is not a valid quantity'),
         (
@@ -207,7 +207,7 @@ def test_words_and_numbers_are_read_however_they_are_typed() -> None:
 
 @pytest.mark.parametrize("document", [None, 7, {}, {"epcisBody": {}}, ["x"]])
 def test_what_is_no_document_is_refused(document: Any) -> None:
-    with pytest.raises(UsageError, match="no EPCIS document"):
+    with pytest.raises(UsageError, match="not an EPCIS document"):
         read_epcis(document)
 
 

@@ -39,9 +39,9 @@ def test_what_is_left_comes_with_what_was_done_to_it() -> None:
 
 
 def test_what_is_gone_or_unnamed_is_refused() -> None:
-    with pytest.raises(UsageError, match="Nothing is left"):
+    with pytest.raises(UsageError, match="none of this item left"):
         draft_of(life_of((ItemEventKind.WASTED, 500, Detail())))
-    with pytest.raises(UsageError, match="does not say"):
+    with pytest.raises(UsageError, match="didn't include a description"):
         draft_of([step.withheld() for step in life_of()])
-    with pytest.raises(UsageError, match="false"):
+    with pytest.raises(UsageError, match="history is invalid"):
         draft_of(life_of((ItemEventKind.OPENED, 0, Detail()))[1:])

@@ -128,7 +128,7 @@ def test_passports_of_others_are_read() -> None:
     "document", [None, [], {}, "eyJhbGciOi", {"credentialSubject": 7}, {"credentialSubject": {}}]
 )
 def test_what_is_no_passport_is_refused(document: Any) -> None:
-    with pytest.raises(UsageError, match="no product passport"):
+    with pytest.raises(UsageError, match="not a product passport"):
         read_passport(document)
 
 

@@ -63,7 +63,7 @@ def test_an_event_that_its_document_takes_back_has_not_happened(named: dict[str,
     mistake = {**destroyed, "errorDeclaration": {"reason": "did_not_occur"}}
     found = read_epcis([event(bizStep="repairing"), destroyed, mistake])
     assert [one.kind for one in found.drafts[0].events] == [ItemEventKind.REPAIRED]
-    assert [one.line for one in found.refused if "takes this event back" in one.reason] == [2, 3]
+    assert [one.line for one in found.refused if "as an error" in one.reason] == [2, 3]
 
 
 def test_ingredients_do_not_get_the_batch_and_places_papers_and_parties_are_kept() -> None:
@@ -79,7 +79,7 @@ def test_ingredients_do_not_get_the_batch_and_places_papers_and_parties_are_kept
     sugar, jar = read_epcis([made]).drafts
     assert (sugar.product.batch, sugar.product.best_before_ms) == (None, None)
     assert (jar.product.batch, jar.product.use_by) == ("L7", True)
-    assert jar.product.name == "Thing with the number 4012345111118"
+    assert jar.product.name == "Item number 4012345111118"
     noted = " ".join(jar.notes.fields.values())
     assert all(word in noted for word in ("kitchen", "order-5", "mill"))
 
@@ -118,14 +118,14 @@ def test_a_wrapped_passport_is_read_and_a_broken_signature_is_told() -> None:
     assert unwrapped(f"{other.rpartition('.')[0]}.{whole.rpartition('.')[2]}").is_broken
     signed = prove(PASSPORT, KEY, NOW_MS)
     assert [unwrapped(one).is_broken for one in (signed, {**signed, "id": "x"})] == [False, True]
-    assert "cannot check" in unwrapped({**PASSPORT, "proof": {"jws": "x"}}).signature
-    with pytest.raises(UsageError, match="cut off"):
+    assert "can't verify" in unwrapped({**PASSPORT, "proof": {"jws": "x"}}).signature
+    with pytest.raises(UsageError, match="truncated"):
         unwrapped(whole[:80])
 
 
 @pytest.mark.parametrize("kind", ["ConformityAttestation", "RegisteredIdentity", "Facility"])
 def test_a_certificate_or_a_company_is_no_thing(kind: str) -> None:
-    with pytest.raises(UsageError, match="and no thing"):
+    with pytest.raises(UsageError, match="not an item"):
         unwrapped({"credentialSubject": {"type": [kind], "name": "Pots Ltd"}})
 
 
@@ -134,7 +134,7 @@ def test_a_battery_passport_is_read_with_its_general_part() -> None:
         "batteryCondition": {"stateOfCharge": {"stateOfChargeValue": 180}},
         "batteryTechicalProperties": {"ratedCapacity": 13.4, "nominalVoltage": -1e38},
     }
-    with pytest.raises(UsageError, match="one part of a battery passport"):
+    with pytest.raises(UsageError, match="only part of a battery passport"):
         battery_draft(part)
     general = {"batteryCategory": "lmt", "productIdentifier": "B-1", "batteryMass": 2.5}
     found = battery_draft(general | part)

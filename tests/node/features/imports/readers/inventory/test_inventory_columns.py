@@ -92,7 +92,7 @@ def test_the_stock_that_grocy_sums_up_by_product_is_read(tmp_path: Path) -> None
 
 
 def test_products_alone_are_nothing_that_is_there(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match="not what is there"):
+    with pytest.raises(UsageError, match="no stock data"):
         read(tmp_path, json.dumps(PANTRY), "grocy.json")
 
 
@@ -210,9 +210,9 @@ def test_one_bad_row_does_not_spoil_the_others(tmp_path: Path) -> None:
 def test_the_sum_below_a_table_is_no_thing(tmp_path: Path) -> None:
     found = read(tmp_path, "name,price\nLamp,\uff14\uff10\uff0e\uff15\nChair,30\nTotal,70.5\n")
     assert [thing.notes.paid_minor for thing in found.things] == [4050, 3000]
-    assert "sum" in found.unread[0].reason
+    assert "totals row" in found.unread[0].reason
 
 
 def test_a_table_without_names_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match="what the things are called"):
+    with pytest.raises(UsageError, match="no column for item names"):
         read(tmp_path, "place,price\nHall,3\nAttic,4\n")

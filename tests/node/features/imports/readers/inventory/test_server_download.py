@@ -23,7 +23,7 @@ def test_homebox_gives_its_table_to_whoever_has_a_key() -> None:
             "homebox.csv", b"HB.name,HB.location\nSaw,Garage\n"
         )  # fmt: skip
         assert asked == ["/api/v1/status", "/api/v1/entities/export"]
-        with pytest.raises(LocalError, match="refuses this key"):
+        with pytest.raises(LocalError, match="rejected the API key"):
             download_export(resolve_endpoint(url, at_home=True), "hb_other")
 
 
@@ -49,7 +49,7 @@ def test_no_program_leads_on_to_another_address() -> None:
 def test_something_else_is_no_program_of_these() -> None:
     with (
         program(lambda _, __: (200, "<html>", {})) as (url, _),
-        pytest.raises(LocalError, match="neither Grocy nor Homebox"),
+        pytest.raises(LocalError, match="not a Grocy or Homebox server"),
     ):
         download_export(resolve_endpoint(url, at_home=True), KEY)
 
@@ -58,7 +58,7 @@ def test_something_else_is_no_program_of_these() -> None:
     "url", ["http://127.0.0.1:9283", "http://localhost:9283", "http://[::ffff:127.0.0.1]:9283"]
 )
 def test_an_address_at_home_has_to_be_allowed(url: str) -> None:
-    with pytest.raises(UsageError, match="within a home network"):
+    with pytest.raises(UsageError, match="on a private network"):
         resolve_endpoint(url, at_home=False)
 
 
