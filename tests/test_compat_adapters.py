@@ -344,7 +344,7 @@ async def test_trade_components_accept_their_old_arguments(service: Any) -> None
     assert (waiting._refusal(None), waiting._newest(b"lot")) == (None, b"lot")
     handovers = named("node.trade.handover:Handovers")(chains, clock, None)
     handovers.allowed_steps = lambda *_: []
-    with pytest.raises(LocalError, match="come back"):
+    with pytest.raises(LocalError, match="been returned to you"):
         await handovers.put_back(None, None)
     assert await call_adapters.not_again(None)(b"lot", 1, b"entry") is False
     trade = SimpleNamespace(taker=b"", legs=[SimpleNamespace(lister=b"a", put_back=object())])

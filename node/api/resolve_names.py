@@ -37,7 +37,6 @@ from passby.node.api.messages import MessagesApi
 from passby.node.api.parsing_types import NameMatches
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_types import TradeJson
-from passby.node.api.step_commands import split_step_command
 from passby.node.api.trades import TradesApi
 from passby.node.feature import route
 from passby.node.market.listing_edit_entries import paused_amount
@@ -403,7 +402,7 @@ class ResolveApi(ApiComponent):
 
     def _is_possible(self, purpose: str, trade: TradeJson) -> bool:
         """Return whether the action `purpose` is currently possible for a trade in JSON form."""
-        commands = [split_step_command(turn["command"]) for turn in trade["your_turn"]]
+        commands = [turn["command"].split() for turn in trade["your_turn"]]
         is_party, state = trade["role"] != "observer", trade["state"]
         match purpose:
             case "decline":
@@ -500,7 +499,7 @@ An example is "bike" and "child's bicycle".
 
 def _offered_purposes(trade: TradeJson) -> set[str]:
     """Return the names of the actions, such as "accept", in a trade's `your_turn` list."""
-    lines = [split_step_command(turn["command"]) for turn in trade["your_turn"]]
+    lines = [turn["command"].split() for turn in trade["your_turn"]]
     return {"paid" if "--money" in line else line[1] for line in lines}
 
 

@@ -462,9 +462,9 @@ class _TradeJsonBuilder:
             words, command = "to put it in line", f"passby accept {short_id} --queue"
         elif acceptance.refusal(self._trade, if_vouched=True) is None:
             words = "to say that you know them, or no"
-            command = f"passby neighbour vouch {self._trade.taker.hex()[:12]}"
+            command = f"passby vouch {self._trade.taker.hex()[:12]}"
         else:
-            words, command = "to say no", f"passby trade cancel {short_id}"
+            words, command = "to decline", f"passby cancel {short_id}"
         return {"words": words, "command": command, "why_not": why_not}
 
     def _custody_json(self, custody: Custody) -> CustodyJson:

@@ -165,9 +165,9 @@ def _mark_command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str
     short_id = trade.id.hex()[:_SHORT_ID_LENGTH]
     match mark.kind:
         case MarkKind.LATE if trade.legs[mark.number - 1].lister == me:
-            return f'passby message send {short_id} "{_("Can you bring it back?")}"'
+            return f'passby say {short_id} "{_("Can you bring it back?")}"'
         case MarkKind.LATE if me in mark.parties:
-            return f"passby trade return {short_id}"
+            return f"passby return {short_id}"
         case MarkKind.NOBODY_CAME if me in mark.parties:
             return _no_show_command(node, trade, me)
         case MarkKind.LESS_CAME if trade.legs[mark.number - 1].lister == me:
@@ -187,9 +187,9 @@ def _no_show_command(node: Participant, trade: Trade, me: bytes) -> str | None:
         has_ended = cell_until(record)[1] < now_ms
         short_id = node.own_offers.first(lot).hex()[:_SHORT_ID_LENGTH]
         if leg.lister == me and has_ended and stock.remaining:
-            return f'passby listing edit {short_id} --until "2 weeks"'
+            return f'passby edit {short_id} --until "2 weeks"'
         if trade.taker == me and not has_ended and stock.remaining:
-            return f"passby trade propose {short_id}"
+            return f"passby propose {short_id}"
     return None
 
 
@@ -231,9 +231,9 @@ _STEPS: Final = {
     EntryType.COMMIT: _StepWords("to commit to the trade (their node does this automatically)"),
     EntryType.HANDOVER: _StepWords("to hand over", "handover {id} --code WORDS"),
     EntryType.RECEIPT: _StepWords("to confirm receipt", "receive {id}"),
-    EntryType.CANCEL: _StepWords("to cancel the trade", "trade cancel {id}"),
-    EntryType.RELEASE: _StepWords("to release the reservation", "trade cancel {id}"),
-    EntryType.ADJUST: _StepWords("to relist the returned goods", "trade relist {id}"),
+    EntryType.CANCEL: _StepWords("to cancel the trade", "cancel {id}"),
+    EntryType.RELEASE: _StepWords("to release the reservation", "cancel {id}"),
+    EntryType.ADJUST: _StepWords("to relist the returned goods", "putback {id}"),
 }
 _ENTRY_DESCRIPTIONS: Final[dict[int, str]] = {
     EntryType.PROPOSE: "requested it",
@@ -297,7 +297,7 @@ class TradeWords:
             is_unclaimed: the action confirms receipt of goods that have no handover or receipt
                 entry yet.
         """
-        command = "trade return {id} --code WORDS" if step.back else _STEPS[step.type].command
+        command = "return {id} --code WORDS" if step.back else _STEPS[step.type].command
         if step.type == EntryType.RECEIPT:
             leg = self._trade.legs[step.number - 1]
             if leg.lister == step.party != self._trade.party(leg.to):

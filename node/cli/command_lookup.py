@@ -70,7 +70,7 @@ def _view(path: tuple[str, ...]) -> Command:
     """Return a copy of the search command that is only used to describe one of `VIEWS`."""
     view = copy.copy(load_command("book"))
     assert isinstance(view, Command)
-    view.help, view.examples = VIEWS[path]
+    view.help, view.examples = VIEWS[path[0], path[1]]
     if path[-1] == "show":
         common = [option for option in view.params if option.name in {"as_json", "home_path"}]
         view.params = [click.Argument(["id"]), *common]
@@ -134,7 +134,7 @@ def direct_command(args: Sequence[str]) -> tuple[str, click.Command, list[str]] 
     if command is not None and first == "completion" and not words[2:]:
         return first, command, list(args[1:])
     # `message --about ID TEXT` sends a message.
-    is_alias = first in ALIASES and bool(options - {"--home", "--json", *_HELP_OPTIONS})
+    is_alias = first in ALIASES and bool(options - {"--home", *_HELP_OPTIONS})
     if command is not None and not words[1:] and not is_alias:
         return first, command, help_args
     if len(words) == 2 and first not in ALIASES and internal_path(args) == list(args):

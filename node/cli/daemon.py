@@ -371,7 +371,7 @@ def _status_lines(session: Session, status: StatusJson) -> list[str]:
             fg="yellow",
             bold=True,
         )
-    wishes = formatting.count(status["wishes"], "wish", "wishes") if status.get("wishes") else ""
+    wishes = formatting.count(status["wishes"], "alert") if status.get("wishes") else ""
     if matched_count := status.get("wishes_met"):
         wishes += click.style(
             _(
@@ -428,7 +428,7 @@ def _status_lines(session: Session, status: StatusJson) -> list[str]:
                     formatting.count(status["lots_open"], "offer")
                     + f", {formatting.count(status['requests_open'], 'request')}",
                 ),
-                ("wishes", wishes),
+                ("alerts", wishes),
                 ("prices", prices),
                 ("trades", trades),
                 *(

@@ -292,9 +292,7 @@ def _vouch_lines(session: Session, response: WebOfTrustJson) -> list[str]:
             ),
             *stranger_lines,
         ]
-    table = formatting.table(
-        ["name", "author", _(">entries kept"), _("trusted by")], rows, squeeze=0
-    )
+    table = formatting.table(["name", "author", ">entries", _("trusted by")], rows, squeeze=0)
     return [*table, *stranger_lines]
 
 

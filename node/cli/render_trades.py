@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from passby.node.cli import formatting
+from passby.node.cli.command_tree import documented
 from passby.node.cli.deposit import deposit_facts
 from passby.node.cli.framework import Session, clean
 from passby.node.cli.messages import payment_lines, talk_lines
@@ -60,7 +61,8 @@ def whose_turn(trade: TradeJson) -> str:
             "They asked to reschedule to {day}. To agree: {line}", day=day(requested_ms), line=line
         )
     if own_steps := _awaited(trade):
-        return _("Next: `{command}`", command=clean(own_steps[0]["command"]))
+        command = documented(clean(own_steps[0]["command"]).removeprefix("passby "))
+        return _("Next: `{command}`", command=f"passby {command}")
     show_hint = _("`passby trade show {id}`", id=formatting.short(trade["id"]))
     if other_steps := trade["waiting_for"]:
         return _(
@@ -344,7 +346,7 @@ def _step_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
         line = click.style(step_line(session, step), fg="yellow")
         label = _("optional") if is_optional else _("your turn")
         if step["step"] == "cancel" and trade["role"] != "taker":
-            label = _("to say no")
+            label = _("to decline")
         facts.append((label, line + _deadline(step)))
         if is_optional and step["step"] == "receipt":
             facts.append(("", _("only if you did receive the goods after all")))

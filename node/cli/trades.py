@@ -44,7 +44,7 @@ def trade_list(session: Session, *, finished: bool) -> None:
                     command=session.line("trade list --all"),
                 )
             ]
-        headers = ["id", "state", "what", ">how much", ">pays", "with", "next"]
+        headers = ["id", "state", "what", ">amount", ">price", "with", "next"]
         return formatting.table(
             headers, [trade_row(session, trade) for trade in response["trades"]], squeeze=2
         )
@@ -370,9 +370,7 @@ def _reputation_lines(report: ReputationJson) -> list[str]:
             distance=distance,
         ),
         _("{trades} with {people}:", trades=trades, people=people),
-        *formatting.table(
-            ["with", ">trades", "first", "last", _(">you trust them")], rows, squeeze=0
-        ),
+        *formatting.table(["with", ">trades", "first", "last", ">trust"], rows, squeeze=0),
         *_stars_lines(report),
         *_supplied_lines(report),
         *_cancellation_lines(report),

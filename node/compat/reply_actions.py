@@ -15,7 +15,6 @@ from typing import Any, Final, NamedTuple
 import click
 
 from passby.node.api.trade_types import TradeJson
-from passby.node.api.step_commands import split_step_command
 from passby.node.cli.edit_offers import is_ad, is_talk, offer_as_said
 from passby.node.cli.framework import Session
 from passby.node.cli.option_parsers import moment_option
@@ -272,7 +271,7 @@ class Matter(NamedTuple):
     def is_turn(self, step: str) -> bool:
         """Return whether it is the user's turn to take the trade step named `step`."""
         turns = [] if self.stage in _NAMED_PRICES else self.said["your_turn"]
-        return any(split_step_command(turn["command"])[1:2] == [step] for turn in turns)
+        return any(turn["command"].split()[1:2] == [step] for turn in turns)
 
 
 def open_matters(session: Session) -> list[Matter]:

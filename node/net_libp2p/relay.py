@@ -255,7 +255,7 @@ class Relay:
             with trio.CancelScope(shield=True):
                 await stream.reset()
             why = (
-                "no response from systemd"
+                "it did not respond"
                 if response is None
                 else _STATUS_TEXTS.get(response.status, "it refuses")
             )

@@ -201,7 +201,7 @@ async def test_a_heal_frees_a_chain_that_is_frozen_everywhere_and_cannot_carry_i
     async with street(MemoryMaker()) as lane:
         anna, (bo, cleo), kept = await forked(lane, "bo", "cleo")
         await anna.network.disconnect(cleo.network.peer_id)
-        with pytest.raises(RefusedError, match="a copy of it has spoken"):
+        with pytest.raises(RefusedError, match="can no longer add entries"):
             await anna.list(name="Too early")
         heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
         await anna.participant.replication.heals.heal(heal)
@@ -221,7 +221,7 @@ async def test_a_heal_by_somebody_else_frees_nobody() -> None:
     async with street(MemoryMaker()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
         forged = ForkResolution.issue(mallory.root, anna.author, 3, kept, anna.clock())
-        with pytest.raises(RefusedError, match="no device of yours"):
+        with pytest.raises(RefusedError, match=r"isn't one of your (known )?devices"):
             await mallory.participant.replication.heals.heal(forged)
         mallory.participant.replication._send_fork_resolutions([forged.raw])
         fence = await mallory.list(name="Fence")

@@ -77,5 +77,5 @@ async def test_goods_are_not_led_through_the_hands_of_who_offers_no_carriage(
     (record,) = await ben.participant.chains.say(hostile)
     for household in (ann, cyd):
         await household.sees(record.entry.id, TradeState.PROPOSED)
-        with pytest.raises(RefusedError, match="offers no carriage"):
+        with pytest.raises(RefusedError, match="isn't an offer of transport"):
             await household.participant.desk.accept(record.entry.id)

@@ -73,7 +73,7 @@ async def test_what_was_agreed_before_the_fork_is_finished_and_marked(liar: str)
             "false_from": 2,
             "rule": "two entries at one seq",
         }
-        with pytest.raises(RefusedError, match="a copy of it has spoken"):
+        with pytest.raises(RefusedError, match="can no longer add entries"):
             await false.list(name="More of it")
         await anna.participant.desk.handover(trade, bo.code(trade), None)
         await bo.sees(trade, TradeState.IN_CUSTODY)
@@ -120,7 +120,7 @@ async def test_nothing_more_is_agreed_to_with_somebody_who_was_caught() -> None:
         trade = (await bo.participant.desk.propose(lot, 473)).id
         await anna.sees(trade, TradeState.PROPOSED)
         await caught(bo, anna, bo, cleo)
-        with pytest.raises(RefusedError, match="two histories"):
+        with pytest.raises(RefusedError, match="signed conflicting records"):
             await anna.participant.desk.accept(trade)
         # A cancel is taken of whoever it is that has written in the trade.
         await anna.participant.desk.cancel(trade)

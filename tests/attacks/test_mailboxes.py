@@ -291,7 +291,7 @@ async def test_an_author_that_names_ever_new_mailboxes_makes_nobody_look_for_eve
     using = ann.participant.mailbox_client
     for number in range(3):
         await using._append_mailbox_entry(encode_payload(Posted(f"peer {number}", ())))
-    with pytest.raises(RefusedError, match="look no further"):
+    with pytest.raises(RefusedError, match=r"limit of \d+ mailbox changes"):
         await using._append_mailbox_entry(encode_payload(Posted("one more", ())))
     assert using.named_by(ann.author) == Posted("peer 2", ())
     # One who breaks the rule is not followed beyond it.

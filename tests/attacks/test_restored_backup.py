@@ -179,14 +179,14 @@ async def test_only_the_persons_words_open_a_backup(tmp_path: Path) -> None:
     home, words = made(tmp_path / "home")
     _, others = made(tmp_path / "other")
     data = Backup.of(home, [], NOW_MS).seal()
-    with pytest.raises(UsageError, match="do not open"):
+    with pytest.raises(UsageError, match="Could not decrypt the backup"):
         Backup.open(data, root_from_words(others))
     for at in (20, len(data) // 2, len(data) - 1):
         bent = bytearray(data)
         bent[at] ^= 1
         with pytest.raises(LocalError):
             Backup.open(bytes(bent), root_from_words(words))
-    with pytest.raises(UsageError, match="no passby backup"):
+    with pytest.raises(UsageError, match="not a passby backup"):
         Backup.open(b"x" * 99, root_from_words(words))
 
 

@@ -45,7 +45,7 @@ async def test_what_a_stolen_device_says_after_the_seal_is_taken_by_nobody(lane:
     for other in (bo, cleo, laptop):
         await eventually(lambda other=other: not other.has_lot(lot))  # type: ignore[misc]  # bound early
         assert other.participant.chains.reader.sealed() == {phone.author: 2}
-        with pytest.raises(RefusedError, match="sealed its chain"):
+        with pytest.raises(RefusedError, match="has removed the device"):
             await other.participant.desk.propose(lot, 100)
 
 
@@ -64,7 +64,7 @@ async def test_a_thief_who_keeps_the_device_off_the_net_cannot_go_on_later(lane:
     await eventually(lambda: bo.has_lot(later))
     # The phone itself hears of the seal, and says nothing more.
     await eventually(lambda: phone.participant.chains.is_closed(phone.author))
-    with pytest.raises(RefusedError, match="this device was blocked"):
+    with pytest.raises(RefusedError, match="can no longer add entries"):
         await phone.list(name="Too late")
     assert not bo.has_lot(false)
     assert bo.participant.chains.head_seq(phone.author) == 2

@@ -271,7 +271,7 @@ async def test_free_identities_reserve_no_more_than_one_lot_each(lane: Street) -
     for trade in trades:
         await ann.sees(trade, TradeState.PROPOSED)
     await ann.participant.desk.accept(trades[0])
-    with pytest.raises(RefusedError, match="one thing set aside at a time"):
+    with pytest.raises(RefusedError, match="one item at a time"):
         await ann.participant.desk.accept(trades[1])
     assert ann.remaining(lots[1]) == 946
     # Once somebody answers for it, it may have more.
@@ -345,10 +345,10 @@ async def test_a_name_that_many_have_taken_names_nobody(lane: Street) -> None:
         false = Author(f"false Ann {number}")
         false.say(EntryType.GENESIS, encode_payload(Genesis("ANN")), facts=(bytes(32),))
         await chains.admit(false.records, SignatureCheck.RUNS)
-    with pytest.raises(RefusedError, match="21 authors") as caught:
+    with pytest.raises(RefusedError, match="21 people") as caught:
         names.find("ann", chains.heads)
     assert caught.value.hint.count(",") < SAME_NAME_SHOWN
-    with pytest.raises(RefusedError, match="No author"):
+    with pytest.raises(RefusedError, match="Could not find anyone"):
         names.find("mallory", chains.heads)
 
 

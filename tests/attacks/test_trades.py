@@ -69,7 +69,7 @@ async def test_nobody_proposes_a_handover_years_ahead(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     await tell(ben, _copy_of(ann))
-    with pytest.raises(UsageError, match="a year ahead"):
+    with pytest.raises(UsageError, match="at most a year from now"):
         await ben.participant.desk.propose(
             lot, 473, handover_until_ms=machine_clock() + 400 * DAY_MS
         )

@@ -148,7 +148,7 @@ def _list_half_of_the_bottle(sam: Phone) -> None:
     sam.sees(re.compile(r"Suggested price: €\s6"))
     assert sam.node.get("/v1/book", own=1)["lots"] == []
     sam.press("button", "Offer it")
-    sam.sees("Expected up.")
+    sam.sees("It is up.")
 
 
 def _notify_the_driver_once(dana: Phone) -> None:
@@ -202,11 +202,11 @@ def _pick_up(dana: Phone, sam: Phone) -> None:
     sam.sees("Yes, the money is here")
 
     dana.sees("It came with its history: 2 owners, opened.")
-    dana.follow("Expected among your things.")
+    dana.follow("It is among your things.")
     history = dana.page.get_by_role("list", name="Its life")
-    for event in ("Written down", "Opened", "Changed owner"):
+    for event in ("Added to inventory", "Opened", "Changed owner"):
         expect(history).to_contain_text(event)
-    dana.sees("Signed by its maker, Volt")
+    dana.sees("Signed by the maker, Volt")
 
 
 def _subscribe_to_refills(dana: Phone, volt: Phone, hugo: Phone) -> None:

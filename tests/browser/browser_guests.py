@@ -191,7 +191,7 @@ def test_a_guest_trades_by_clicks_with_a_neighbour_elsewhere(
     ada, _ = hosts
     with phone(browser) as (page, sent), browsing(browser, bo) as bos:
         words = move_in(page, ada.command("add", "Marta", "--anyway")["link"])
-        expect(page.get_by_text("Your recovery phrase are not on paper yet.")).to_be_visible()
+        expect(page.get_by_text("Your 24 words are not on paper yet.")).to_be_visible()
         offer(page, "Rocking horse")
         trade = ask_for(bos, "Rocking horse")
         say_yes(page, "The blue door")
@@ -219,7 +219,7 @@ def test_a_guests_browser_keeps_words_sealed_and_texts_that_did_not_reach_the_ho
 ) -> None:
     with phone(browser) as (page, _):
         words = move_in(page, hosts[0].command("add", "Uma", "--anyway")["link"])
-        reminder = page.get_by_text("Your recovery phrase are not on paper yet.")
+        reminder = page.get_by_text("Your 24 words are not on paper yet.")
         expect(reminder).to_be_visible()
         stored = page.evaluate(STORED)
         assert "a key to read" not in stored
@@ -245,7 +245,7 @@ def test_a_guests_browser_keeps_words_sealed_and_texts_that_did_not_reach_the_ho
         page.goto(f"http://{hosts[0].home.config().guests}/offer")
         expect(page.get_by_label("What is it?")).to_have_value("Sledge, free")
         page.get_by_role("button", name="Offer it").click()
-        expect(page.get_by_text("Expected up.")).to_be_visible()
+        expect(page.get_by_text("It is up.")).to_be_visible()
         page.wait_for_function("!sessionStorage.length")
         go(page, "/offer")
         expect(page.get_by_label("What is it?")).to_have_value("")
@@ -320,7 +320,7 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
                     new.get_by_label("Your copy").set_input_files(copy)
                 new.get_by_role("button", name="Bring everything back").click()
                 expect(new.get_by_role("heading", name="Your street")).to_be_visible()
-                unwritten = new.get_by_text("Your recovery phrase are not on paper yet.")
+                unwritten = new.get_by_text("Your 24 words are not on paper yet.")
                 expect(unwritten).to_be_visible(visible=name in {"Lea", "Cem"})
             again = eva.node(name).call("GET", "/v1/id")["author"]
             wait_for("the seal", lambda device=devices[name]: is_sealed(bo, device))
@@ -395,7 +395,7 @@ def test_a_seal_that_the_host_holds_back_is_obeyed_once_a_neighbour_is_shown_it(
         page.evaluate("navigator.serviceWorker.ready.then(() => true)")
         page.context.set_offline(True)
         page.reload()
-        expect(page.get_by_text("does not answer")).to_be_visible()
+        expect(page.get_by_text("reach your passby server")).to_be_visible()
         page.context.set_offline(False)
         expect(page.get_by_text("You have moved out")).to_be_visible()
         assert_unsent(words, sent)

@@ -34,7 +34,7 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
         expect(anna_page.get_by_role("list", name="Its life")).to_contain_text("Opened")
         anna_page.get_by_label("Half: 500 ml").check(force=True)
         anna.press("button", "Give it away")
-        expect(anna_page.get_by_text("Expected up.")).to_be_visible()
+        expect(anna_page.get_by_text("It is up.")).to_be_visible()
 
         bo.press("link", "Near you")
         bo.write("What are you looking for?", thing)
@@ -67,6 +67,6 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
             bo_page.wait_for_timeout(500)
             bo_page.reload()
         expect(bo_page.get_by_text("It came with its history: 2 owners, opened.")).to_be_visible()
-        bo.press("link", "Expected among your things.")
+        bo.press("link", "It is among your things.")
         expect(bo_page.get_by_role("heading", name=thing)).to_be_visible()
         expect(bo_page.get_by_role("list", name="Its life")).to_contain_text("Changed owner")

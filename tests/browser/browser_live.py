@@ -11,7 +11,7 @@ from tests.browser.street import browsing, neighbours
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 TYPED = "Could I come a little later, when"
-ASKED = "Expected Anna’s turn."
+ASKED = "It is Anna’s turn."
 
 
 def lot(name: str) -> dict[str, object]:

@@ -94,7 +94,7 @@ def test_without_a_network_it_says_so_and_the_form_stays(
             expect(page.locator("aside h3")).to_have_text("Ball")
             choose(page, "football.jpg")
             page.get_by_role("button", name="Yes, download it").click()
-            expect(page.get_by_text("The model’s server cannot be reached.")).to_be_visible()
+            expect(page.get_by_text("Could not reach the model download server.")).to_be_visible()
             page.get_by_role("button", name="Offer it").click()
             page.wait_for_url("**/thing/*")
             (lot,) = anna.get("/v1/book", own=1)["lots"]

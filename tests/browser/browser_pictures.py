@@ -129,7 +129,7 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         expect(anna.locator("aside canvas")).to_be_visible()
         capture(anna, images / "offer.png", 1360)
         click(anna, "Offer it")
-        expect(anna.get_by_text("Expected up.")).to_be_visible()
+        expect(anna.get_by_text("It is up.")).to_be_visible()
 
         click(bo, "Near you")
         # The list updates live, so this waits until the offer has reached Bo's node.

@@ -112,7 +112,7 @@ def test_a_bike_is_offered_by_its_photo(browser: Browser, ada: Operator, bo: Loc
         expect(page.locator("aside canvas")).to_be_visible()
         look_at(page, "offer-filled")
         press(page, "Offer it")
-        expect(page.get_by_text("Expected up.")).to_be_visible()
+        expect(page.get_by_text("It is up.")).to_be_visible()
     with browsing(browser, bo, **PHONE) as page:
         find(page, "tandem")
         shown = page.locator("li", has_text="Blue tandem").locator("img")
@@ -181,10 +181,10 @@ def test_a_drill_is_offered_with_its_history(
         page.get_by_label("What is it?").fill("Cordless drill")
         press(page, "Keep it")
         page.get_by_label("A word about it").fill("new battery")
-        press(page, "Mended")
+        press(page, "Repaired")
         expect(page.get_by_role("list", name="Its life")).to_contain_text("new battery")
         press(page, "Give it away")
-        expect(page.get_by_text("Expected up.")).to_be_visible()
+        expect(page.get_by_text("It is up.")).to_be_visible()
     with browsing(browser, bo, **PHONE) as page:
         find(page, "Bohrmaschine")
         press(page, "Cordless drill")

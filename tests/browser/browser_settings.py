@@ -75,7 +75,8 @@ def test_one_tap_has_pages_commands_and_notices_speak_german(
         bo.wait_for_offer(ladder)
         bo.post("/v1/trades", {"lot": ladder})
         told = wait_for("the notice", lambda: anna.get("/v1/news")["notices"])
-        assert told[0]["text"].startswith("Bo fragt nach")
+        assert told[0]["text"].startswith("Bo hat")
+        assert "angefragt" in told[0]["text"]
         page.get_by_role("button", name="English").click()
         expect(page.get_by_role("heading", name="Settings")).to_be_visible()
 

@@ -108,7 +108,7 @@ def _offered(giver: Phone, words: str) -> str:
     giver.page.get_by_role("navigation").get_by_role("link", name="Offer").click()
     giver.write("What is it?", words)
     giver.tap("Offer it")
-    giver.sees("Expected up.")
+    giver.sees("It is up.")
     return giver.page.url.partition("?")[0].rpartition("/")[2]
 
 
@@ -238,7 +238,7 @@ def test_tomatoes_a_kilo_a_person(both: list[Phone]) -> None:
     anna, bo = both
     lot = _offered(anna, "5 kg tomatoes, free, a kilo a person")
     _found(bo, lot)
-    bo.sees("1 kg a person")
+    bo.sees("1 kg per person")
     _handed_over(anna, bo)
     anna.begin("Things")
     anna.sees("4 kg of 5 kg left")
@@ -259,7 +259,7 @@ def test_a_loan(both: list[Phone]) -> None:
     bo.write("Bringing it back?", _words(anna))
     bo.tap("Bring it back")
     anna.tap("Put it back on the shelf")
-    anna.sees("Expected back.")
+    anna.sees("It is back.")
     _found(bo, lot)
     bo.sees("Ask for it")
 

@@ -58,7 +58,7 @@ def test_a_node_starts_without_all_that_it_cannot_read_names_it_and_goes_on(
     assert wrong.keys() - home.refused <= {"/v1/witnesses"}, wrong
     unnamed = {name for name in damaged if name not in notes and not name.startswith(UNTOLD)}
     assert unnamed <= UNSEEN.get(damage, set()), notes
-    assert "(something of yours)" not in notes
+    assert "(some of your data)" not in notes
     assert "Something in your home cannot be read" in page
     for one in all_aside(home.folder):
         assert lies_in(one.path) == home.damaged[one.name], one
@@ -115,7 +115,7 @@ def test_the_settings_that_worked_last_count_until_a_mistake_is_mended(home: Dam
         assert node.get("/v1/id")["addresses"][0].startswith("/ip4/127.0.0.1/")
         assert "config.toml" in node.notes()
         typed = home.type("config", "get")
-        assert (typed.returncode, "config.toml is cut short" in typed.stderr) == (78, True)
+        assert (typed.returncode, "config.toml is truncated" in typed.stderr) == (78, True)
 
 
 @pytest.mark.e2e
@@ -123,7 +123,7 @@ def test_a_file_comes_back_once_it_is_mended(home: DamagedHome) -> None:
     with home.start({"wishes.json": "cut"}) as node:
         assert node.is_up()
         assert not node.get("/v1/wishes")["wishes"]
-        assert "wishes.json (your saved wishes)" in node.notes()
+        assert "wishes.json (your alerts)" in node.notes()
         (aside,) = home.folder.glob("wishes.json.damaged-*")
         aside.write_bytes((home.whole / "wishes.json").read_bytes())
         assert home.type("repair", "back", aside.name).returncode == 0

@@ -112,7 +112,7 @@ def test_a_failed_upgrade_leaves_the_home_as_it_was(
     usage = namedtuple("usage", "total used free")
     with monkeypatch.context() as patch:
         patch.setattr(shutil, "disk_usage", lambda _path: usage(10**9, 10**9 - 10**6, 10**6))
-        with pytest.raises(LocalError, match=r"takes \d+ MB of free disk, and there are 1\."):
+        with pytest.raises(LocalError, match=r"needs \d+ MB .* only 1 MB is available"):
             Upgrade(home).run()
     assert (home / "passby.db").read_bytes() == before
 
@@ -136,5 +136,5 @@ async def test_what_was_before_goes_once_the_new_form_has_proven_itself(
     os.utime(upgrade.before, (0, 0))
     await upgrade.forget_when_proven(list)
     assert upgrade.kept_until_ms() is None
-    with pytest.raises(RefusedError, match="Nothing is kept"):
+    with pytest.raises(RefusedError, match="no pre-upgrade copy"):
         upgrade.go_back(b"")

@@ -153,7 +153,7 @@ async def _live(folder: Path, since_ms: int, dice: random.Random) -> None:
                     on_disk=name == "ann",
                     tasks=lambda node: (
                         node.daily_backup.run,
-                        node.tasks["search statistics reported by neighbours"],
+                        node.tasks["what neighbours look for"],
                     ),
                 )
                 for name in ("ann", "ben", "cem")

@@ -130,5 +130,5 @@ def test_a_typed_value_that_is_no_text_is_refused_in_plain_words() -> None:
 def test_a_damaged_gzipped_track_is_refused_in_plain_words(tmp_path: Path) -> None:
     path = tmp_path / "tracks.csv.gz"
     path.write_bytes(b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x02\xff" + b"\x01\x05\x00\x00\x00" * 9)
-    with pytest.raises(LocalError, match="no track"):
+    with pytest.raises(LocalError, match="not a valid GPS track"):
         read_trips(path)

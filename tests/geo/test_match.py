@@ -216,9 +216,9 @@ def test_a_score_is_told_in_words_and_numbers() -> None:
         trust=0.4,
     )
     told = {reason.part: (reason.points, reason.words) for reason in match.explain()}
-    assert told[ScorePart.SURPLUS] == (120, "40 % below the limit")
+    assert told[ScorePart.SURPLUS] == (120, "40% below the maximum price")
     assert told[ScorePart.EXPIRY] == (100, "expires in 14 days")
-    assert told[ScorePart.TRUST] == (60, "trusted 40 %")
+    assert told[ScorePart.TRUST] == (60, "trust score 40%")
     assert told[ScorePart.FRESHNESS] == (96, "listed 1 hour ago")
     assert told[ScorePart.DISTANCE][1].endswith(" km away")
 

@@ -107,25 +107,25 @@ def test_every_way_a_lot_can_go_leaves_its_amounts_right(chain: Chain) -> None:
 
 
 def test_later_drafts_see_what_earlier_ones_did(chain: Chain) -> None:
-    with pytest.raises(RefusedError, match="Only 4 of it is left, not 5"):
+    with pytest.raises(RefusedError, match="4 available, 5 requested"):
         chain.say(chain.reserve(6), chain.reserve(5))
     assert chain.left() == (10, 0)
 
 
 def test_what_the_stock_rule_forbids_is_refused(chain: Chain) -> None:
-    with pytest.raises(RefusedError, match="no offer or request of this device"):
+    with pytest.raises(RefusedError, match="not a listing from this device"):
         chain.say(chain.step(EntryType.ADJUST, Change(9, 1)))
-    with pytest.raises(RefusedError, match="as much of it already"):
+    with pytest.raises(RefusedError, match="already has that quantity"):
         chain.say(chain.step(EntryType.ADJUST, Change(2, 10)))
     chain.say(chain.reserve(4), chain.reserve(4), handover(3, 4, 4))
-    with pytest.raises(RefusedError, match="stock rule forbids"):
+    with pytest.raises(RefusedError, match="would break a stock rule"):
         chain.say(handover(3, 4, 4))
     assert chain.left() == (2, 4)
 
 
 def test_a_lot_is_not_closed_under_a_reserve_nor_used_after(chain: Chain) -> None:
     chain.say(chain.reserve(4))
-    with pytest.raises(RefusedError, match="4 of it is set aside"):
+    with pytest.raises(RefusedError, match=r"reserved \(4\)"):
         chain.say(chain.step(EntryType.CLOSE, Close(2)))
     chain.say(chain.release(3, 4), chain.step(EntryType.CLOSE, Close(2)))
     with pytest.raises(RefusedError, match="This listing has ended"):
@@ -145,7 +145,7 @@ def test_a_lot_is_not_closed_under_a_reserve_nor_used_after(chain: Chain) -> Non
 def test_what_no_entry_can_hold_is_the_users_error_and_not_a_peers(
     chain: Chain, draft: Draft
 ) -> None:
-    with pytest.raises(UsageError, match="in one entry"):
+    with pytest.raises(UsageError, match="Could not create a valid ledger entry"):
         chain.say(draft)
 
 
@@ -155,5 +155,5 @@ def test_a_forked_chain_does_not_go_on(chain: Chain) -> None:
     fork = other.store.record_at(KEY.public, 2)
     assert fork is not None
     chain.store.commit([admit(chain.store, [fork], SignatureCheck.EACH)], durable=True)
-    with pytest.raises(RefusedError, match="a copy of it has spoken"):
+    with pytest.raises(RefusedError, match="can no longer add entries"):
         chain.say(offer())

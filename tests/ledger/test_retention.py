@@ -139,7 +139,7 @@ def test_nothing_goes_of_a_chain_that_is_not_what_its_checkpoint_says(store: Sql
     ada = quiet()
     take(store, ada.records)
     store.keep_checkpoint(sign_checkpoint(ada.key, 1000, named("another tree")))
-    with pytest.raises(DamagedError, match="not what its checkpoint says"):
+    with pytest.raises(DamagedError, match="does not match its checkpoint"):
         prune(store, ada)
     assert store.pruned(ada.public).blocks == frozenset()
 
@@ -387,7 +387,7 @@ def test_no_bundle_is_made_of_a_lot_some_of_which_was_pruned(store: SqliteStore)
     take(store, ada.records)
     store.keep_checkpoint(cosigned(ada, 4 * BLOCK))
     prune(store, ada)
-    with pytest.raises(RefusedError, match="deleted here"):
+    with pytest.raises(RefusedError, match="pruned to save disk space"):
         gather(store, BundleSubject.LOT, lot.entry.id)
     gather(store, BundleSubject.ENTRY, lot.entry.id)
     assert look(store).exit_code is AuditExit.CLEAN

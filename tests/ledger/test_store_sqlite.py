@@ -129,7 +129,7 @@ def test_a_later_schema_is_refused_and_left_alone(path: Path, store: SqliteStore
     connection.execute(f"PRAGMA user_version={schema.VERSION + 1}")
     connection.close()
     for opens in (SqliteStore, SqliteReader.open):
-        with pytest.raises(ConfigError, match="later passby"):
+        with pytest.raises(ConfigError, match="newer version of passby"):
             opens(path)
 
 
@@ -163,7 +163,7 @@ def test_every_table_is_strict(store: SqliteStore) -> None:
 
 def test_a_folder_that_is_not_there_is_said_so(tmp_path: Path) -> None:
     for opens in (SqliteStore, SqliteReader.open):
-        with pytest.raises(LocalError, match="cannot be opened"):
+        with pytest.raises(LocalError, match="Could not access the ledger"):
             opens(tmp_path / "nowhere" / "ledger.db")
 
 
@@ -174,9 +174,9 @@ def test_a_full_disk_loses_nothing_and_the_store_goes_on(store: SqliteStore, pat
     store._db.execute(f"PRAGMA max_page_count={pages + 2}")
     before = store.counts()
     for _ in range(3):
-        with pytest.raises(LocalError, match="No space is left") as caught:
+        with pytest.raises(LocalError, match="No disk space is left") as caught:
             take(store, bob.records)
-        assert "nothing of the last step was written" in caught.value.message
+        assert "The last change was not saved" in caught.value.message
     assert store.counts() == before
     assert store.log(ada.public, None, 99) == ada.records[::-1]
     store._db.execute("PRAGMA max_page_count=1000000")
@@ -202,7 +202,7 @@ def test_a_second_writer_is_told_of_the_first(path: Path, store: SqliteStore) ->
 
 def test_a_reader_cannot_write(path: Path, store: SqliteStore) -> None:
     reader = SqliteReader.open(path)
-    with pytest.raises(LocalError, match="cannot be opened for this"):
+    with pytest.raises(LocalError, match="Could not access the ledger"):
         reader._fetch_row("DELETE FROM entries RETURNING place")
     reader.close()
 

@@ -237,7 +237,7 @@ def test_a_backup_made_in_the_middle_of_writing_is_one_whole_file(
     assert held.integrity() == []
     held.close()
     reader.close()
-    with pytest.raises(RefusedError, match="there already"):
+    with pytest.raises(RefusedError, match="already exists"):
         sqlite.backup_to(copy)
 
 
@@ -249,7 +249,7 @@ def test_a_ledger_of_every_released_schema_becomes_one_of_today(file: Path, tmp_
     path = tmp_path / "ledger.db"
     shutil.copy(file, path)
     if int(file.stem) < schema.READABLE_FROM:
-        with pytest.raises(ConfigError, match="older passby"):
+        with pytest.raises(ConfigError, match="older version of passby"):
             SqliteReader.open(path)
     else:
         reader = SqliteReader.open(path)
@@ -294,7 +294,7 @@ def test_a_ledger_of_a_later_passby_is_refused_and_left_alone(tmp_path: Path) ->
     store.close()
     before = path.read_bytes()
     for opener in (SqliteStore, SqliteReader.open):
-        with pytest.raises(ConfigError, match="later passby"):
+        with pytest.raises(ConfigError, match="newer version of passby"):
             opener(path)
     assert path.read_bytes() == before
 

@@ -281,7 +281,7 @@ def test_digits_that_several_share_are_ambiguous(pair: tuple[SqliteStore, Sqlite
 def test_what_is_no_id_is_said_to_be_none(
     pair: tuple[SqliteStore, SqliteReader], prefix: str
 ) -> None:
-    with pytest.raises(UsageError, match="is no id"):
+    with pytest.raises(UsageError, match="is not a valid ID"):
         pair[1].find(prefix)
 
 

@@ -144,7 +144,7 @@ def test_the_own_device_ends_its_trades_and_says_nothing_else(store: SqliteStore
     def composed(draft: Draft) -> list[Record]:
         return compose(street.anna.key, view, [draft], 2**40, bytes)
 
-    with pytest.raises(RefusedError, match="a copy of it has spoken"):
+    with pytest.raises(RefusedError, match="can no longer add entries"):
         composed(Draft(EntryType.REQUEST, facts=(1, 2)))
     move = Resolve(2, 3, 4, 0)
     release = Draft(EntryType.RELEASE, (trade, street.reserve.entry.id), (0,), move=move)

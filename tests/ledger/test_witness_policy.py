@@ -136,7 +136,7 @@ def test_public_witnesses_can_be_listed() -> None:
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        (b"", "no quorum"),
+        (b"", "no `quorum` line"),
         (policy_text("quorum w9"), "'w9' is not defined"),
         (policy_text("quorum w0", "quorum w0"), "a quorum already"),
         (policy_text("group g 0 w0", "quorum g"), "'0' of 1"),
@@ -153,7 +153,7 @@ def test_public_witnesses_can_be_listed() -> None:
         (policy_text(f"witness again {VERIFIERS[0]}", "quorum w0"), "listed twice"),
         (
             policy_text(f"witness a {WitnessKey(SigningKey(b'a' * 32)).verifier}+", "quorum a"),
-            "Line 6",
+            "line 6",
         ),
         (f"witness a {public.SUMDB_KEY}\nquorum a".encode(), "not cosignatures"),
         (f"log {public.SUMDB_KEY}\nquorum none".encode(), "logs are not listed"),

@@ -16,6 +16,7 @@ import pytest
 
 import passby.node.api
 from passby.node import features
+from passby.node.api.openapi import OpenApiFeature
 from passby.node.api.service import CORE_COMPONENTS
 from passby.node.cli.command_table import COMMANDS, FURTHER, UNLISTED
 from passby.node.feature import features as feature_classes
@@ -84,7 +85,8 @@ def test_every_class_with_a_route_is_registered():
         for _, kind in getmembers(module, isclass)
         if any(hasattr(method, "route") for _, method in getmembers(kind, isfunction))
     }
-    assert set(CORE_COMPONENTS) <= with_routes <= {*CORE_COMPONENTS, *feature_classes()}
+    registered = {*CORE_COMPONENTS, OpenApiFeature, *feature_classes()}
+    assert set(CORE_COMPONENTS) <= with_routes <= registered
 
 
 def test_the_declared_slots_are_those_that_pages_render_and_features_fill():

@@ -108,7 +108,7 @@ def _list_half_of_the_bottle(sam: Terminal) -> None:
     suggestion = sam(f"thing offer {words}", exit_code=2)
     assert "Suggested price: 6.00 EUR, falling to 2.40 EUR" in suggestion
     assert sam.node.get("/v1/book", own=1)["lots"] == []
-    assert "473 ml, 6.00 EUR" in sam.paste(suggestion, "thing offer")
+    assert "473 ml, 6.00 EUR" in sam.paste(suggestion, "item offer")
 
 
 def _notify_the_driver_once(dana: Terminal) -> str:
@@ -132,7 +132,7 @@ def _pick_up(dana: Terminal, sam: Terminal, news: str) -> None:
     sam.paste(sam.until("news", "passby accept"), "accept")
     trade = dana.until("trade show brake fluid", "directions")
     assert re.search(r"directions +https://\S+Norbruislaan", trade)
-    (code,) = re.findall(r"your code +(.+)", trade)
+    (code,) = re.findall(r"your pickup code +(.+)", trade)
     sam.until("trade show brake fluid", "CONFIRMED")
     sam(f"handover brake fluid --code '{code}'")
     dana.until("trade show brake fluid", "IN_CUSTODY")
@@ -140,7 +140,7 @@ def _pick_up(dana: Terminal, sam: Terminal, news: str) -> None:
     sam.until("trade show brake fluid", "DELIVERED")
     dana.until("thing list", "brake fluid")
     history = dana("thing show brake fluid")
-    for fact in ("473 ml", "Volt", "opened", "signed by its maker"):
+    for fact in ("473 ml", "Volt", "opened", "signed by the maker"):
         assert fact.casefold() in history.casefold(), history
     sam.until("thing show brake fluid", "473 ml")
 
@@ -149,7 +149,7 @@ def _subscribe_to_refills(dana: Terminal, volt: Terminal, hugo: Terminal) -> Non
     dana("thing measure Volvo 128,000 km")
     volt("maker refill brake fluid for 19.90 euro every 15000 km")
     offer = dana.until("news", "Volt offers refills")
-    assert "Volvo V70 2012 reaches 143000 km" in dana.paste(offer, "refill subscribe")
+    assert "Volvo V70 2012 reaches 143000 km" in dana.paste(offer, "item refill subscribe")
     hugo("offer 400 ml DOT 5.1 brake fluid for 3 euro")
     wait_for("both sources", lambda: len(dana.node.get("/v1/refills")["refills"][0]["sources"]) > 1)
     assert notifications(dana.node, "Time for a refill") == []

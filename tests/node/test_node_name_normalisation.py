@@ -88,7 +88,7 @@ async def test_a_person_is_found_without_accents_unless_another_is_called_just_s
         names, keys = homes[0].participant.names, [one.author for one in homes]
         await eventually(lambda: all(map(names.of, keys)))
         assert [names.find(typed, keys) for typed in ("SOREN", "zoe\u0308", "zoe")] == keys
-        with pytest.raises(RefusedError, match="2 authors"):
+        with pytest.raises(RefusedError, match="2 people"):
             names.find("Zoé", keys)
 
 

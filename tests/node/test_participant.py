@@ -177,11 +177,11 @@ async def test_a_receiver_who_got_less_disputes_and_the_giver_can_agree(lane: St
     _, trade = await confirmed(ann, ben)
     await ann.participant.desk.handover(trade, ben.code(trade), None)
     await ben.sees(trade, TradeState.IN_CUSTODY)
-    with pytest.raises(RefusedError, match="No more than 473"):
+    with pytest.raises(RefusedError, match="the maximum is 473"):
         await ben.participant.desk.receive(trade, 600)
     await ben.participant.desk.receive(trade, 100)
     await ann.sees(trade, TradeState.DISPUTED)
-    with pytest.raises(RefusedError, match="more than was agreed"):
+    with pytest.raises(RefusedError, match="more than the agreed price"):
         await ann.participant.desk.paid(trade, 9_999_999)
     await ann.participant.desk.paid(trade, 50)
     await ben.sees(trade, TradeState.SETTLED)
@@ -228,7 +228,7 @@ async def test_nobody_calls_off_a_trade_whose_goods_have_changed_hands(lane: Str
     await ann.participant.desk.handover(trade, ben.code(trade), None)
     await ben.sees(trade, TradeState.IN_CUSTODY)
     for household in (ann, ben):
-        with pytest.raises(RefusedError, match="have changed hands"):
+        with pytest.raises(RefusedError, match="already been handed over"):
             await household.participant.desk.cancel(trade)
 
 
@@ -298,8 +298,8 @@ async def test_a_wrong_code_is_refused_and_changes_nothing(lane: Street) -> None
     _, trade = await confirmed(ann, ben)
     before = ann.participant.chains.heads[ann.author]
     for wrong, words in (
-        ("abandon abandon abandon abandon", "not the receiver's code"),
-        ("", "has 4 words, not 0"),
+        ("abandon abandon abandon abandon", "isn't the recipient's pickup code"),
+        ("", "has 4 words, but you entered 0"),
         ("no such words here", "word"),
         ("ab\0cd é \ud800 x", "word"),
     ):
@@ -313,7 +313,7 @@ async def test_a_wrong_code_is_refused_and_changes_nothing(lane: Street) -> None
 async def test_a_step_out_of_turn_says_whose_turn_it_is(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     _, trade = await proposed(ann, ben)
-    listers = "(?i)^ann has not said yes or no to “"
+    listers = "(?i)^ann hasn't accepted or declined the request for “"
     with pytest.raises(RefusedError, match=listers):
         await ben.participant.desk.accept(trade)
     with pytest.raises(RefusedError, match=listers):
@@ -322,7 +322,7 @@ async def test_a_step_out_of_turn_says_whose_turn_it_is(lane: Street) -> None:
         ann.participant.desk.handover(trade, "a b c d", None),
         ann.participant.desk.paid(trade, None),
     ):
-        with pytest.raises(RefusedError, match="your own turn: accept or decline"):
+        with pytest.raises(RefusedError, match="your turn to accept or decline"):
             await step
     await ann.participant.desk.accept(trade)
     await ben.sees(trade, TradeState.CONFIRMED)
@@ -340,7 +340,7 @@ async def test_a_refusal_names_deadlines_by_the_clock_on_the_wall(
     with pytest.raises(RefusedError) as refusal:
         await ann.participant.desk.paid(trade, None)
     there = show_moment(by_ms, ZoneInfo("Pacific/Kiritimati"))
-    assert refusal.value.message.endswith(f"say yes or no by {there}.")
+    assert refusal.value.message.endswith(f"accept or decline by {there}.")
 
 
 # --- cheats and races ------------------------------------------------------------------
@@ -363,8 +363,8 @@ async def test_price_bait_is_refused(lane: Street) -> None:
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     for total_minor, salt, words in (
-        (1, SALT, "terms differ"),
-        (200, b"x" * 16, "not theirs"),
+        (1, SALT, "don't match the offer"),
+        (200, b"x" * 16, "or are invalid"),
     ):
         trade = await say_propose(ben, lot, 473, total_minor, salt=salt)
         await ann.sees(trade, TradeState.PROPOSED)
@@ -425,11 +425,11 @@ async def test_more_than_is_left_is_refused_on_both_sides(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
-    with pytest.raises(RefusedError, match="Only 946 ml is left, not 947 ml"):
+    with pytest.raises(RefusedError, match="Only 946 ml left, but the request is for 947 ml"):
         await ben.participant.desk.propose(lot, 947)
     trade = await say_propose(ben, lot, 947, 401)
     await ann.sees(trade, TradeState.PROPOSED)
-    with pytest.raises(RefusedError, match="Only 946 ml is left, not 947 ml"):
+    with pytest.raises(RefusedError, match="Only 946 ml left, but the request is for 947 ml"):
         await ann.participant.desk.accept(trade)
     assert ann.remaining(lot) == 946
 
@@ -461,7 +461,7 @@ async def test_of_two_proposes_for_the_last_piece_one_is_accepted(lane: Street) 
         for trade in trades:
             nursery.start_soon(accept, trade)
     (error,) = errors
-    assert "Nothing is left" in error.message
+    assert "none of this item left" in error.message
     await eventually(
         lambda: (
             sorted(ann.participant.desk.trade(trade).state for trade in trades)
@@ -477,13 +477,13 @@ async def test_nobody_proposes_for_what_is_gone_over_or_their_own(lane: Street) 
     propose = ben.participant.desk.propose
     with pytest.raises(RefusedError, match="own offer"):
         await ann.participant.desk.propose(lot, 473)
-    with pytest.raises(RefusedError, match="not known"):
+    with pytest.raises(RefusedError, match="could not be found"):
         await propose(bytes(32), 1)
     for amount, words in (
         (250, "steps of 100"),
-        (100, "At least 200"),
-        (0, "At least"),
-        (-5, "At"),
+        (100, "minimum amount is 200"),
+        (0, "minimum amount"),
+        (-5, "minimum amount"),
     ):
         with pytest.raises(RefusedError, match=words):
             await propose(lot, amount)
@@ -666,7 +666,7 @@ async def test_a_fork_shown_to_two_is_frozen_on_both_and_leaves_both_books(
             assert household.participant.chains.reader.evidence(branch.public)
         await ann.restart(ben)
         await eventually(lambda: len(ann.participant.market.offers) == 0)
-        with pytest.raises(RefusedError, match="two histories"):
+        with pytest.raises(RefusedError, match="signed conflicting records"):
             await ann.participant.desk.propose(branches[0].records[1].entry.id, 1)
 
 

@@ -59,7 +59,7 @@ def test_backup_words_bring_the_same_root_back_however_they_are_typed() -> None:
 def test_a_wrong_backup_word_is_told_to_the_person() -> None:
     words = root_words(bytes(32)).split()
     for wrong in ([*words[:23], "abandon"], words[:23], [*words[:23], "xyzzy"]):
-        with pytest.raises(UsageError, match="do not fit together"):
+        with pytest.raises(UsageError, match="recovery phrase is invalid"):
             root_from_words(" ".join(wrong))
 
 

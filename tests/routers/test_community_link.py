@@ -100,7 +100,7 @@ def test_newcomers_behind_nat_trade_and_one_of_them_has_only_port_443(
         made_by_websocket = f"/ip4/{ip}/tcp/4411/p2p/{hub_id}/p2p-circuit/p2p/{bo_id}"
         until(lambda: anna.run("join", made_by_websocket).returncode == 0)
         assert until(lambda: peers_by_name(bo).get("Anna"))["relayed"]
-        code = re.search(r"your code +(.+)", bo.shows("trade", "show"))
+        code = re.search(r"your pickup code +(.+)", bo.shows("trade", "show"))
         assert code
         anna.says("handover", "bo", *code[1].split())
         until(lambda: "handed over" in bo.shows("trade", "list", "--all"))

@@ -53,7 +53,7 @@ def test_two_homes_meet_through_a_neighbour_and_then_directly(tmp_path: Path) ->
         until(lambda: any(f"/ip4/{there.address}/" in end for end in ends(anna, "Bo")))
         # Anna's router lets in Rita and Bo, whom she has called, and no stranger.
         (reach,) = [one for one in anna.says("doctor")["checks"] if one["name"] == "reach"]
-        assert "cannot reach port 4411 there" in reach["detail"]
+        assert "port 4411 is not reachable" in reach["detail"]
 
 
 READ_PAGE = """
@@ -90,7 +90,7 @@ def test_without_a_hole_the_relay_carries_on_and_without_a_relay_the_answer_says
         bo.up()
 
         made = anna.says("invite", "--no-qr")
-        assert made["note"].startswith("It may be that nobody outside your home can call")
+        assert made["note"].startswith("Your node may not be reachable from outside")
         assert made["note"].split(".")[0] in page(anna, "/invite")
         said = refused(bo, made["link"])
         assert "a router or firewall may be blocking the connection" in said
@@ -100,7 +100,7 @@ def test_without_a_hole_the_relay_carries_on_and_without_a_relay_the_answer_says
         invite_by_relay(bo)
         assert "others reach your node through a neighbour" in bo.says("status")["router"]["text"]
         said = refused(bo, anna.says("invite", "--no-qr")["link"])
-        assert "send this to Anna, and Anna joins you: passby://join/" in said
+        assert "send Anna this link so that they can join you instead: passby://join/" in said
         assert anna.says("join", Invite.link_in(said))["vouched"]
         until(lambda: "stays connected through a relay" in bo.log())
         assert all("/p2p-circuit" in end for end in ends(bo, "Anna"))

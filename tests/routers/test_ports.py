@@ -86,14 +86,14 @@ def test_an_invite_from_behind_a_router_is_used_behind_another(
     assert "PCP" in str(said["text"])
     ben = net.house(random_ports=True).node(tmp_path, "Ben")
     ben.up()
-    until(lambda: "`passby doctor` says what helps" in str(router_of(ben)["text"]))
+    until(lambda: "run `passby doctor` for advice" in str(router_of(ben)["text"]))
     ben.says("join", anna.says("invite")["link"])
     assert [one["direction"] for one in ben.says("peers")["peers"]] == ["out"]
     hers, his = reach(anna), reach(ben)
     assert hers["ok"]
-    assert "strangers reach this node" in str(hers["detail"])
+    assert "this node is reachable from the internet" in str(hers["detail"])
     assert not his["ok"]
-    assert "cannot be asked" in str(his["detail"])
+    assert "does not respond to port forwarding requests" in str(his["detail"])
     assert "forward TCP port 4411 to 192.168.1.2" in str(his["mend"])
     ben.says("down")
 
@@ -162,4 +162,4 @@ def test_a_router_behind_the_provider_s_router_is_told_as_such(net: Lab, tmp_pat
     assert said["state"] == "behind"
     assert "100.64.7.7" in str(said["text"])
     assert not any("100.64.7.7" in one for one in node.says("id")["addresses"])
-    assert "ask the provider" in str(reach(node)["mend"])
+    assert "ask them for a public IPv4 address" in str(reach(node)["mend"])

@@ -48,7 +48,7 @@ def notices() -> dict[str, object]:
         maker, 3, EntryType.MAKER_NOTICE, (_AT_MS + 86_400_000,), encode_maker_notice(recall)
     )
     notice = signed_notice(told)
-    words = sign_words(owner, notice.id, "Where can I return it?", owners_box.public)
+    words = sign_words(owner, notice.id, "Where can I bring it?", owners_box.public)
     sealed = seal_words(words, makers_box.public, lambda count: b"\x45" * count)
     messages = (
         NoticesAsked(frozenset({notice.id[:8]})),
@@ -63,7 +63,7 @@ def notices() -> dict[str, object]:
         "codes": [code for _, _, code in minted_codes(mint, _SERIALS)],
         "notice": notice.raw.hex(),
         "makers_box_seed": (b"\x43" * 32).hex(),
-        "answer": "Where can I return it?",
+        "answer": "Where can I bring it?",
         "messages": [encode_notice_message(one).hex() for one in messages],
     }
 

@@ -53,7 +53,7 @@ def trip_new(session: Session, *, mine: bool, leave: bool, words_file: Path | No
             _(
                 "This device still has {trades} and {lots} open, which would be abandoned.",
                 trades=formatting.count(open_trades, "trade"),
-                lots=formatting.count(open_lots, "lot"),
+                lots=formatting.count(open_lots, "listing"),
             ),
             _(
                 "Finish them first ({command}), or use --leave to abandon them.",

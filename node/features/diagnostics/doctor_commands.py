@@ -342,7 +342,7 @@ def _check_items(home: Home) -> CheckResult:
             _("restart your node: it recovers the readable data and moves the damaged file aside"),
         )
     return _passed(
-        "things", _("{count} in your inventory", count=formatting.count(item_count, "thing"))
+        "things", _("{count} in your inventory", count=formatting.count(item_count, "item"))
     )
 
 

@@ -207,9 +207,7 @@ def _owed_lines(session: Session, owed: OwedJson) -> list[str]:
                 session.line(clean(debt["command"]).removeprefix("passby ")),
             ]
         )
-    lines = formatting.table(
-        ["who", _(">how much"), "for", "due", _("to settle it")], rows, squeeze=2
-    )
+    lines = formatting.table(["who", ">amount", "for", "due", _("to settle it")], rows, squeeze=2)
     sums = [
         ("owed to you", _format_sums(owed["to_you"])),
         ("you owe", _format_sums(owed["by_you"])),
@@ -235,4 +233,4 @@ def _format_sums(money: list[MoneySumJson]) -> str:
 
 
 def _format_item_count(count: int) -> str:
-    return formatting.count(count, "thing") if count else ""
+    return formatting.count(count, "item") if count else ""

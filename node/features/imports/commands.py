@@ -413,7 +413,7 @@ def _describe_import(response: UndoneImportJson) -> str:
 
 def _format_counts(response: UndoneImportJson) -> dict[str, str]:
     return {
-        name: formatting.count(response[name], "lot") for name in ("closed", "listed", "amount")
+        name: formatting.count(response[name], "listing") for name in ("closed", "listed", "amount")
     }
 
 

@@ -212,7 +212,7 @@ class Upload:
                 self._session.note(
                     _(
                         "Closed {count} no longer in this file.",
-                        count=formatting.count(count, "lot"),
+                        count=formatting.count(count, "listing"),
                     )
                 )
             self._comparison["missing"] = []
@@ -309,7 +309,7 @@ class Upload:
             _(
                 "{message} Imported before the error: {count}.",
                 message=_(error.message),
-                count=formatting.count(self.taken, "lot"),
+                count=formatting.count(self.taken, "listing"),
             ),
             f"{_(error.hint)} {hint}".strip(),
             error.exit_code,
@@ -425,7 +425,7 @@ class Upload:
             note(
                 _(
                     "No longer in this file but still open ({count}): {names}",
-                    count=formatting.count(len(missing), "lot"),
+                    count=formatting.count(len(missing), "listing"),
                     names=names + more,
                 )
             )

@@ -438,7 +438,7 @@ def _scan_lines(scan: PhotoCodeJson, *, is_kept: bool) -> list[str]:
         [
             ("brand", clean(facts.get("brand", ""))),
             ("amount", formatting.amount(amount, unit) if amount else ""),
-            ("bar code", clean(scan["gtin"] or "")),
+            ("barcode", clean(scan["gtin"] or "")),
             ("batch", clean(scan["batch"] or "")),
             ("serial number", clean(scan["serial"] or "")),
             ("use by", formatting.day(best_before_ms) if best_before_ms and scan["use_by"] else ""),

@@ -139,7 +139,7 @@ def fact_lines(thing: ItemJson | OfferedItemJson) -> list[str]:
                 if thing["amount"] == thing["whole"]
                 else _("{left} of {whole}", left=left or "0", whole=whole),
             ),
-            ("lies in", clean(", ".join(notes.get("place") or ()))),
+            ("location", clean(", ".join(notes.get("place") or ()))),
             ("use by", best_before_text if product.get("use_by") else ""),
             ("best before", "" if product.get("use_by") else best_before_text),
             (
@@ -150,7 +150,7 @@ def fact_lines(thing: ItemJson | OfferedItemJson) -> list[str]:
             ("model", clean(product.get("model") or "")),
             ("serial number", clean(product.get("serial") or "")),
             ("batch", clean(batch_label(product))),
-            ("bar code", clean(product.get("gtin") or "")),
+            ("barcode", clean(product.get("gtin") or "")),
             ("weight", formatting.amount(grams, "GRM") if grams else ""),
             *_battery_facts(product),
             ("bought", ", ".join(part for part in bought if part)),

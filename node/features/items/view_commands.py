@@ -139,7 +139,7 @@ def _table_lines(
         ]
         for item in matches[:limit]
     ]
-    headers = ["id", "what", ">left", "lies in", "best before", _("warranty until"), ""]
+    headers = ["id", "what", ">left", "location", "best before", _("warranty until"), ""]
     used_columns = [column for column in range(len(headers)) if any(row[column] for row in rows)]
     lines = formatting.table(
         [headers[column] for column in used_columns],

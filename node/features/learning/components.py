@@ -101,7 +101,7 @@ class LearningComponents:
         service.tasks |= {
             "learning": self.learner.run,
             "where the person may be": self.next_places.run,
-            "search statistics reported by neighbours": self.pool.run,
+            "what neighbours look for": self.pool.run,
             "when things run out": supplies.run,
         }
 

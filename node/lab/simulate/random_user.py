@@ -13,7 +13,6 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.api.step_commands import split_step_command
 from passby.node.lab.simulate.invariants import OPEN, UserSnapshot
 from passby.node.parsing.json_value import Json
 from passby.protocol.limits import AMOUNT_MAX
@@ -335,7 +334,7 @@ def _handed_amount(trade: Json, step: Json) -> int:
 
 def _suggested_action(trade: Json, step: Json, path: str, label: str) -> PossibleStep:
     """Translate the CLI command that the API suggests for a trade step into an API action."""
-    verb, *arguments = split_step_command(step["command"])[1:]
+    verb, *arguments = step["command"].split()[1:]
     leg = trade["legs"][step["number"] - 1] if step["number"] else trade["legs"][0]
     name = " ".join((verb, label, *arguments[1:]))
     match verb:

@@ -18,12 +18,12 @@ def test_a_line_has_a_category_and_ways_in_five_languages() -> None:
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("ladder | Leiter", "Line 1: No category"),
-        ("\ntools: | ,", "Line 2: No name"),
+        ("ladder | Leiter", "Line 1: The category is missing"),
+        ("\ntools: | ,", "Line 2: The line contains no name"),
         ("tools: a | b | c | d | e | f", "6 parts"),
         (f"tools: {'a' * 61}", "longer than"),
         (f"tools: {', '.join(map(str, range(61)))}", "more than"),
-        ("a/b/c/d/e/f/g/h/i/j: ladder", "no category"),
+        ("a/b/c/d/e/f/g/h/i/j: ladder", "not a valid category"),
     ],
 )
 def test_a_line_that_is_none_says_where_and_why(text: str, says: str) -> None:

@@ -91,8 +91,8 @@ def test_a_postcode_is_read_as_its_country_writes_it(
 @pytest.mark.parametrize(
     ("text", "note"),
     [
-        ("Leipzig Plagwitz", "Leipzig is taken; Plagwitz is not known."),
-        ("Leipzig-Plagwitz", "Leipzig is taken; Plagwitz is not known."),
+        ("Leipzig Plagwitz", "Using Leipzig. Could not understand “Plagwitz”."),
+        ("Leipzig-Plagwitz", "Using Leipzig. Could not understand “Plagwitz”."),
         ("04229 Leipzig", ""),
         ("Leipzig, 04229", ""),
         ("04229 Germany", ""),
@@ -109,7 +109,7 @@ def test_a_town_is_found_beside_a_postcode_a_country_or_something_unknown(
 
 
 def test_a_quarter_that_nobody_knows_is_no_hamlet_with_such_a_name() -> None:
-    with pytest.raises(UsageError, match="is no place"):
+    with pytest.raises(UsageError, match="Could not find a place"):
         find_place("Plagwitz", BERLIN)
 
 
@@ -119,11 +119,14 @@ def test_a_bare_postcode_is_clear_in_one_country_and_a_choice_of_several() -> No
 
 
 def test_a_missing_postcode_takes_the_nearest_and_says_so() -> None:
-    assert find_place("D-10998", None).note == "10998 is not in the list; 10997 is the nearest."
+    assert (
+        find_place("D-10998", None).note
+        == "Postcode 10998 was not found. The closest match is 10997."
+    )
 
 
 def test_a_bare_postcode_abroad_asks_for_its_country() -> None:
-    with pytest.raises(UsageError, match="In which country is 04100"):
+    with pytest.raises(UsageError, match="Which country is postcode 04100"):
         find_place("04100", AMSTERDAM)
 
 
@@ -151,7 +154,7 @@ def test_two_likely_places_are_both_named_and_each_answer_finds_its_own(
 
 @pytest.mark.parametrize("text", ["", "x", "?!", "Hintertupfingen", "Ыыыыы", "a\tb\nc", "-", ","])
 def test_what_is_no_place_is_refused_with_a_hint(text: str) -> None:
-    with pytest.raises(UsageError, match="is no place") as refused:
+    with pytest.raises(UsageError, match="Could not find a place") as refused:
         find_place(text, BERLIN)
     assert "postcode" in refused.value.hint
 

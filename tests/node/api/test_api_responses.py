@@ -389,7 +389,7 @@ def of_a_late_loan(anna: Caller, bo: Caller) -> None:
     wait_for("the promise", lambda: anna("GET /v1/trades/{id}", trade)["state"] == "CONFIRMED")
     anna("POST /v1/trades/{id}/{step}", trade, "handover", code=code)
     (late,) = wait_for("the mark", lambda: anna("GET /v1/status")["late"])
-    assert (late["trade"], late["command"][:19]) == (trade, "passby message send")
+    assert (late["trade"], late["command"][:10]) == (trade, "passby say")
     assert anna("GET /v1/trades/{id}", trade)["marks"][0]["kind"] == "late"
     wait_for("its count", lambda: anna("GET /v1/reputation", query="?author=Bo")["marks"])
 

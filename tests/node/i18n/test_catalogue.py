@@ -123,7 +123,7 @@ def test_labels_are_found_wherever_commands_stand() -> None:
     places = all_texts()
     for label, folder in (
         ("Wish {id}", "node/features/saved_searches"),
-        ("lies in", "node/features/items"),
+        ("location", "node/features/items"),
         ("latency p50", "node/lab"),
         ("cell", "node/cli"),
     ):

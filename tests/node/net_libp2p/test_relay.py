@@ -243,7 +243,7 @@ async def test_a_relay_that_answers_nonsense_leaves_no_stream_behind() -> None:
     relay.handle(HOP, nonsense)
     async with up(relay, other):
         hidden = Libp2pNetwork(sha256(b"hidden").digest(), [])
-        with pytest.raises(LocalError, match="relays nothing"):
+        with pytest.raises(LocalError, match=r"Could not use .* as a relay"):
             await other.connect(f"{relay.addresses()[0]}/p2p-circuit/p2p/{hidden.peer_id}")
         with trio.fail_after(60):
             await gone.wait()

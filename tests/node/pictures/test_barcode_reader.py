@@ -50,9 +50,9 @@ async def test_the_code_in_the_middle_comes_first() -> None:
 
 
 async def test_a_photo_without_a_code_says_what_to_do() -> None:
-    with pytest.raises(UsageError, match="no bar code") as caught:
+    with pytest.raises(UsageError, match="No barcode") as caught:
         await CodeReader().codes(photo())
-    assert "digits under the code" in caught.value.hint
+    assert "digits under the barcode" in caught.value.hint
 
 
 async def test_what_is_no_photo_is_refused() -> None:

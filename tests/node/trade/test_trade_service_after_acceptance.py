@@ -111,8 +111,8 @@ async def test_a_late_loan_is_told_to_both_and_put_right_by_bringing_it_back(
     assert marks(ann, trade) == marks(ben, trade) == []
     lane.pass_time(5 * DAY_MS, ann, ben)
     mark = trade.hex()[:8]
-    remind = f'passby message send {mark} "Can you bring it back?"'
-    for household, command in ((ann, remind), (ben, f"passby trade return {mark}")):
+    remind = f'passby say {mark} "Can you bring it back?"'
+    for household, command in ((ann, remind), (ben, f"passby return {mark}")):
         (late,) = marks(household, trade)
         assert (late["kind"], late["put_right"], late["command"]) == ("late", False, command)
         assert late["parties"] == [{"party": ben.author.hex(), "name": "ben"}]
@@ -212,7 +212,7 @@ async def test_where_nobody_came_the_goods_are_free_and_the_two_can_meet_again(
     trade = await agreed(ann, ben, lot)
     lane.pass_time(8 * DAY_MS, ann, ben)
     await eventually(lambda: ben.remaining(lot) == 12)
-    for household, command in ((ann, None), (ben, f"passby trade propose {lot.hex()[:8]}")):
+    for household, command in ((ann, None), (ben, f"passby propose {lot.hex()[:8]}")):
         (mark,) = marks(household, trade)
         assert (mark["kind"], mark["command"]) == ("nobody_came", command)
         assert {one["name"] for one in mark["parties"]} == {"ann", "ben"}
@@ -239,7 +239,7 @@ async def test_a_lister_is_told_how_to_offer_again_what_nobody_fetched(lane: Str
     desk = ann.participant.desk
     await eventually(lambda: desk.trade(trade).legs[0].release is not None)
     (mark,) = marks(ann, trade)
-    assert mark["command"] == f'passby listing edit {lot.hex()[:8]} --until "2 weeks"'
+    assert mark["command"] == f'passby edit {lot.hex()[:8]} --until "2 weeks"'
     await eventually(lambda: [each.id for each in desk.open_trades()] == [trade])
     row = trade_row(Session(None, as_json=False), shown_trade(ann.participant, desk.trade(trade)))
     assert mark["command"] in row[-1]

@@ -122,7 +122,7 @@ async def test_a_loan_given_in_a_swap_comes_back(lane: Street) -> None:
     await ben.participant.desk.receive(trade, None)
     for household in (ann, ben):
         await household.sees(trade, TradeState.SETTLED)
-    assert f"passby trade return {trade.hex()[:8]} --code WORDS" in commands(ann, trade)
+    assert f"passby return {trade.hex()[:8]} --code WORDS" in commands(ann, trade)
     desk = ben.participant.desk
     code = desk.return_code(desk.trade(trade))
     assert code is not None
@@ -213,7 +213,7 @@ async def test_what_comes_back_to_an_edited_offer_is_on_offer_again(lane: Street
     ladder, trade = await lent_after_an_edit(ann, ben)
     await ann.participant.own_offers.tidy()
     await bring_back(ann, ben, trade)
-    assert commands(ann, trade) == [f"passby trade relist {trade.hex()[:8]}"]
+    assert commands(ann, trade) == [f"passby putback {trade.hex()[:8]}"]
     await ann.participant.desk.put_back(trade, None)
     newest = ann.participant.own_offers.newest(ladder)
     assert ann.remaining(newest) == 1

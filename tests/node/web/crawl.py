@@ -34,7 +34,7 @@ from passby.protocol.root_statements import Revocation, parse_statement
 VECTORS: Final = Path(__file__).parents[2] / "vectors"
 ENGLISH: Final = re.compile(r"\b(?:the|you|your|and|with|this|there|nothing|are|have|of|what)\b")
 """Words that no German text has, and nobody's things are called."""
-NOTED: Final = frozenset({"You can choose from nothing left."})
+NOTED: Final = frozenset({"There is nothing left."})
 """Why a rule asks is written down when it does, in the language of its node."""
 PASSER_BY: Final = "Someone passing through your area on "
 """Start of a notification that is stored in the node's language, whatever the browser's is."""
@@ -287,7 +287,7 @@ class Visitor:
         self.sent += 1
         answer = self._ask(form.action, fields, form.page)
         where = f"{form.page} -> {form.action} {typed}"
-        if answer.status == 500 or "in passby itself" in answer.page:
+        if answer.status == 500 or "An internal error occurred" in answer.page:
             self._blame(where, "an error of ours")
         elif answer.status >= 400:
             page = Page(form.page, answer.page)

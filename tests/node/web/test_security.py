@@ -236,7 +236,7 @@ def test_a_whole_pass_counts_on_this_machine_only() -> None:
     key = passes.link().rpartition("/")[2]
     assert passes.enter(key, is_here=False) is None
     passes.address = "192.0.2.5:4480"
-    with pytest.raises(RefusedError, match="open to a network"):
+    with pytest.raises(RefusedError, match="exposed to the network"):
         passes.link()
     value = passes.give()
     assert passes.holder(value) is not None

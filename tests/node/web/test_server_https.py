@@ -230,7 +230,7 @@ def test_a_guest_shows_an_offer_to_the_street_and_who_has_a_pass_asks_at_once(
     assert f'href="/come?thing={lot["id"][:12]}"' in phone.ask(f"{named}/ask")[2]
     assert phone.ask("/come")[0] == 200
     came, _, told = phone.ask("/come", b"name=Marta", Content_Type=form)
-    is_busy = "This machine" in told  # then it takes nobody
+    is_busy = "This server" in told  # then it takes nobody
     assert came == (403 if is_busy else 303)
     assert is_busy or "Marta 2" in [one.name for one in guests.invited(_now_ms())]
     assert phone.ask(f"{named}/ask", Cookie=held)[0] == 303

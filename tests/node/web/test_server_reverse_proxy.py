@@ -121,5 +121,7 @@ def test_the_pages_of_guests_know_their_own_forms(led: Led, setup: str) -> None:
         with led.ask(led.guest_ports[setup], "POST /rules", Origin=origin) as sent:
             return "" if sent.status == 502 else sent.read().decode()
 
-    assert "from another page" in wait_for("the guests' pages", lambda: page("https://other.test"))
-    assert "from another page" not in page(f"https://{led.host}")
+    assert "from another website" in wait_for(
+        "the guests' pages", lambda: page("https://other.test")
+    )
+    assert "from another website" not in page(f"https://{led.host}")

@@ -124,11 +124,11 @@ def test_words_are_kept_for_later_until_two_of_them_come_from_paper(home: Path) 
         form = {"name": "Marta", "place": "Haarlem", "written": "later"}
         cookie = ask(origin, "/", form, Cookie=cookie).cookie
         start.communicate()
-    reminder = "Your recovery phrase are not on paper yet."
+    reminder = "Your 24 words are not on paper yet."
     assert reminder in ask(origin, "/", Cookie=cookie).page
     assert Home.open(home).unwritten_path.stat().st_mode & 0o777 == 0o600
     with passby(home, "doctor") as doctor:
-        assert "not on paper yet" in doctor.communicate()[0]
+        assert "not written down yet" in doctor.communicate()[0]
 
     shown = ask(origin, "/node/words", Cookie=cookie).page
     assert re.findall(r"<li>([a-z]+)</li>", shown) == words
@@ -178,6 +178,6 @@ def test_a_name_and_a_place_are_enough_without_a_browser(home: Path) -> None:
     with passby(home, "start", "Marta", "Haarlem", *_HERE) as start:
         said, _ = start.communicate()
     assert start.returncode == 0
-    assert "These 24 words are your key" in said
+    assert "These 24 words are your recovery phrase" in said
     origin, cookie = entered(re.findall(r"http://\S+", said)[-1])
     assert "Marta" in ask(origin, "/", Cookie=cookie).page

@@ -245,7 +245,7 @@ def test_what_a_lost_device_has_lent_comes_back_to_the_next_one(tmp_path: Path) 
         assert out["id"] == trade
         typed(bo, "return", trade, "--code", out["return_code"])
         back = until(lambda: typed(anna, "trade", "show", trade)["your_turn"])
-        assert back[0]["command"] == f"passby trade relist {trade[:8]}"
+        assert back[0]["command"] == f"passby putback {trade[:8]}"
         typed(anna, "putback", trade)
         (lot,) = typed(anna, "book", "--own")["lots"]
         assert (lot["id"], lot["own"], lot["remaining"]) == (ladder, True, 1)

@@ -142,7 +142,7 @@ def test_an_own_thing_is_changed_paused_ended_and_offered_again(
         assert anna.post(f"{path}/end", once="1").goes_to == "/things?done=ended"
     assert "Old chair is no longer up" in anna.read(path)
     listing = anna.get("/things")
-    assert "Old chair taken back" in words(listing)
+    assert "Old chair withdrawn" in words(listing)
     (again,) = re.findall(r'action="(/things/\w+/again)"', listing.page)
     assert "done=up" in anna.post(again).goes_to
 
@@ -154,7 +154,7 @@ def test_my_things_opens_while_a_closed_offer_is_still_listed_as_paused(
     lot = listed(anna, name="Garden hose")
     anna.home.post(f"/v1/lots/{lot}/close")
     replace_private(anna.home.home.offers_path, json.dumps({"paused": {lot: 0}}).encode())
-    assert "Garden hose taken back" in words(anna.get("/things"))
+    assert "Garden hose withdrawn" in words(anna.get("/things"))
 
 
 def test_a_wish_stays_at_home_and_a_request_is_answered(both: tuple[Browser, Browser]) -> None:
@@ -213,7 +213,7 @@ def test_the_map_counts_what_is_listed(both: tuple[Browser, Browser]) -> None:
     anna.post("/look", what="a rowing boat", who="all")
 
     def counts(path: str, **query: str) -> int:
-        patch = r'aria-label="(\d+) things?[^"]*"(?: aria-current="true")?><path'
+        patch = r'aria-label="(\d+) items?[^"]*"(?: aria-current="true")?><path'
         return sum(map(int, re.findall(patch, bo.get(path, **query).page)))
 
     wait_for("both", lambda: "Rowing boat" in bo.read("/near"))

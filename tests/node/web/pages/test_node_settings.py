@@ -49,7 +49,7 @@ def test_a_theme_that_is_typed_asks_the_device_nothing(
 ) -> None:
     origin, cookie = owner
     done = run_passby("--home", str(anna.home.path), "config", "set", "theme", "dark")
-    assert (done.stdout, done.stderr) == ("theme is dark now.\n", "")
+    assert (done.stdout, done.stderr) == ("theme is now dark.\n", "")
     assert "/static/style.css?dark" in ask(origin, "/", Cookie=cookie).page
     assert "prefers-color-scheme" in ask(origin, "/static/style.css").page
     for theme in ("light", "dark"):
@@ -130,7 +130,7 @@ def test_a_new_home_becomes_the_lost_one_whose_copy_a_neighbour_keeps(tmp_path: 
         page = ask(origin, lost, Cookie=back.cookie).page
         (entries,) = re.findall(r'name="entries" value="(\d+)"', page)
         for typed, seen, told in (
-            ("abandon " * 23 + "art", entries, "of another person"),
+            ("abandon " * 23 + "art", entries, "belong to the owner of this device"),
             (words, "0", "has done more than this page showed"),
             (words, entries, "The old computer is blocked."),
         ):

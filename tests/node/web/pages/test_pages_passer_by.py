@@ -126,5 +126,5 @@ def test_a_route_stays_out_of_public_titles(both: tuple[Browser, Browser]) -> No
 
 def test_a_refused_form_shows_an_error_that_has_no_field(both: tuple[Browser, Browser]) -> None:
     refused = both[0].post("/look", what="cat food, pickup at Xqzzyville")
-    assert (refused.status, "is no place that passby knows" in words(refused)) == (422, True)
+    assert (refused.status, "Could not find a place called" in words(refused)) == (422, True)
     assert "Check the marked field below" in words(both[0].post("/look", what="jam", until="xq"))

@@ -91,7 +91,7 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
     assert "Bo owes you € 3" in anna.read("/")
     assert anna.post(f"{trade}/paid").status == 303
     assert "Jigsaw, with Bo" not in anna.read("/")
-    assert "Expected back." in anna.read(trade)
+    assert "It is back." in anna.read(trade)
     for one, other in ((anna, "Bo"), (bo, "Anna")):
         wait_for("the stars", lambda one=one, other=other: f"with {other}?" in one.read(trade))  # type: ignore[misc]
         assert one.post(f"{trade}/rate", stars="5", text="Any time.").status == 303
@@ -201,7 +201,7 @@ def test_no_yes_is_asked_for_that_would_be_refused(both: tuple[Browser, Browser]
 
 def test_no_yes_is_asked_for_what_is_gone_or_paused(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
-    for step, why in (("pause", "You have paused this."), ("end", "Bo cannot have it now.")):
+    for step, why in (("pause", "This offer is paused."), ("end", "Bo cannot have it now.")):
         lot = listed(anna, name="Bird cage")
         trade = _asked(anna, bo, lot)
         assert anna.post(f"/thing/{lot}/{step}").status == 303

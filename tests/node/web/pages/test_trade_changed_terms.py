@@ -27,6 +27,10 @@ pytestmark = pytest.mark.e2e
 HOUR_MS: Final = 3_600_000
 ELSEWHERE: Final = cell_text(cell_at(52.36, 4.91))
 EURO: Final = {"minor": 1200, "per_amount": 1, "currency": "EUR"}
+CHANGE_NOTICE: Final = (
+    r"\bnow\b|has changed|has been renamed|new date has been proposed"
+    r"|You can have 1 to 2 of it|no longer asked"
+)
 
 
 def _tomorrow(hour: int) -> dict[str, int]:
@@ -209,7 +213,7 @@ def test_a_yes_is_to_what_was_shown(
     with matter.look(way) as shown:
         matter.change(value)
         told = shown.yes()
-        assert re.search(r"\bnow\b|You can have 1 to 2 of it|no longer asked", told)
+        assert re.search(CHANGE_NOTICE, told)
         assert not matter.agreed()
         assert shown.yes() == ""
     assert wait_for("the yes", matter.agreed)
@@ -243,7 +247,7 @@ def test_a_step_is_taken_only_in_the_trade_that_was_seen(both: tuple[Browser, Br
     anna.post(f"{path}/accept", {"seen": by_anna})
     for each in (anna, bo):
         each.wait_for_state(asked["id"], "CONFIRMED")
-    assert "has moved on" in _refused(bo, f"{path}/cancel", seen=taken_back)
+    assert "status of this trade has changed" in _refused(bo, f"{path}/cancel", seen=taken_back)
 
     # Anna asks for one day, and for another while Bo reads.
     days = [_tomorrow(hour)["until_ms"] for hour in (10, 18)]
@@ -252,7 +256,7 @@ def test_a_step_is_taken_only_in_the_trade_that_was_seen(both: tuple[Browser, Br
         wait_for("the day", lambda number=number: len(bo.get(path)["talk"]) == number)  # type: ignore[misc]
         if number == 1:
             friday = seen_in_trade(bo.get(path), "later")
-    assert "Another day is asked for" in _refused(bo, f"{path}/later", seen=friday)
+    assert "A new date has been proposed" in _refused(bo, f"{path}/later", seen=friday)
     assert bo.get(path)["put_off_until_ms"] is None
     bo.post(f"{path}/later", {"seen": seen_in_trade(bo.get(path), "later")})
     assert bo.get(path)["put_off_until_ms"] == days[1]
@@ -263,7 +267,7 @@ def test_a_step_is_taken_only_in_the_trade_that_was_seen(both: tuple[Browser, Br
     handed = seen_in_trade(anna.get(path), "paid")
     bo.post(f"{path}/receive", {"amount": 2})
     anna.wait_for_state(asked["id"], "DISPUTED")
-    assert "has moved on" in _refused(anna, f"{path}/accept", seen=by_anna)
+    assert "status of this trade has changed" in _refused(anna, f"{path}/accept", seen=by_anna)
     assert "The amount of “Vase” has changed from 3 pc to 2 pc." in _refused(
         anna, f"{path}/paid", seen=handed
     )
@@ -310,7 +314,7 @@ def test_on_the_page_of_a_trade_a_yes_is_for_what_it_shows(both: tuple[Browser, 
     assert anna.post(f"{trade}/yes", **_fields(anna.get(trade).page)).status == 303
     bo.home.wait_for_state(trade.rpartition("/")[2], "CONFIRMED")
     refused = bo.post(f"{trade}/no", **taken_back)
-    assert (refused.status, "has moved on" in words(refused)) == (409, True)
+    assert (refused.status, "status of this trade has changed" in words(refused)) == (409, True)
     assert bo.post(f"{trade}/no", **_fields(refused.page, "/no")).status == 303
     bo.home.wait_for_state(trade.rpartition("/")[2], "CANCELLED")
 
