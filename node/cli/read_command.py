@@ -46,6 +46,8 @@ def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -
         context = click.get_current_context()
         raise click.MissingParameter(ctx=context, param=context.command.params[0])
     parsed = heard(session, words, now=None if now is None else _reference_time(now), steps=True)
+    if parsed.get("steps", ())[1:]:  # each step is run by itself, not the sentence as one listing
+        parsed = {key: value for key, value in parsed.items() if key not in ("lot", "more")}
     if now is None and session.is_running:
         parsed |= _planned(session, list(words))
     session.out(parsed, lambda: _lines(session, parsed))
@@ -102,6 +104,8 @@ def _reference_time(typed: str) -> Now:
 def _lines(session: Session, parsed: dict[str, Any]) -> list[str]:
     from passby.node.cli.formatting import facts
 
+    if (parts := parsed.get("steps", ()))[1:]:
+        return [line for part in parts for line in choice_lines(session, choices_of(part))]
     request = parsed.get("request", {})
     is_listing = request.get("path") == "/v1/lots" or not (request or "error" in parsed)
     if "lot" in parsed and is_listing:
@@ -117,7 +121,7 @@ def _lines(session: Session, parsed: dict[str, Any]) -> list[str]:
         return [
             _("passby would run: {command}", command=session.line(shlex.join(parsed["command"])))
         ]
-    if parts := parsed.get("steps"):
+    if parts:
         return [line for part in parts for line in choice_lines(session, choices_of(part))]
     if "question" in parsed and (parsed.get("hint") or "line" not in parsed):
         return [clean(line) for line in (parsed["question"], *parsed.get("hint", "").splitlines())]

@@ -21,6 +21,7 @@ from passby.node.parsing.word_table_loader import words
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from passby.node.nlu.action_ranking import StepChoice
     from passby.node.nlu.clause_splitting import Part
     from passby.node.nlu.resolved_action import ResolvedAction
 
@@ -100,7 +101,23 @@ def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) 
     has_line = any(
         candidate.told.line for candidate in (part.found[:1] if part.is_sure else part.found)
     )
-    return parts if has_line else []
+    return [_with_parsed_listing(part, found)] if has_line else []
+
+
+def _with_parsed_listing(part: Part, found: ResolvedAction) -> Part:
+    """Make the candidates that publish a listing publish the one that `passby read` reports."""
+    if not (found.listings and found.is_sure):
+        return part
+    line = list(found.line or (found.listings[0].command, *part.words.split()))
+
+    def replaced(candidate: StepChoice) -> StepChoice:
+        command = candidate.told.line[0] if candidate.told.line else ""
+        is_listing = candidate.subject is None and command in LISTING_COMMANDS
+        is_same = command == line[0] or (part.is_sure and found.line)
+        told = candidate.told._replace(line=line) if is_listing and is_same else candidate.told
+        return candidate._replace(told=told)
+
+    return part._replace(found=list(map(replaced, part.found)))
 
 
 _AMBIGUOUS_COMMANDS: Final = words("give say")

@@ -15,7 +15,13 @@ pytestmark = pytest.mark.e2e
 
 
 def test_what_read_reports_is_what_the_other_node_receives(tmp_path: Path) -> None:
-    outcomes = check_all(tmp_path, corpus()[::25])
+    with_context = [
+        "would anybody like my old curtains",
+        "BNWT Zara wool coat size M €40",
+        "sell a toaster for 8 euro and give away some old magazines",
+        "I need a ladder and a drill",
+    ]
+    outcomes = check_all(tmp_path, [*corpus()[::25], *with_context])
     assert outcomes["listing received"] >= 35
     assert outcomes["other request"] >= 3
     assert outcomes["asked"] >= 3
