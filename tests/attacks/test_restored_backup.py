@@ -238,7 +238,7 @@ async def test_an_old_ledger_beside_the_newer_guard_refuses_to_append(tmp_path: 
     keep(home.database_path, tmp_path / "old")
     await say(home, 3)
     put_back(home.database_path, tmp_path / "old")
-    with pytest.raises(RefusedError, match="ends at entry 2, though 5 were written"):
+    with pytest.raises(RefusedError, match="ends at entry 2, but 5 entries were written"):
         await say(home)
 
 
@@ -260,7 +260,7 @@ async def test_neighbours_give_the_lost_entries_back_and_the_chain_goes_on(
         await anna.stop()
         put_back(database, tmp_path / ("old" if lost == "some" else "nothing"))
         await anna.start()
-        with pytest.raises(RefusedError, match="though 5 were written"):
+        with pytest.raises(RefusedError, match="but 5 entries were written"):
             await anna.list(name="Too early")
         await anna.join(bo)
         await eventually(lambda: seq(anna) == 5)

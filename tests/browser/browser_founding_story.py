@@ -206,7 +206,7 @@ def _pick_up(dana: Phone, sam: Phone) -> None:
     history = dana.page.get_by_role("list", name="Its life")
     for event in ("Added to inventory", "Opened", "Changed owner"):
         expect(history).to_contain_text(event)
-    dana.sees("Signed by the maker, Volt")
+    dana.sees("maker, Volt")
 
 
 def _subscribe_to_refills(dana: Phone, volt: Phone, hugo: Phone) -> None:

@@ -140,7 +140,7 @@ def _pick_up(dana: Terminal, sam: Terminal, news: str) -> None:
     sam.until("trade show brake fluid", "DELIVERED")
     dana.until("thing list", "brake fluid")
     history = dana("thing show brake fluid")
-    for fact in ("473 ml", "Volt", "opened", "signed by the maker"):
+    for fact in ("473 ml", "Volt", "opened", "confirmed that serial number 1 exists"):
         assert fact.casefold() in history.casefold(), history
     sam.until("thing show brake fluid", "473 ml")
 

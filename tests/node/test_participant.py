@@ -163,7 +163,7 @@ async def test_a_gift_settles_without_a_word_about_money(lane: Street) -> None:
 async def test_less_than_agreed_can_be_handed_over_and_the_rest_goes_back(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot, trade = await confirmed(ann, ben)
-    with pytest.raises(RefusedError, match="about 473, not 474"):
+    with pytest.raises(RefusedError, match="is 473, not 474"):
         await ann.participant.desk.handover(trade, ben.code(trade), 474)
     await ann.participant.desk.handover(trade, ben.code(trade), 400)
     await ben.sees(trade, TradeState.IN_CUSTODY)

@@ -424,7 +424,7 @@ def test_the_link_of_a_guest_says_which_browsers_open_it(home: Path, capsys: Cap
 def test_upgrade_says_how_before_there_was_one(home: Path, capsys: Capture) -> None:
     assert run(["--home", str(home), "upgrade"]) == 0
     shown = capsys.readouterr().out
-    assert [word in shown for word in (" down", "install it", " up")] == [True] * 3
+    assert [word in shown for word in (" down", "install the new", " up")] == [True] * 3
 
 
 def test_whoever_goes_back_hears_first_what_an_old_version_cannot_do(

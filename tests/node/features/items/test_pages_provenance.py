@@ -42,7 +42,7 @@ def test_a_maker_s_recall_takes_a_word_and_one_that_nobody_can_prove_only_inform
     assert (
         above.count("Anna has recalled this item: Glass.") == 1
     )  # the offer's own text repeats it
-    assert "Signed by the maker, Anna" in above
+    assert "The maker, Anna, has only confirmed" in above
     assert "are unverified" in above
 
 

@@ -286,10 +286,10 @@ def test_a_bid_and_its_answer_are_for_what_was_seen(both: tuple[Browser, Browser
     wait_for("the next bid", lambda: _bids(anna, lot["id"])[0] != first)
     answer = {"about": lot["id"], "lot": lot["id"], "total_minor": 3000}
     was = [{"total_minor": first["total_minor"], "amount": first["amount"]}]
-    assert "costs 20.00 EUR now" in _refused(anna.home, "/v1/quotes", **answer, seen=was)
+    assert "from 30.00 EUR to 20.00 EUR" in _refused(anna.home, "/v1/quotes", **answer, seen=was)
 
     _changed(anna, bo, lot["id"], {"price": {**EURO, "minor": 900}})
-    assert "costs 27.00 EUR now" in _refused(bo.home, "/v1/bids", **bid, seen=shown)
+    assert "from 36.00 EUR to 27.00 EUR" in _refused(bo.home, "/v1/bids", **bid, seen=shown)
     bo.home.post("/v1/bids", bid | {"total_minor": 2500, "seen": shown})
 
 
@@ -357,7 +357,7 @@ def test_a_line_to_copy_costs_no_more_than_stood_beside_it(
     assert run(["buy", lot[:12], *home]) == Exit.USAGE
     told = capsys.readouterr().err
     assert "12.00 EUR each" in told
-    (line,) = re.findall(r"passby (propose .+)", told)
+    (line,) = re.findall(r"passby (trade propose .+)", told)
     _changed(anna, bo, lot, {"price": {**EURO, "minor": 2000}})
     assert run(shlex.split(line)) == Exit.REFUSED
     assert "The price of “Vase” has changed from 36.00 EUR to 60.00 EUR." in capsys.readouterr().err
