@@ -25,6 +25,7 @@ from passby.protocol.i18n import gettext as _
 if TYPE_CHECKING:
     from passby.node.parsing.datetime_grammar import Now
 
+_LISTING_KEYS: Final = frozenset({"lot", "more"})
 _DRY_RUN_COMMANDS: Final = PREVIEWED | {"say", "ask", "answer", "ride"}
 """The commands that change nothing except through the API, and so can be stopped in time."""
 
@@ -47,7 +48,7 @@ def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -
         raise click.MissingParameter(ctx=context, param=context.command.params[0])
     parsed = heard(session, words, now=None if now is None else _reference_time(now), steps=True)
     if parsed.get("steps", ())[1:]:  # each step is run by itself, not the sentence as one listing
-        parsed = {key: value for key, value in parsed.items() if key not in ("lot", "more")}
+        parsed = {key: value for key, value in parsed.items() if key not in _LISTING_KEYS}
     if now is None and session.is_running:
         parsed |= _planned(session, list(words))
     session.out(parsed, lambda: _lines(session, parsed))
