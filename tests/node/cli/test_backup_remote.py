@@ -102,7 +102,9 @@ def test_a_lost_home_comes_back_from_the_neighbour_who_kept_its_backup(
         (tmp_path / "others").write_text(stranger["words"])
         link = bo.says(capsys, "invite")["link"]
         fetch = ["restore", "--from", link, "--words-file", str(tmp_path / "others")]
-        assert "has no backup for this device" in Again(tmp_path / "d").refuses(capsys, 4, *fetch)
+        assert "has no backup for this recovery phrase" in Again(tmp_path / "d").refuses(
+            capsys, 4, *fetch
+        )
         assert not (tmp_path / "d").exists()
     finally:
         end(anna, bo, again)

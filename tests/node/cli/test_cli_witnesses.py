@@ -37,7 +37,7 @@ def test_a_policy_is_written_and_read_over_without_a_daemon(
     shown = bo.says(capsys, "policy", "show")
     assert (shown["quorum"], shown["witnesses"]) == ("none", {})
     assert "don't require a witness's cosignature" in bo.shows(capsys, "policy", "show")
-    assert "no " in bo.refuses(capsys, 78, "policy", "check")
+    assert "File not found" in bo.refuses(capsys, 78, "policy", "check")
 
     policy = bo.path / "policy.txt"
     policy.write_text(f"{line}\nquorum carl-groß\n", encoding="utf-8")
@@ -48,7 +48,7 @@ def test_a_policy_is_written_and_read_over_without_a_daemon(
     assert "is not running" in bo.shows(capsys, "policy", "check")
 
     policy.write_text(f"{line}\nquorum somebody\n", encoding="utf-8")
-    assert "Line 2 of the policy" in bo.refuses(capsys, 78, "policy", "check")
+    assert "Witness policy, line 2" in bo.refuses(capsys, 78, "policy", "check")
     code, _, said = bo.up()
     assert code == 0, said
     assert any("policy.txt" in note for note in bo.says(capsys, "status")["notes"])
@@ -86,7 +86,7 @@ def test_a_buyer_waits_for_the_witness_and_asks_again_before_paying(
         "lacking": ["carl-groß"],
         "why": waiting["why"],
     }
-    assert "0 of 1 have cosigned; lacking: carl-groß" in bo.shows(capsys, "trade", "show", trade)
+    assert "0 of 1 have cosigned; missing: carl-groß" in bo.shows(capsys, "trade", "show", trade)
     assert "no advance payment is due" in bo.refuses(capsys, 4, "trade", "check", trade)
 
     assert carl.says(capsys, "witness", "on") == {"on": True}

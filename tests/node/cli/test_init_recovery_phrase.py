@@ -27,7 +27,7 @@ def test_words_wait_in_the_home_until_two_of_them_are_typed_from_paper(
     kept = Home.open(tmp_path / "ada").unwritten_path
     assert kept.stat().st_mode & 0o777 == 0o600
     words = kept.read_text("ascii").split()
-    assert "device words" in (said := capsys.readouterr().out)
+    assert "device phrase" in (said := capsys.readouterr().out)
     assert " ".join(words[:2]) not in re.sub(r"[\s\d]+", " ", said)
 
     ours, theirs = pty.openpty()

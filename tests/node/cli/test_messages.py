@@ -16,7 +16,7 @@ def test_a_question_is_asked_and_answered_by_names_and_words(pair: Pair, capsys:
     ladder = anna.says(capsys, *LADDER)["id"]
     anna.says(capsys, *CHAIR)
     until(lambda: len(bo.says(capsys, "book")["lots"]) == 2)
-    assert "called “spoon”" in bo.refuses(capsys, 4, "ask", "spoon", "Is it?")
+    assert "Nothing matches “spoon”" in bo.refuses(capsys, 4, "ask", "spoon", "Is it?")
     bo.says(capsys, "ask", "ladder", "How wide is it?")
     until(lambda: anna.says(capsys, "messages")["unread"] == 1)
     assert "1 new  Bo   Ladder" in anna.shows(capsys, "messages")

@@ -82,7 +82,7 @@ def test_a_pickup_request_ends_with_an_address(pair: Pair, capsys: Capture) -> N
     assert (homeward["requested"], "-r" in homeward["passings"][0]["trip"]) == (True, True)
     told(driver, capsys, f"route remove {homeward['passings'][0]['trip'].partition('-')[0]}")
     told(driver, capsys, "route publish antifreeze")
-    assert run(hint(seller, capsys, "ask")) == 0
+    assert run(hint(seller, capsys, "message ask")) == 0
 
     driver.says(capsys, "bid", lot["id"], "--price", "5 GBP")
     accept = hint(seller, capsys, "accept")

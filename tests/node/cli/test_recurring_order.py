@@ -16,7 +16,7 @@ def test_a_weekly_order_buys_the_named_offer(pair: Pair, capsys: Capture) -> Non
     finds(bo, capsys, "fruit crates")
     for line in ("buy a fruit crate every week", "buy fruit crate --every week"):
         question, hint = refused(bo, capsys, line)
-        assert "fruit crates, 1 pc, for 12.00 EUR" in question
+        assert "fruit crates, 1 pc, for up to 12.00 EUR" in question
         assert "every 7 days" in question
         assert f"{line} --yes" in hint
     assert "every 14 days" in refused(bo, capsys, "buy 2 fruit crates every 2 weeks")[0]

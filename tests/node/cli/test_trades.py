@@ -179,7 +179,7 @@ def test_an_offer_is_changed_paused_and_offered_again_under_its_first_id(
     again = f"Brown eggs. To resume: passby listing resume {lot} --home {anna.path}"
     assert again in anna.shows(capsys, "book", "--own")
     until(lambda: lot not in bo.shows(capsys, "book"))
-    assert "Updated: Brown eggs, 12 pc" in anna.shows(capsys, "resume", lot)
+    assert "Now: Brown eggs, 12 pc" in anna.shows(capsys, "resume", lot)
     assert f"({lot})" in anna.shows(capsys, "pause", "--all")
     assert "nothing to pause" in anna.shows(capsys, "pause", "--all")
     assert f"({lot})" in anna.shows(capsys, "resume", "--all")

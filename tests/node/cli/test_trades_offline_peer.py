@@ -110,7 +110,7 @@ def test_an_offer_of_less_is_answered_after_a_night(pair: Pair, capsys: Capture)
     until(lambda: anna.says(capsys, "quotes")["bids"])
     with asleep(bo, anna):
         answer = ["quote", lot, "--lot", lot, "--price", "7EUR", "--valid", "2 days"]
-        assert "called" in anna.refuses(capsys, 4, *answer, "--to", "Cem")
+        assert "Could not find anyone" in anna.refuses(capsys, 4, *answer, "--to", "Cem")
         anna.says(capsys, *answer, "--to", "Bo")
     quote = until(lambda: bo.says(capsys, "quotes")["quotes"])[0]
     trade = bo.says(capsys, "propose", lot, "--quote", quote["id"])["id"]

@@ -122,7 +122,7 @@ def test_whoever_makes_a_home_in_german_goes_on_in_german(tmp_path: Path) -> Non
 def test_labels_are_found_wherever_commands_stand() -> None:
     places = all_texts()
     for label, folder in (
-        ("Wish {id}", "node/features/saved_searches"),
+        ("Alert {id}", "node/features/saved_searches"),
         ("location", "node/features/items"),
         ("latency p50", "node/lab"),
         ("cell", "node/cli"),

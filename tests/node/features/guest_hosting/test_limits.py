@@ -216,7 +216,7 @@ def test_made_up_links_shut_nobody_out_who_has_a_good_one(ada: Operator, other: 
     assert move_in(link, "Zoe").get("/").status in {200, 503}
     again = ask(other.origin, back)
     assert again.status == 401
-    assert "Ask the person who sent it to upgrade." in again.page
+    assert "Ask the person who sent it for a new one." in again.page
     assert "passby node open" not in again.page
 
 

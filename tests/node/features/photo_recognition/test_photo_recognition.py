@@ -203,7 +203,7 @@ def test_without_the_model_a_yes_is_asked_for_and_a_failure_is_told(bo: Browser)
     with pytest.raises(LocalError, match="model isn't installed"):
         names(bo, photo(RED))
     assert bo.post("/photo/model", wanted="yes").goes_to == "/photo"
-    wait_for("the failure", lambda: "not downloaded while HF_HUB_OFFLINE" in bo.read("/photo"))
+    wait_for("the failure", lambda: "downloaded while HF_HUB_OFFLINE" in bo.read("/photo"))
     assert bo.post_file("/offer", "photo", photo(RED), what="Pot").status == 303
 
 

@@ -68,7 +68,7 @@ async def test_no_route_point_or_position_is_sent_to_peers(driver, seller, sent)
 
     # The search does find what is sent: an encrypted message, and the cell of the seller's offer.
     offer_cell = cell_at(*ROADSIDE.values())
-    assert b"I pass by on Monday" in sent
+    assert b"passing by on Monday" in sent
     assert offer_cell.to_bytes(8, "big") in sent
     secrets = [b"Secret place", b"Unpublished search", route.encode(), token["password"].encode()]
     for point in (START, VIA, END, POSITION, IN_BROWSER, IN_OWNTRACKS):
