@@ -426,7 +426,7 @@ def gather(reader: SqliteReader, about: BundleSubject, subject: bytes) -> Bundle
         ]
     if about is BundleSubject.AUTHOR and not proofs:
         raise RefusedError(
-            "There is no proof of misbehaviour by this author.", "passby audit looks for more."
+            "There is no proof of misbehaviour by this author.", "Run `passby audit` to check the rest of the ledger."
         )
     runs = [
         run for author in sorted(wanted) for run in _signed_runs(reader, author, wanted[author])

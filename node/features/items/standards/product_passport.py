@@ -210,7 +210,7 @@ def read_passport(document: Any) -> Product:
     if not name:
         raise UsageError(
             "This is not a product passport: it doesn't name a product.",
-            "passby reads those of the UN Transparency Protocol, version 0.3 and later.",
+            "passby reads UN Transparency Protocol passports, version 0.3 and later.",
         )
     path = dict(link_path(canonical_link(str(subject.get("id"))) or "") or ())
     extensions = mapping(subject.get("characteristics"))
