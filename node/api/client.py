@@ -195,7 +195,7 @@ class Client:
                 self._unanswered.keep(fingerprint, key)
                 if is_retry:
                     raise
-            except (NoAnswerError, KeyboardInterrupt):
+            except NoAnswerError:
                 self._unanswered.keep(fingerprint, key)
                 raise
             except NotRunningError:
@@ -204,6 +204,9 @@ class Client:
                 raise
             except LocalError:
                 self._unanswered.forget(fingerprint)
+                raise
+            except BaseException:  # Ctrl-C or SIGTERM: the node may have carried out the request
+                self._unanswered.keep(fingerprint, key)
                 raise
             else:
                 self._unanswered.forget(fingerprint)

@@ -62,6 +62,15 @@ _HEADERS: Final = {
         ),
         "schema": {"type": "string", "maxLength": CALL_KEY_MAX},
     },
+    "Retry": {
+        "name": "Passby-Retry",
+        "in": "header",
+        "description": (
+            "Treat a request with a known `Idempotency-Key` as a retry even if its body differs,"
+            " for example in a timestamp."
+        ),
+        "schema": {"type": "string", "enum": ["1"]},
+    },
     "AcceptLanguage": {
         "name": "Accept-Language",
         "in": "header",
@@ -141,7 +150,7 @@ def _operation(function: Callable[..., Any], builder: SchemaBuilder) -> Json:
             for name, default in defaults.items()
         ]
 
-    headers = ("IdempotencyKey", "AcceptLanguage") if method == "POST" else ("AcceptLanguage",)
+    headers = (*(("IdempotencyKey", "Retry") if method == "POST" else ()), "AcceptLanguage")
     operation: Json = {
         # Derived from the URL, so that renaming a method does not change generated clients.
         "operationId": re.sub(

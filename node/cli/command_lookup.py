@@ -13,6 +13,8 @@ from passby.node.cli.command_table import COMMANDS, PREVIEWED, UNLISTED
 from passby.node.cli.command_tree import CONTAINERS, MOVED, TOP_LEVEL, documented, internal_path
 from passby.node.cli.completion import completion_command
 from passby.node.cli.framework import Command, CommandGroup
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -20,6 +22,9 @@ if TYPE_CHECKING:
 _HELP_OPTIONS: Final = frozenset({"-h", "--help"})
 _STANDARD_VERBS: Final = ("list", "show", "add", "edit", "remove")
 """The subcommands that come first in every group's help."""
+_USUAL_VERBS: Final = frozenset({*_STANDARD_VERBS, "clear", "delete", "read"})
+"""Words that are meant as a subcommand, and so must not be parsed as the start of a sentence."""
+_NEVER_SENTENCES: Final = frozenset({"node", "dev"})
 _TYPO_SIMILARITY_MIN: Final = 0.75
 """The `difflib` ratio of a four-letter subcommand with two letters swapped, such as "lsit"."""
 
@@ -137,9 +142,22 @@ def direct_command(args: Sequence[str]) -> tuple[str, click.Command, list[str]] 
     is_alias = first in ALIASES and bool(options - {"--home", *_HELP_OPTIONS})
     if command is not None and not words[1:] and not is_alias:
         return first, command, help_args
-    if len(words) == 2 and first not in ALIASES and internal_path(args) == list(args):
-        _reject_misspelt_subcommand(first, words[1])
+    if words[1:] and first != "search" and _is_unknown_subcommand(words):
+        if len(words) == 2 and first not in ALIASES:
+            _reject_misspelt_subcommand(first, words[1])
+        if words[1] in _USUAL_VERBS or first in _NEVER_SENTENCES:
+            raise UsageError(
+                _("`passby {group}` has no command “{name}”.", group=first, name=words[1]),
+                _("Run `passby {group} --help` to see its commands.", group=first),
+            )
     return None
+
+
+def _is_unknown_subcommand(words: list[str]) -> bool:
+    """Return whether the second word is no part of the path that `words` start with."""
+    path = words[:2]
+    is_unmapped = internal_path(path) in (path, [*internal_path(path[:1]), path[1]])
+    return is_unmapped and path[1] not in _subcommand_names(path[:1])
 
 
 def _reject_misspelt_subcommand(group: str, word: str) -> None:

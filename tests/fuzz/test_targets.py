@@ -123,7 +123,7 @@ def test_numbers_and_brackets_without_end_in_a_file_are_refused_in_plain_words(t
 
 
 def test_a_typed_value_that_is_no_text_is_refused_in_plain_words() -> None:
-    with pytest.raises(UsageError, match="cannot be"):
+    with pytest.raises(UsageError, match="is not a valid value"):
         with_value('name = "Ann"\ncell = "8919695322fffff"\n', "name", "B\udc80")
 
 

@@ -426,7 +426,8 @@ def gather(reader: SqliteReader, about: BundleSubject, subject: bytes) -> Bundle
         ]
     if about is BundleSubject.AUTHOR and not proofs:
         raise RefusedError(
-            "There is no proof of misbehaviour by this author.", "Run `passby audit` to check the rest of the ledger."
+            "There is no proof of misbehaviour by this author.",
+            "Run `passby audit` to check the rest of the ledger.",
         )
     runs = [
         run for author in sorted(wanted) for run in _signed_runs(reader, author, wanted[author])

@@ -196,7 +196,7 @@ class RefillMonitor:
             who=subscription.maker,
             thing=subscription.thing,
             link=f"/refills#refill-{subscription.id}",
-            command=f"passby item refill {action} {subscription.id[:_SHORT_ID_CHARS]}",
+            command=f"passby refill {action} {subscription.id[:_SHORT_ID_CHARS]}",
         )
 
 

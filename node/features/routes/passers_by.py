@@ -138,7 +138,7 @@ class PasserByNotifier:
                 request.author.hex(),
                 request.id.hex(),
                 link=f"/thing/{request.id.hex()}",
-                command=f"passby message ask {request.id.hex()[:8]} {shlex.quote(reply)}",
+                command=f"passby ask {request.id.hex()[:8]} {shlex.quote(reply)}",
             ),
             also=[request_key, *markers],
         )

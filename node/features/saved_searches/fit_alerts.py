@@ -113,7 +113,7 @@ class FitAlerts:
             who=lot.author.hex(),
             lot=original_id.hex(),
             link=f"/thing/{original_id.hex()}",
-            command=f"passby listing show {original_id.hex()[:8]}",
+            command=f"passby book {original_id.hex()[:8]}",
         )
         notices.add(notice, also=[notice_id("hint", original_id)])
 

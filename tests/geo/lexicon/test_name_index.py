@@ -18,7 +18,7 @@ def test_a_line_has_a_category_and_ways_in_five_languages() -> None:
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("ladder | Leiter", "Line 1: The category is missing"),
+        ("ladder | Leiter", "Line 1: The line must start with a category"),
         ("\ntools: | ,", "Line 2: The line contains no name"),
         ("tools: a | b | c | d | e | f", "6 parts"),
         (f"tools: {'a' * 61}", "longer than"),

@@ -124,6 +124,10 @@ def test_no_known_sentence_is_taken_for_a_documented_path() -> None:
         ("listings", "passby listing"),
         ("comunity", "passby community"),
         ("listing lsit", "passby listing list"),
+        ("alert edit ladder", "passby alert --help"),
+        ("neighbour remove Ben", "passby neighbour --help"),
+        ("node restart", "passby node --help"),
+        ("notifications clear", "passby notifications --help"),
     ],
 )
 def test_a_wrong_guess_gets_a_suggestion(capsys: Capture, typed: str, suggested: str) -> None:

@@ -16,7 +16,7 @@ STORED = """{"since_ms": 1, "seen_ms": 2, "known": ["a1", "b2", "c3"], "notices"
         "link": "/routes/pickups/ab", "opened": true},
     {"id": "b2", "kind": "fits", "text": "Fits your Van", "at_ms": 4, "link": "/thing/cd"},
     {"id": "c3", "kind": "refill", "text": "Mia offers refills", "at_ms": 5, "thing": "ef",
-        "link": "/refills#refill-01", "command": "passby item refill subscribe 01"}]}"""
+        "link": "/refills#refill-01", "command": "passby refill subscribe 01"}]}"""
 
 
 def test_stored_notifications_with_links_and_commands_still_open(tmp_path: Path) -> None:
