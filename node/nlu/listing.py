@@ -133,7 +133,7 @@ def read_listing(
     is_outright = price is not None and price.minor and price.per is None
     if intent == "lend" and not is_loan_stated and is_outright and not _states_loan(parts, terms):
         raise UsageError(
-            _("Is this for sale or for loan?"), _("Start with `passby sell` or `passby lend`.")
+            _("Is this for sale or for loan?"), _("Start with `passby offer` or `passby lend`.")
         )
     if is_gift and price is None:
         parts = parts._replace(stated=parts.stated._replace(price=TypedPrice(0, known.currency)))

@@ -47,7 +47,7 @@ _WANTED_INTENTS: Final = listed("request borrow")
 _CONFUSED_WITH_ADS: Final = listed("book buy bid edit ask dispute later receive cancel")
 """Commands whose phrase patterns also match some ads. A label such as "WTB" rules them out."""
 _WISH_TO_BORROW: Final = re.compile(
-    r"(?i)^(?:I\S* )?(?:\w+ )?(?:need|want|like|love|\w+ing) to borrow"
+    r"(?i)^(?:(?:I|we)\b\S* (?:\w+ )?)?(?:need|want|like|love|\w+ing) to borrow"
 )
 """The tagger confuses the two sides of a loan, since "free to borrow" offers one."""
 _ANYONE: Final = listed("who who's anyone anybody someone somebody wer jemand wie iemand")

@@ -59,7 +59,7 @@ def separate_items(text: str, now: Now) -> list[str]:
     with a bare number is split only if the tagger also finds a name for each item.
     """
     items = priced_items(text, now)
-    if all(item in text for item in items):
+    if all(item in text or not FOR.isdisjoint(item.split()) for item in items):
         return items
     names = [span for span in network().labelled(text)[1] if span.label == "thing"]
     return items if len(names) >= len(items) else []
