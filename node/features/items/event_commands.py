@@ -456,7 +456,7 @@ def thing_sold(session: Session, typed: Sequence[str], more: EventFields) -> Non
     """Record that you sold or gave away an item outside passby.
 
     This applies to the whole quantity unless you give an amount. You can also type:
-    `passby thing gave lamp to my sister`
+    passby item gave lamp to my sister
     """
     words, price = _split_price(" ".join(typed).split())
     target, amount, rest = _parse_item_and_amount(session, words)
