@@ -356,6 +356,9 @@ def _strip_timestamps(body: Any) -> Any:
             return body
 
 
+_SERVER_ERROR: Final = 500
+
+
 def _read_response(response: BufferedReader) -> Iterator[bytes]:
     """Parse an HTTP response and yield its body in chunks.
 
@@ -374,7 +377,10 @@ def _read_response(response: BufferedReader) -> Iterator[bytes]:
         headers[name.strip().lower()] = value.strip().lower()
     chunks = _parts(response, headers)
     if status not in OK or status == LATER:
-        raise refusal(status, _decode_json(b"".join(chunks)))
+        body = b"".join(chunks)
+        if status == _SERVER_ERROR and not body:
+            raise EOFError  # the HTTP server's response if the node stops during a request
+        raise refusal(status, _decode_json(body))
     yield from chunks
 
 

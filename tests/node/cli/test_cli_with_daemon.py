@@ -231,10 +231,10 @@ def test_the_status_tells_of_a_wish_that_something_fits(neighbours: Pair, capsys
     anna, bo = neighbours
     wish = ["wish", "save", "Step ladder", "--category", "tools/step-ladder", "--price", "free"]
     bo.says(capsys, *wish)
-    assert "1 wish\n" in bo.shows(capsys, "status")
+    assert "1 alert\n" in bo.shows(capsys, "status")
     anna.says(capsys, "give", "Step ladder", "--category", "tools/step-ladder")
     until(lambda: bo.says(capsys, "status")["wishes_met"])
-    assert "1 wish, 1 with matching offers: passby alert list" in bo.shows(capsys, "status")
+    assert "1 alert, 1 with matching offers: passby alert list" in bo.shows(capsys, "status")
 
 
 def test_who_asks_for_more_than_one_gives_hears_how_to_take_all_at_once(

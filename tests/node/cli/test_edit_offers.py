@@ -35,7 +35,7 @@ def test_an_offer_changes_as_people_say_it_and_keeps_its_name(pair: Pair, capsys
         assert said in told(anna, capsys, typed), typed
     assert "call it" in refused(anna, capsys, "edit Kinderfiets green")[1]
     assert refused(anna, capsys, "tell bo the bike is 40 now")[0].startswith(
-        "passby: Unknown command"
+        "passby: No messages from"
     )
     assert "Kinderfiets" in told(anna, capsys, "show my offers")
     question, command = refused(anna, capsys, "the desk lamp is sold")

@@ -19,6 +19,7 @@ from tests.node.cli.neighbours import (
 )
 
 from passby.node.cli import run
+from passby.node.cli.command_tree import documented
 from passby.node.cli.framework import Session
 
 pytestmark = pytest.mark.e2e
@@ -56,8 +57,8 @@ def wait_for_unread(node: Neighbour, command: str) -> None:
 
 def hint(node: Neighbour, capsys: Capture, command: str) -> list[str]:
     """Wait for a notification with this command, and return the arguments that `news` prints."""
-    start = f"passby {command} "
-    wait_for_unread(node, start)
+    wait_for_unread(node, f"passby {command} ")
+    start = f"passby {documented(command)} "
     (line,) = (line for line in told(node, capsys, "news").splitlines() if f"    {start}" in line)
     return shlex.split(line)[1:]
 
@@ -82,7 +83,7 @@ def test_a_pickup_request_ends_with_an_address(pair: Pair, capsys: Capture) -> N
     assert (homeward["requested"], "-r" in homeward["passings"][0]["trip"]) == (True, True)
     told(driver, capsys, f"route remove {homeward['passings'][0]['trip'].partition('-')[0]}")
     told(driver, capsys, "route publish antifreeze")
-    assert run(hint(seller, capsys, "message ask")) == 0
+    assert run(hint(seller, capsys, "ask")) == 0
 
     driver.says(capsys, "bid", lot["id"], "--price", "5 GBP")
     accept = hint(seller, capsys, "accept")

@@ -78,7 +78,7 @@ def test_a_swap_leaves_no_debt_and_the_first_who_asked_is_accepted(
     assert "bread: 1 pc for free" in told(bo, capsys, "buy 2 bread --yes")
     until(lambda: len(anna.says(capsys, "trade", "list")["trades"]) == 2)
     _, *lines = refused(anna, capsys, "accept")
-    assert all("asked 20" in line for line in lines)
+    assert all("requested 20" in line for line in lines)
     assert "plum jam" in told(anna, capsys, "accept the first")
     assert "bread" in told(anna, capsys, "accept bo")
     lamps = code_of(anna, capsys, "lamps")

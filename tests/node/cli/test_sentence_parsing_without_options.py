@@ -35,7 +35,7 @@ def test_a_loan_is_found_asked_for_and_handed_over_by_plain_words(
     told(bo, capsys, f"return the ladder {back}")
     until(lambda: anna.says(capsys, "trade", "show", "ladder")["legs"][0]["returned"])
     told(anna, capsys, "putback")
-    assert "gives 5 of 5: sturdy" in until(
+    assert "5 out of 5: sturdy" in until(
         lambda: (
             run(["rate", "5", "sturdy", "--home", str(bo.path)]) == 0 and capsys.readouterr().out
         )

@@ -256,7 +256,7 @@ def test_what_is_swapped_or_lent_is_called_so_wherever_it_is_shown(
     until(lambda: trade in anna.shows(capsys, "trade", "list"))
     for one in pair:
         (row,) = (line for line in one.shows(capsys, "trade", "list").splitlines() if trade in line)
-        assert "Rye bread      1 pc  6 pc of Eggs" in row
+        assert "Rye bread    1 pc  6 pc of Eggs" in row
     assert f"you: passby accept {trade} --home {anna.path}" in anna.shows(capsys, "trade", "list")
     bo.says(capsys, "cancel", trade)
     until(lambda: trade not in anna.shows(capsys, "trade", "list"))

@@ -55,12 +55,12 @@ def test_a_shop_lives_with_its_files(anna: Neighbour, capsys: Capture, tmp_path:
     assert "would close: Pink kite" in plan
     shown = told(anna, capsys, "import", *str(tuesday).split())
     assert "has the same items as products of monday.csv" in shown
-    assert "No longer in this file but still open (1 lot)" in shown
+    assert "No longer in this file but still open (1 listing)" in shown
     assert "Top" in shown
     after = {"Black kite": (5, 700), "White kite": (4, 600), "Yoyo": (2, 300), "Top": (1, 100)}
     assert on_offer(anna, capsys) == after
 
-    assert "Closed 1 lot" in told(anna, capsys, "import", str(tuesday), "--all-of-it")
+    assert "Closed 1 listing" in told(anna, capsys, "import", str(tuesday), "--all-of-it")
     assert "Top" not in on_offer(anna, capsys)
     anna.says(capsys, "close", "Yoyo")
     assert "you closed them or they sold out: 1." in told(anna, capsys, "import", str(tuesday))

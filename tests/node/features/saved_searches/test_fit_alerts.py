@@ -55,7 +55,7 @@ async def test_an_owner_is_notified_once_despite_a_wish_an_edit_and_a_restart(
     jonas, mira = pair
     await mira.ask("POST", "/v1/wishes", {"lot": listing("brake fluid", side="request")})
     lot = await offer(jonas, FLUID)
-    expected = [("fits", f"Jonas offers “{FLUID}”, which fits your Volvo V70 2012.")]
+    expected = [("fits", f"Jonas is offering “{FLUID}”, which fits your Volvo V70 2012.")]
     assert await news(mira) == expected
     assert (await mira.ask("GET", "/v1/wishes", {}))["wishes"][0]["matches"]
     assert (await mira.ask("GET", f"/v1/lots/{lot}", {}))["fits_yours"] == ["Volvo V70 2012"]
@@ -85,10 +85,10 @@ async def test_offers_that_arrived_while_offline_or_before_the_item_are_found(
     await offer(jonas, "bags", fits=["Miele S5"])
     await mira.start()
     assert [text for _, text in await news(mira)] == [
-        "Jonas offers “wipers”, which fits your Volvo V70 2012."
+        "Jonas is offering “wipers”, which fits your Volvo V70 2012."
     ]
     await add_things(mira, {"name": "Miele S5"})
-    assert (await news(mira))[0][1] == "Jonas offers “bags”, which fits your Miele S5."
+    assert (await news(mira))[0][1] == "Jonas is offering “bags”, which fits your Miele S5."
 
 
 async def test_a_listing_that_matched_a_wish_is_not_notified_again(
