@@ -101,6 +101,7 @@ def test_a_refusal_is_raised_with_its_words_and_its_code(said: Said) -> None:
         CHUNKED + b"5\r\n{}",
         CHUNKED + b"zz\r\n{}\r\n",
         CHUNKED + b"2\r\n{}{}\r\n0\r\n\r\n",
+        b"HTTP/1.1 500 \r\ncontent-length: 0\r\n\r\n",  # Hypercorn, if the node stops mid-request
         b"SSH-2.0-OpenSSH\r\n\r\n",
         b"\x00" * 20_000,
     ],
