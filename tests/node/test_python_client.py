@@ -165,7 +165,7 @@ def test_a_directory_without_a_node_is_refused(tmp_path: Path) -> None:
 def test_the_client_is_imported_on_first_use_and_without_the_engine() -> None:
     code = (
         "import sys, passby; print(*sys.modules); assert not hasattr(passby, 'Nothing');"
-        "from passby listing import Client; print(*sys.modules)"
+        "from passby import Client; print(*sys.modules)"
     )
     result = subprocess.run(
         [sys.executable, "-c", code], capture_output=True, text=True, check=True

@@ -49,5 +49,5 @@ def test_a_code_says_what_a_thing_is_and_no_other_serial_number_fits_it() -> Non
     assert [one.product.serial for one in drafts] == VECTORS["serials"]
     link, _, proof = VECTORS["codes"][0].partition("#p=")
     assert read_minted_code(f"https://elsewhere.example/#p={proof}").product.serial == "A1"
-    with pytest.raises(UsageError, match="cut off"):
+    with pytest.raises(UsageError, match="incomplete"):
         read_minted_code(f"{link}#p={proof[:200]}")

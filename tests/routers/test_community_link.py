@@ -126,7 +126,7 @@ def test_a_node_behind_nat_has_no_link_until_it_is_given_a_public_address(tmp_pa
         refused = hub.run("street", "link")
         assert (refused.returncode != 0, refused.stdout) == (True, "")
         assert "no address that people outside your network can reach" in refused.stderr
-        assert "street open HOST" in refused.stderr
+        assert "community open HOST" in refused.stderr
         assert "There is no link yet" in page(hub, "/street/poster")
 
         local = hub.says("street", "open", "192.168.1.2")

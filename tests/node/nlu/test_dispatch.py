@@ -53,7 +53,9 @@ def test_the_user_chooses_if_the_parser_and_a_pattern_disagree() -> None:
     with pytest.raises(CommandSuggestionError) as asked:
         line_of(["kim", "bought", "the", "kayak"], NOWHERE)
     assert (asked.value.line[0], asked.value.other[0]) == ("close", "receive")
-    assert [line.split()[1] for line in asked.value.hint.splitlines()] == ["close", "receive"]
+    first, second = asked.value.hint.splitlines()
+    assert first.startswith("passby listing remove ")
+    assert second.startswith("passby receive ")
 
 
 @pytest.mark.parametrize(

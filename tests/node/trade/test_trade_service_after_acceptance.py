@@ -123,6 +123,7 @@ async def test_a_late_loan_is_told_to_both_and_put_right_by_bringing_it_back(
     session = Session(None, as_json=False)
     shown = shown_trade(ann.participant, ann.participant.desk.trade(trade))
     tell(session, shown)
+    remind = remind.replace("passby say", "passby message send")  # printed as documented
     assert remind in capsys.readouterr().out
     assert remind in trade_row(session, shown)[-1]
     assert (
@@ -242,7 +243,7 @@ async def test_a_lister_is_told_how_to_offer_again_what_nobody_fetched(lane: Str
     assert mark["command"] == f'passby edit {lot.hex()[:8]} --until "2 weeks"'
     await eventually(lambda: [each.id for each in desk.open_trades()] == [trade])
     row = trade_row(Session(None, as_json=False), shown_trade(ann.participant, desk.trade(trade)))
-    assert mark["command"] in row[-1]
+    assert mark["command"].replace("passby edit", "passby listing edit") in row[-1]
     assert marks(ben, trade)[0]["command"] is None
     await ann.restart(ben)
     node, desk = ann.participant, ann.participant.desk

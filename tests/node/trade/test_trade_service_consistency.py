@@ -172,7 +172,7 @@ async def test_nobody_is_told_to_accept_what_is_partly_gone(lane: Street) -> Non
     short_id = both.hex()[:8]
     assert {*commands(ann, both)} == {
         f"passby accept {short_id}",
-        f"passby trade cancel {short_id}",
+        f"passby cancel {short_id}",
     }
     await ann.participant.desk.accept(alone)
     await ann.sees(alone, TradeState.CONFIRMED)

@@ -150,7 +150,7 @@ async def test_one_person_gets_no_more_than_its_share(lane: Street) -> None:
     other = await ask(cem, ann, lot, 250)
     await ann.participant.desk.accept(other)
     await cem.sees(other, TradeState.CONFIRMED)
-    with pytest.raises(UsageError, match="share"):
+    with pytest.raises(UsageError, match="below the minimum"):
         await ann.list(per_person=1, minimum=2)
 
 

@@ -271,7 +271,7 @@ def test_a_renewed_certificate_counts_at_once_and_half_a_one_never(
     assert Phone(port, before).ask("/")[0] == 401
     (found,) = (one for one in anna.get("/v1/doctor")["checks"] if one["name"] == "certificate")
     assert not found["ok"]
-    assert "do not fit" in found["detail"]
+    assert "don't match" in found["detail"]
     key.write_bytes((tmp_path / "key").read_bytes())
     assert Phone(port, chain).ask("/")[0] == 401
     with pytest.raises(ssl.SSLError):
@@ -279,7 +279,8 @@ def test_a_renewed_certificate_counts_at_once_and_half_a_one_never(
 
 
 @pytest.mark.parametrize(
-    ("days", "is_fine", "says"), [(90, True, "until"), (5, False, "ends"), (-1, False, "ended")]
+    ("days", "is_fine", "says"),
+    [(90, True, "until"), (5, False, "expires"), (-1, False, "expired")],
 )
 def test_a_certificate_that_nobody_renews_is_told_of(
     tmp_path: Path,
