@@ -249,7 +249,7 @@ def validate_arguments(ability: Callable[..., Any], *ids: str, **said: Any) -> d
     body_param = _struct_parameter(
         {name: param_type for name, param_type in param_types.items() if name not in path_args}
     )
-    _check_texts(said)
+    _check_values(said)
     with _decode_errors_as_usage():
         if body_param:
             return path_args | {body_param: msgspec.convert(said, param_types[body_param])}
@@ -258,17 +258,38 @@ def validate_arguments(ability: Callable[..., Any], *ids: str, **said: Any) -> d
         }
 
 
+_INT64: Final = range(-(2**63), 2**63)
 _ENCODED_FIELDS: Final = frozenset({"statement", "certificate", "found"})
 """Request fields that hold machine-made data instead of typed text, and have their own limits."""
 
 
-def _check_texts(fields: Mapping[str, Any]) -> None:
-    """Raise `UsageError` if a request has a text that is longer than `FREE_TEXT_MAX`."""
+def _check_values(fields: Mapping[str, Any]) -> None:
+    """Raise `UsageError` if a request has an overlong text, or an integer beyond 64 bits."""
     for name, value in fields.items():
         if isinstance(value, msgspec.Struct):
-            _check_texts(msgspec.structs.asdict(value))
+            _check_values(msgspec.structs.asdict(value))
         elif isinstance(value, str) and name not in _ENCODED_FIELDS:
             check_length(value)
+        elif name != "lots" and _has_huge_integer(value):  # each listing gets its own error
+            raise UsageError(_("A number in “{name}” is too large.", name=name))
+
+
+def _has_huge_integer(value: object) -> bool:
+    """Return whether a decoded value has an integer that SQLite or MessagePack cannot store."""
+    pending = [value]
+    while pending:
+        match pending.pop():
+            case int(number) if int(number) not in _INT64:
+                return True
+            case msgspec.Struct() as struct:
+                pending += msgspec.structs.astuple(struct)
+            case dict() as mapping:
+                pending += mapping.values()
+            case list() | tuple() as members:
+                pending += members
+            case _:
+                pass
+    return False
 
 
 def _parse_int(name: str, text: str) -> int:
@@ -412,7 +433,7 @@ def _make_handler(
             for param, param_type in parameters.query.items()
         }
         arguments = path_args | query_args | body_args
-        _check_texts(arguments)
+        _check_values(arguments)
         answer: HttpAnswer = getattr(find(component), name)(**arguments)
         return answer
 

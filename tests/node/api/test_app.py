@@ -145,6 +145,17 @@ def test_a_track_with_an_impossible_time_is_refused(node: LocalNode, at_ms: int)
     assert send(node, "POST", "/v1/rides", json={"track": track}).status_code == 400
 
 
+@pytest.mark.parametrize("number", [2**63, 10**30])
+def test_an_integer_beyond_64_bits_is_refused(node: LocalNode, number: int) -> None:
+    item = {"product": {"name": "Rice", "unit": "GRM"}}
+    response = send(node, "POST", "/v1/things", json={"things": [item | {"amount": number}]})
+    assert (response.status_code, "“things”" in response.text) == (400, True)
+    (added,) = send(node, "POST", "/v1/things", json={"things": [item]}).json()["things"]
+    event = {"kind": "used", "amount": number}
+    response = send(node, "POST", f"/v1/things/{added['id']}/happened", json=event)
+    assert (response.status_code, "“amount”" in response.text) == (400, True)
+
+
 def test_a_sentence_without_words_is_not_a_server_error(node: LocalNode) -> None:
     for words in (" ", "\n", "\0", "["):
         assert send(node, "POST", "/v1/read", json={"words": words}).status_code in (200, 400)
