@@ -623,7 +623,7 @@ def _published_lines(session: Session, published: _Published) -> list[str]:
                     else "",
                 ),
                 ("public location", clean(result["place"]) if "place" in result else ""),
-                ("to edit", session.line(f"listing edit {short_id} {_example_edit(lot)}")),
+                ("to change it", session.line(f"listing edit {short_id} {_example_edit(lot)}")),
             ]
         ),
         *(match_line for match in matches for match_line in match_lines(session, match)),

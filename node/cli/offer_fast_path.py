@@ -96,11 +96,12 @@ def _tell(path: Path, parsed: dict[str, Any], result: dict[str, Any], *, is_told
     text = (path / "config.toml").read_text("utf-8")
     language_match = re.search(r'(?m)^language *= *"([^"]+)"', text)
     home = f" --home {shell_path(path)}" if is_told else ""
+    edit = f"{program()} listing edit {result['id'][:8]}"
     summary = (*parsed["understood"], parsed["lot"].get("text", "").removesuffix("."))
     with use_catalogue(catalogue(language_match[1] if language_match else system_language())):
         lines = [
             _("Listed: {what}.", what=", ".join(filter(None, summary))),
             *parsed["notes"],
-            f"  {_('to edit')}  {program()} edit {result['id'][:8]} {_('10% cheaper')}{home}",
+            f"  {_('to change it')}  {edit} {_('10% cheaper')}{home}",
         ]
     sys.stdout.write("".join(f"{line}\n" for line in lines))

@@ -149,6 +149,8 @@ def _reconciled(
         return ResolvedAction(("request", *options, *line[1:]), reading=parsed)
     if line[0] in _READ_ONLY and other[0] in _TRADE_STEPS and parsed.do == "find":
         return ResolvedAction(line, reading=parsed)  # "anything for skiing?" is not a receipt
+    if parsed.do == "status" and is_search and not _POSSESSIVES.isdisjoint(other):
+        return ResolvedAction(line, reading=parsed)  # "any news about my ladder?" is not a search
     is_complaint = other[0] == "dispute" and parsed.do == "receive" and parsed.because
     if is_complaint or parsed.do == "status":
         # The parser has skipped the "broken" of "it arrived broken", or has only seen a question.
@@ -176,6 +178,7 @@ SEARCH_FIRST: Final = ("--if-none", "--ask")
 """The options of `request` for "looking for a drill", which may only be meant as a search."""
 _SAME_INTENT: Final = frozenset({("borrow", "buy"), ("answer", "say"), ("say", "answer")})
 """Pairs of the parser's intent and a pattern's command that carries out that intent too."""
+_POSSESSIVES: Final = listed("my our mein meine meinem meiner meinen mijn")
 _READ_ONLY: Final = listed("book owed news matches totals pay")
 _TRADE_STEPS: Final = listed("later cancel dispute accept receive handover return")
 _OFFER_COMMANDS: Final = listed("offer give lend")

@@ -73,7 +73,7 @@ def test_the_hint_after_an_offer_works_when_pasted(ann: Neighbour, capsys: Captu
 
 def test_the_hint_of_the_fast_path_works_when_pasted(ann: Neighbour) -> None:
     printed = typed(ann, "sell", "kettle", "for", "5", "euro").stdout.decode()
-    assert "4.50" in paste(printed.partition("to edit")[2].splitlines()[0])
+    assert "4.50" in paste(printed.partition("to change it")[2].splitlines()[0])
 
 
 def test_a_hint_keeps_the_typed_words(ann: Neighbour, capsys: Capture) -> None:

@@ -159,3 +159,10 @@ def test_a_phrase_says_all_that_its_line_takes_up() -> None:
 )
 def test_an_ad_is_no_request_and_no_complaint(said: str) -> None:
     assert line_of(said.split(), NOWHERE) == said.split()
+
+
+def test_a_question_about_ones_own_listing_is_not_a_search() -> None:
+    assert line_of(["any", "news", "about", "my", "ladder", "request"], NOWHERE) == [
+        "matches",
+        "ladder",
+    ]
