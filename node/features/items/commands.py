@@ -64,7 +64,7 @@ from passby.node.home.shell_quoting import shell_text, shell_word
 from passby.node.manifest import manifests
 from passby.node.nlu.phrase_commands import line_meant
 from passby.node.parsing.compatibility import compatible_models
-from passby.protocol.errors import Exit, LocalError, UsageError
+from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import SYMBOL, Unit
 
@@ -185,6 +185,8 @@ def _publish_offer(
             arguments = f"{target.id[:8]} {shell_text(target.rest)}".rstrip()
             hint = session.line(f"item offer {arguments} {_('5 euro')}")
             raise UsageError(_("What is the price?"), hint)
+    if not item["amount"]:
+        raise RefusedError(_("None of {name} is left to offer.", name=name_of(item)))
     if not options["amount"] and (item["amount"], unit_of(item)) != (1, "H87"):
         options["amount"] = _full_amount(item, parse(words))
 

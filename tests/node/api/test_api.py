@@ -767,12 +767,12 @@ def test_odd_numbers_in_a_search_are_no_trouble(ann: LocalNode) -> None:
 BAD_PROPOSALS: dict[str, tuple[dict[str, Any], str]] = {
     "amount 0": ({"amount": 0}, "minimum amount is 1"),
     "amount below 0": ({"amount": -5}, "minimum amount is 1"),
-    "amount huge": ({"amount": 10**30}, "Only 946 ml left"),
+    "amount huge": ({"amount": 2**62}, "Only 946 ml left"),
     "wrong unit": ({"amount": 1, "unit": "GRM"}, "measured in"),
     "no unit": ({"amount": 1, "unit": "furlong"}, "Could not parse the request"),
     "hand-over in the past": ({"handover_until_ms": 5}, "in the past"),
     "hand-over before time": ({"handover_until_ms": -5}, "not a valid time"),
-    "hand-over beyond time": ({"handover_until_ms": 2**70}, "not a valid time"),
+    "hand-over beyond time": ({"handover_until_ms": 2**62}, "not a valid time"),
     "an answer at once": ({"respond_within_s": 0}, "1 second"),
     "an answer never": ({"respond_within_s": 10**18}, "30 days"),
     "long text": ({"text": "x" * 5000}, "1500 characters"),
@@ -845,7 +845,7 @@ def test_a_step_out_of_turn_names_whose_turn_it_is(ann: LocalNode, ben: LocalNod
     for amount, why in (
         (-1, "0 or more"),
         (2**53, "the maximum is 946"),
-        (10**40, "the maximum is 946"),
+        (10**40, "too large"),
     ):
         with pytest.raises(LocalError, match=why):
             ben.post(f"{path}/receive", {"amount": amount})

@@ -117,6 +117,7 @@ class Street:
 
     def __init__(self, homes: list[LocalNode], folder: Path) -> None:
         self.homes, self.folder = homes, folder
+        self._stopped: set[str] = set()
         for home in homes:
             home.post("/v1/settings", {"key": "language", "value": MARKED})
         with use_catalogue(catalogue(MARKED)):  # as their pages and commands ask
@@ -144,6 +145,19 @@ class Street:
                 if home.name in who.split():
                     yield home, words.format_map(values)
 
+    def _printed(self, home: LocalNode, line: str) -> str:
+        """Type a line, and repeat it while the node restarts because of an earlier setting."""
+
+        def output() -> list[str]:
+            text = printed(home.home.path, line)
+            is_restarting = "läuft nicht" in plain(text) and home.name not in self._stopped
+            return [] if is_restarting else [text]
+
+        (text,) = wait_for(f"the node to answer `{line}`", output)
+        if line in ("leave", "down"):
+            self._stopped.add(home.name)
+        return text
+
     def faults_of_commands(self) -> list[str]:
         """Type all; return what was not German."""
         return [
@@ -151,7 +165,7 @@ class Street:
             for home, line in self.typed()
             for fault in faults_in(
                 f"{home.name}'s `{line[:30]}`",
-                printed(home.home.path, line),
+                self._printed(home, line),
                 self.own
                 | _NAMES.get(line.partition(" ")[0], frozenset())
                 | (_code_words(home) if line == "news" else frozenset()),

@@ -26,7 +26,7 @@ def test_stored_notifications_with_links_and_commands_still_open(tmp_path: Path)
         (notice.kind, notice.link, notice.command, notice.opened)
         for notice in NoticeStore(path, lambda: 10).unseen()
     ] == [
-        ("refill", "/refills#refill-01", "passby item refill subscribe 01", False),
+        ("refill", "/refills#refill-01", "passby refill subscribe 01", False),
         ("fits", "/thing/cd", "", False),
         ("route", "/routes/pickups/ab", "", True),
     ]
