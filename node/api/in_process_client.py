@@ -14,8 +14,7 @@ import msgspec
 from starlette.types import ASGIApp
 
 from passby.node.api.client import refusal
-from passby.node.api.request_fingerprint import RETRY_HEADER
-from passby.node.api.route_registration import KEY_HEADER
+from passby.node.api.idempotency import KEY_HEADER, RETRY_HEADER
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import Exit, LocalError
 from passby.protocol.i18n import current_language

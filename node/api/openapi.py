@@ -18,12 +18,12 @@ from starlette.responses import Response
 
 from passby.node.api.docstrings import Docstring, parse_docstring
 from passby.node.api.error_json import ERROR_STATUSES, STATUS_BY_EXIT_CODE, ErrorResponse
+from passby.node.api.idempotency import CALL_KEY_MAX
 from passby.node.api.json_schema import Field, SchemaBuilder
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.openapi_tags import OTHER, TAGS, tag_of
 from passby.node.api.route_registration import (
     API_BODY_MAX,
-    CALL_KEY_MAX,
     QUERY_DIGITS_MAX,
     RouteParameters,
     route_methods,

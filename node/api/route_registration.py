@@ -16,138 +16,23 @@ from types import UnionType
 from typing import Annotated, Any, Final, Generic, TypeVar, Union, get_args, get_origin
 
 import msgspec
-import trio
 from starlette.requests import Request
 from starlette.responses import Response
 
-from passby.ledger.write_batch import call_id
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.feature import features, int_query_parameters, parameter_types_of, route_of
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.typed_text import check_length
 from passby.node.participant import Participant
-from passby.node.storage.chains import CALL
-from passby.protocol.errors import Exit, LocalError, UsageError
+from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 API_BODY_MAX: Final = 4 * 1024 * 1024
 """Maximum size in bytes of a request body. Fits 500 listings with all their text."""
-ANSWERS_KEPT_MAX: Final = 64
-"""Maximum number of responses cached for retries with the same idempotency key.
-
-A small cache is enough because commands retry immediately, and one batch of an import has a
-response of 80 kB.
-"""
-CALL_KEY_MAX: Final = 64
-"""Maximum length of an idempotency key in characters, which fits 256 bits in hex."""
 QUERY_DIGITS_MAX: Final = 16
 """Maximum number of digits of an integer in a query string, which keeps it within 64 bits."""
 
-# A client sends a unique `Idempotency-Key` with each mutating request, so that it can retry if the
-# response is lost. A retry with the same key gets the same response and has no further effect. A
-# different request with that key is refused. Responses are cached only in memory, but the key and
-# fingerprint of a request that wrote entries are stored with those entries (`storage.chains.CALL`)
-# and survive a restart.
-
 T = TypeVar("T")
-KEY_HEADER: Final = "idempotency-key"
-
-
-class KeyReusedError(UsageError):
-    """An idempotency key was already used for a different request."""
-
-    def __init__(self) -> None:
-        super().__init__(
-            _("This Idempotency-Key was already used for a different request."),
-            _("Nothing was changed. Use a new key for each new request."),
-        )
-
-
-class _CachedResponse:
-    """A cached response, or a placeholder while its request is still being handled."""
-
-    def __init__(self, fingerprint: str) -> None:
-        self.fingerprint = fingerprint
-        self.made = trio.Event()
-        self.answer: Any = None
-
-
-class IdempotencyCache:
-    """Handles each idempotency key once, and replays the cached response for retries.
-
-    Args:
-        has_called: returns whether a request with the given key has written ledger entries. The
-            argument may also be a key together with a fingerprint, as joined by `call_id`.
-    """
-
-    def __init__(self, has_called: Callable[[str], bool]) -> None:
-        self._has_called = has_called
-        self._responses: dict[str, _CachedResponse] = {}
-
-    async def once(
-        self,
-        key: str,
-        respond: Callable[[], Awaitable[T]],
-        fingerprint: str = "",
-        *,
-        is_retry: bool = False,
-    ) -> T:
-        """Return the response for `key`, calling `respond` only if the key is new.
-
-        If a request with the same key is in progress, waits for its response.
-
-        Args:
-            key: the idempotency key.
-            respond: performs the request.
-            fingerprint: a digest of the request, or "" if any request with this key is a retry.
-            is_retry: if the key is known, treat this request as a retry even if it differs.
-
-        Raises:
-            UsageError: the key is too long.
-            KeyReusedError: the key was used for a request with another fingerprint.
-            LocalError: with `Exit.DONE`, the request wrote entries earlier but its response is no
-                longer cached.
-        """
-        if len(key) > CALL_KEY_MAX:
-            raise UsageError(
-                _(
-                    "An idempotency key can be at most {call_key_max} characters long.",
-                    call_key_max=CALL_KEY_MAX,
-                )
-            )
-        compared = "" if is_retry else fingerprint
-        while (cached := self._responses.get(key)) is not None:
-            await cached.made.wait()
-            if cached.answer is not None:
-                if compared and cached.fingerprint not in ("", compared):
-                    raise KeyReusedError
-                response: T = cached.answer
-                return response
-        if self._has_called(key):
-            if compared and not self._has_called(call_id(key, compared)):
-                raise KeyReusedError
-            raise LocalError(
-                "This request was already carried out, but the response was lost.",
-                "Nothing was done twice. Check the result with `passby status` or `passby"
-                " listing list`.",
-                Exit.DONE,
-            )
-        cached = self._responses[key] = _CachedResponse(fingerprint)
-        token = CALL.set(call_id(key, fingerprint))
-        try:
-            cached.answer = result = await respond()
-        finally:
-            CALL.reset(token)
-            if cached.answer is None:
-                del self._responses[key]  # interrupted, so a waiting retry runs the request again
-            cached.made.set()
-            self._evict_oldest()
-        return result
-
-    def _evict_oldest(self) -> None:
-        finished = [key for key, cached in self._responses.items() if cached.made.is_set()]
-        for key in finished[: max(len(self._responses) - ANSWERS_KEPT_MAX, 0)]:
-            del self._responses[key]
 
 
 HttpAnswer = Json | Response | Awaitable[Json | Response]
@@ -258,7 +143,7 @@ def validate_arguments(ability: Callable[..., Any], *ids: str, **said: Any) -> d
         }
 
 
-_INT64: Final = range(-(2**63), 2**63)
+_INT64_LIMIT: Final = 2**63
 _ENCODED_FIELDS: Final = frozenset({"statement", "certificate", "found"})
 """Request fields that hold machine-made data instead of typed text, and have their own limits."""
 
@@ -279,7 +164,7 @@ def _has_huge_integer(value: object) -> bool:
     pending = [value]
     while pending:
         match pending.pop():
-            case int(number) if int(number) not in _INT64:
+            case int(number) if not -_INT64_LIMIT <= number < _INT64_LIMIT:
                 return True
             case msgspec.Struct() as struct:
                 pending += msgspec.structs.astuple(struct)

@@ -412,7 +412,7 @@ def _split_priced_items(options: dict[str, Any]) -> list[str]:
         options[key] for key in ("amount", "category", "gtin", "carry", "swap", "lowest", "photo")
     ):
         return []
-    from passby.node.nlu.listing_doubts import separate_items
+    from passby.node.nlu.listing_split import separate_items
     from passby.node.parsing.datetime_grammar import Now
     from passby.node.parsing.times import local_zone
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from passby.node.nlu.intent_choice import SEARCH_FIRST, choose_command
 from passby.node.nlu.listing import read_listing
-from passby.node.nlu.listing_doubts import separate_items
+from passby.node.nlu.listing_split import separate_items
 from passby.node.nlu.parse_result import Question
 from passby.node.nlu.parser import KnownHere, likely_deed, says_one_of
 from passby.node.nlu.phrase_commands import (

@@ -10,10 +10,8 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from passby.node.nlu.listing_gaps import is_time_of_listing
-from passby.node.nlu.tagger import network
 from passby.node.parsing.amount_words import OF, WITH
 from passby.node.parsing.calendar_words import SHORT_WEEKDAYS, WEEKDAYS
-from passby.node.parsing.listing_terms import priced_items
 from passby.node.parsing.money_words import FOR
 from passby.node.parsing.quantity_phrase import is_plural
 from passby.node.parsing.sentence_money import says_free
@@ -28,7 +26,6 @@ if TYPE_CHECKING:
 
     from passby.node.nlu.parser import Labelled
     from passby.node.nlu.tagger import Tagged
-    from passby.node.parsing.datetime_grammar import Now
     from passby.node.parsing.offer_sentence import ListingParts
     from passby.node.parsing.sentence_parts import SaidWord
 
@@ -50,19 +47,6 @@ _MEASURE: Final = re.compile(r"(?<![\w.,])[\d.,]*\d ?(?P<unit>[a-z]+)\b")
 _DAY_PHRASE: Final = re.compile(
     rf"(?i)\b(?:{'|'.join(FOR | {'on', 'am'})}) (?:{'|'.join(WEEKDAYS.keys() - SHORT_WEEKDAYS)})\b"
 )
-
-
-def separate_items(text: str, now: Now) -> list[str]:
-    """Split "toaster 8 euro, kettle 6 euro" into descriptions, or return [] for a single item.
-
-    The grammar takes any number for a price, as in "Roomba 692, bought 2025, 95 euro". So a list
-    with a bare number is split only if the tagger also finds a name for each item.
-    """
-    items = priced_items(text, now)
-    if all(item in text or not FOR.isdisjoint(item.split()) for item in items):
-        return items
-    names = [span for span in network().labelled(text)[1] if span.label == "thing"]
-    return items if len(names) >= len(items) else []
 
 
 def doubtful_words(

@@ -175,7 +175,7 @@ class RoutesFeature(NodeFeature):
             lot: The request.
             direction: Which trip to use: the next outbound trip, the next return trip, or whichever
                 comes first.
-            preview: Return what would become public, and publish nothing.
+            preview: Return a preview of the request without publishing it.
         """
         from passby.geo.route_corridor import wishes
         from passby.node.market.listing import read_listed

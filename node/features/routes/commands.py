@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import click
 
+from passby.node.api.admin_types import NamedPlace
 from passby.node.api.listing_types import LotJson
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import describes_route, words_end
@@ -19,7 +20,7 @@ from passby.node.cli.recall_prompts import confirm_recalls
 from passby.node.cli.render_lots import named
 from passby.node.cli.resolve_names import which
 from passby.node.features.routes.api import RoutesFeature
-from passby.node.features.routes.responses import PassingJson, PickupJson, RouteJson, WaypointJson
+from passby.node.features.routes.responses import PassingJson, PickupJson, RouteJson
 from passby.node.features.routes.schedule import DETOUR_DEFAULT_S, is_return_id
 from passby.node.features.routes.schedule_input import minute_from, split_route_words, weekdays_from
 from passby.node.features.routes.wording import WORKDAYS, detour_text, passing_text, schedule_text
@@ -142,7 +143,7 @@ def _straight_line_hint(session: Session, saved: RouteJson) -> list[str]:
     ]
 
 
-def _waypoint(session: Session, text: str) -> WaypointJson:
+def _waypoint(session: Session, text: str) -> NamedPlace:
     place = place_option(session, text)
     return {"name": place.name, "latitude": place.at[0], "longitude": place.at[1]}
 

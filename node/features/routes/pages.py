@@ -9,10 +9,10 @@ import trio
 from markupsafe import Markup
 from starlette.responses import Response
 
+from passby.node.api.admin_types import NamedPlace
 from passby.node.features.rides.ride import RIDE_PLACES_MAX
 from passby.node.features.routes.api import RoutesFeature
 from passby.node.features.routes.pickup_view import PickupView, pickup_view
-from passby.node.features.routes.responses import WaypointJson
 from passby.node.features.routes.schedule import DETOUR_DEFAULT_S, Waypoint
 from passby.node.features.routes.schedule_input import minute_from
 from passby.node.features.routes.wording import EVERY_DAY, WORKDAYS, schedule_text, weekday_name
@@ -135,7 +135,7 @@ async def _edit_route(context: RequestContext) -> Response:
     return context.redirect("/routes?done=route")
 
 
-async def _place(context: RequestContext, text: str, known: Sequence[Waypoint]) -> WaypointJson:
+async def _place(context: RequestContext, text: str, known: Sequence[Waypoint]) -> NamedPlace:
     for waypoint in known:
         if waypoint.label == text:
             return {

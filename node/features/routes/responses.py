@@ -4,21 +4,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
+from passby.node.api.admin_types import NamedPlace
 from passby.node.api.listing_types import LotJson
 from passby.node.features.rides.responses import VehicleName
-
-
-class WaypointJson(TypedDict):
-    """A place on a route.
-
-    Attributes:
-        name: The place's name.
-        latitude, longitude: Its coordinates in degrees.
-    """
-
-    name: str
-    latitude: float
-    longitude: float
 
 
 class RouteJson(TypedDict):
@@ -39,7 +27,7 @@ class RouteJson(TypedDict):
 
     id: str
     name: str
-    places: list[WaypointJson]
+    places: list[NamedPlace]
     weekdays: list[int]
     depart_minute: int
     return_minute: int | None
