@@ -53,6 +53,15 @@ class Owner:
         self.monitor = RefillMonitor(
             node, self.subscriptions, self.notifications, 5000, lambda _lot: False
         )
+        self._next_check_done = trio.Event()
+        check = self.monitor._check
+
+        async def observed_check() -> None:
+            done, self._next_check_done = self._next_check_done, trio.Event()
+            await check()
+            done.set()
+
+        self.monitor._check = observed_check
         home.street.nursery.start_soon(self.monitor.run)
 
     async def add(self, name: str, amount: int = 1, **fields: Any) -> OwnThing:
@@ -78,7 +87,9 @@ class Owner:
 
     async def texts(self) -> list[str]:
         """Wait for the next check, and return all notifications so far, oldest first."""
+        done = self._next_check_done
         await trio.sleep(RECHECK_S + 20)
+        await done.wait()  # virtual time races ahead while a check searches in a worker thread
         return [notice.text for notice in reversed(self.notifications.latest())]
 
     async def status(self) -> tuple[bool, str]:
@@ -217,7 +228,6 @@ async def test_a_refill_by_time_proposes_a_neighbour_first_and_is_notified_once(
     lane.pass_time(9 * DAY_MS, volt, owner.home, mia)
     assert len(await owner.texts()) == 1
     lane.pass_time(DAY_MS, volt, owner.home, mia)
-    await owner.texts()
     assert (await owner.texts())[1:] == [
         (
             "Time for a refill: Brake fluid DOT 4. 10 days have passed. "
