@@ -41,6 +41,7 @@ from passby.node.market.listing_edit_entries import (
     as_told,
     changed_listing,
     first_id,
+    first_of,
     listed_twice,
     listing_of,
     newest_id,
@@ -91,6 +92,11 @@ class OwnOffers:
         """Callbacks that receive the IDs of a replaced listing and of its replacement."""
         self._others: Callable[[], Collection[bytes]] = tuple
         self._may_have_duplicates = True
+        self._withheld: dict[bytes, int] = {}
+        """Maps a paused offer that has no stock left to withhold to its newest version's seq.
+
+        `tidy` skips such an offer until its stock changes or its pause ends.
+        """
         self._chains.on_records(self._on_records)
 
     def first(self, lot: bytes) -> bytes:
@@ -100,7 +106,7 @@ class OwnOffers:
     def newest(self, lot: bytes) -> bytes:
         """Return the ID of the current version of a listing, or `lot` if it was not replaced."""
         own_successor = self._successors.of(lot)
-        return own_successor or newest_id(self._chains, self._node.market, lot)
+        return own_successor or newest_id(self._chains, self._node.market, lot, self._successors)
 
     # --- Changes requested by the user -----------------------------------------------------
 
@@ -363,7 +369,7 @@ class OwnOffers:
 
     async def _tidy(self) -> None:
         self._begin_pauses()
-        notes = self._file.read()
+        notes, now_ms = self._file.read(), self._node.clock()
         steps = [
             *(partial(self._withdraw_duplicate, lot) for lot in self._find_duplicates()),
             *(
@@ -373,6 +379,7 @@ class OwnOffers:
             *(
                 partial(self._maintain_pause, first, until)
                 for first, until in self.paused().items()
+                if first not in self._withheld or 0 < until <= now_ms
             ),
         ]
         for step in steps:
@@ -396,6 +403,8 @@ class OwnOffers:
             await self._resume(first)
         elif stock.remaining:
             await self._node.append_drafts([pausing(stock, stock.remaining + self._put_by(stock))])
+        else:
+            self._withheld[first] = stock.lot_seq
 
     # --- Duplicates relisted by the user's other devices -------------------------------------
 
@@ -537,6 +546,14 @@ class OwnOffers:
         ]
         if not stock_records:
             return
+        if self._withheld:
+            changed_seqs = {record.entry.body.stock[0] for record in stock_records}
+            relisted = set(map(first_of, stock_records))
+            self._withheld = {
+                first: lot_seq
+                for first, lot_seq in self._withheld.items()
+                if lot_seq not in changed_seqs and first not in relisted
+            }
         # A file import may have replaced an offer that has reserved stock.
         if replaced := dict(filter(None, map(self._replacement_with_reservations, stock_records))):
             try:
@@ -585,6 +602,7 @@ class OwnOffers:
         self._file.write(msgspec.structs.replace(notes, replaced=all_replaced, paused=all_paused))
 
     def _forget(self, replaced: bytes = b"", paused: bytes = b"") -> None:
+        self._withheld.pop(paused, None)
         notes = self._file.read()
         self._file.write(
             msgspec.structs.replace(

@@ -53,11 +53,12 @@ def first_id(chains: Chains, lot: bytes) -> bytes:
     return first_of(chains.reader.record(lot)) or lot
 
 
-def newest_id(chains: Chains, market: Market, lot: bytes) -> bytes:
+def newest_id(chains: Chains, market: Market, lot: bytes, own: Successors | None = None) -> bytes:
     """Return the ID of the current version of the listing `lot`, or `lot` if none is newer.
 
     Only versions in the order books are found. A listing that is in a book and has a quantity left
-    counts as current.
+    counts as current. With the index `own`, this device's versions are looked up there, instead of
+    by decoding each of its listings.
     """
     books = (market.offers, market.requests)
     if any((book_lot := book.get(lot)) is not None and book_lot.remaining for book in books):
@@ -67,9 +68,15 @@ def newest_id(chains: Chains, market: Market, lot: bytes) -> bytes:
         return lot
     first = first_of(record) or lot
     listers = _allowed_replacers(chains, record.entry.author)
-    other_ids = (
-        other_id for book in books for lister in listers for other_id in book.ids_by(lister)
-    )
+    other_ids = [
+        other_id
+        for book in books
+        for lister in listers
+        if own is None or lister != chains.author
+        for other_id in book.ids_by(lister)
+    ]
+    if own is not None and (own_version := own.of(first)) is not None:
+        other_ids.append(own_version)
     candidates = (record, *map(chains.reader.record, other_ids))
     versions = [
         candidate

@@ -173,6 +173,36 @@ async def test_an_offer_of_which_all_is_promised_cannot_change(ann: Household) -
         await ann.offers.change(jam, {"name": "Plum jam"})
 
 
+async def test_pausing_an_offer_reads_no_more_of_the_ledger_when_many_are_paused(
+    ann: Household, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lots = [await ann.list(name=f"Jam {number}") for number in range(40)]
+    reader, reads = ann.node.chains.reader, []
+    record = type(reader).record
+    monkeypatch.setattr(type(reader), "record", lambda *args: reads.append(1) or record(*args))
+    counts = []
+    for lot in lots:
+        reads.clear()
+        await ann.offers.pause(lot)
+        counts.append(len(reads))
+    assert ann.shown() == {}
+    assert 0 < counts[-1] <= counts[2]
+
+
+async def test_stock_released_long_after_a_pause_began_is_withheld(ann: Household) -> None:
+    jam = await ann.list()
+    promised = await ann.reserve(jam, 2)
+    await ann.offers.pause(jam)
+    await ann.offers.tidy()
+    await ann.release(jam, promised)
+    await ann.offers.tidy()
+    assert ann.shown() == {}
+    await ann.offers.change(jam, {"name": "Plum jam"})
+    assert ann.shown() == {}
+    await ann.offers.resume(jam)
+    assert ann.shown() == {"Plum jam": (6, 300)}
+
+
 async def test_a_pause_ends_when_it_was_to_end(ann: Household) -> None:
     jam = await ann.list()
     promised = await ann.reserve(jam, 1)
