@@ -60,6 +60,7 @@ from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
     from passby.node.api.listing_types import LotJson, OwnLotStatus
+    from passby.node.api.sharing_types import OfferLink, SharedOffers
 
 
 @command(
@@ -528,7 +529,8 @@ def share_command(session: Session, *, lot: tuple[str, ...], off: bool) -> None:
     the offers you have shared.
     """
     if not lot and not off:
-        shared = session.get("/v1/shared")["offers"]
+        listed: SharedOffers = session.get("/v1/shared")
+        shared = listed["offers"]
         empty_message = [
             _(
                 "You haven't shared any offers. To share one: {command}",
@@ -544,11 +546,13 @@ def share_command(session: Session, *, lot: tuple[str, ...], off: bool) -> None:
             shared, lambda: formatting.table(headers, rows, squeeze=1) if rows else empty_message
         )
         return
-    response = session.post(f"/v1/lots/{which(session, 'own', lot)}/share", {"on": not off})
+    response: OfferLink = session.post(
+        f"/v1/lots/{which(session, 'own', lot)}/share", {"on": not off}
+    )
     if off:
         session.out(response, lambda: [_("The link has been disabled.")])
         return
-    session.out(response, lambda: [clean(response["link"])])
+    session.out(response, lambda: [clean(response["link"] or "")])
     if not response["from_afar"]:
         session.note(
             _(

@@ -10,12 +10,15 @@ from __future__ import annotations
 import re
 import sys
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from passby.node.home.shell_quoting import shell_path
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+    from passby.node.api.listing_types import PublishResults
+    from passby.node.api.parsing_types import Reading
 
 
 _SELLING: Final = frozenset({"sell", "selling", "verkaufe", "verkauf", "verkoop", "vends", "vendo"})
@@ -67,7 +70,9 @@ def offered_at_once(args: list[str]) -> int | None:
     try:
         node = Client(Home.open(path), "", args)
         with use_formats(Region.in_home(path)):
-            parsed = node.call("POST", "/v1/read", body={"words": " ".join(words), "steps": True})
+            parsed: Reading = node.call(
+                "POST", "/v1/read", body={"words": " ".join(words), "steps": True}
+            )
         lot = parsed.get("lot")
         if not lot or "price" not in lot or parsed["has_borrowed"] or "more" in parsed:
             return None
@@ -76,18 +81,19 @@ def offered_at_once(args: list[str]) -> int | None:
         notices = node.call("GET", "/v1/maker-notices")["notices"]
         if any(notice["kind"] == "recall" for notice in notices):
             return None  # the full CLI asks whether this is the recalled item
-        (result,) = node.call("POST", "/v1/lots", body={"lots": [lot]})["results"]
+        published: PublishResults = node.call("POST", "/v1/lots", body={"lots": [lot]})
     except LocalError:
         return None  # the full CLI will report the error
+    (result,) = published["results"]
     if "error" in result:
         return None
     if every_s := parsed["every_s"]:
         node.call("POST", f"/v1/lots/{result['id']}/repeat", body={"every_s": every_s})
-    _tell(path, parsed, result, is_told=bool(home_args))
+    _print_listing(path, parsed, result["id"], is_told=bool(home_args))
     return 0
 
 
-def _tell(path: Path, parsed: dict[str, Any], result: dict[str, Any], *, is_told: bool) -> None:
+def _print_listing(path: Path, parsed: Reading, lot_id: str, *, is_told: bool) -> None:
     """Print the published offer as the node parsed it, with a hint on how to edit it."""
     from passby.node.i18n.catalogue import catalogue, system_language
     from passby.protocol.i18n import gettext as _
@@ -96,7 +102,7 @@ def _tell(path: Path, parsed: dict[str, Any], result: dict[str, Any], *, is_told
     text = (path / "config.toml").read_text("utf-8")
     language_match = re.search(r'(?m)^language *= *"([^"]+)"', text)
     home = f" --home {shell_path(path)}" if is_told else ""
-    edit = f"{program()} listing edit {result['id'][:8]}"
+    edit = f"{program()} listing edit {lot_id[:8]}"
     summary = (*parsed["understood"], parsed["lot"].get("text", "").removesuffix("."))
     with use_catalogue(catalogue(language_match[1] if language_match else system_language())):
         lines = [

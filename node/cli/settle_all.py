@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections import Counter
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 import click
 
@@ -21,9 +21,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from passby.node.api.parsing_types import NameMatch
+    from passby.node.api.payment_types import OwedJson, OwedPaymentJson
     from passby.node.parsing.prices import TypedPrice
 
-_Debts = list[dict[str, Any]]
+_Debts: TypeAlias = "list[OwedPaymentJson]"
 _ALL_WORDS: Final = frozenset({"all", "everything", "alles"})
 
 
@@ -56,9 +57,8 @@ def _due_debts(session: Session, person: Sequence[str]) -> _Debts:
     Raises:
         RefusedError: no payment is due.
     """
-    debts = [
-        debt for debt in session.get("/v1/owed")["debts"] if debt["due"] and not debt["refund"]
-    ]
+    owed: OwedJson = session.get("/v1/owed")
+    debts = [debt for debt in owed["debts"] if debt["due"] and not debt["refund"]]
     people = {debt["author"]: _other(debt) for debt in debts}
     if person:
         key = which(session, "person", person)
@@ -231,7 +231,7 @@ def _trade_ids(debts: _Debts) -> list[str]:
     return list(dict.fromkeys(debt["trade"] for debt in debts))
 
 
-def _other(debt: dict[str, Any]) -> str:
+def _other(debt: OwedPaymentJson) -> str:
     return formatting.who(debt["author_name"], debt["author"])
 
 

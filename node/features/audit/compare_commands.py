@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import ExitStack
 from enum import IntEnum
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
 import click
 
@@ -19,8 +19,13 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from passby.node.features.audit.ledger_source import LedgerSource
+    from collections.abc import Iterable
 
+    from passby.node.features.audit.ledger_source import LedgerSource
+    from passby.node.features.audit.report_types import AuditFinding
+
+_Side: TypeAlias = Literal["ours", "theirs"]
+_SideFinding: TypeAlias = "tuple[_Side, AuditFinding]"
 _SEQS_SHOWN: Final = 8
 """Maximum number of sequence numbers listed in one note."""
 
@@ -76,23 +81,35 @@ def compare_command(
             "For example: `passby ledger compare other/passby.db`",
         )
     with ExitStack() as stack:
-        sources = {"ours": stack.enter_context(open_source(session, source))}
+        sources: dict[_Side, LedgerSource] = {
+            "ours": stack.enter_context(open_source(session, source))
+        }
         if other is not None:
             sources["theirs"] = stack.enter_context(open_source(session, other))
-            compared = _compare_files(sources["ours"], sources["theirs"])
+            chains = _compare_files(sources["ours"], sources["theirs"])
         else:
-            compared = session.call(AuditFeature.compare, str(peer))["chains"]
-        chains: list[dict[str, Any]] = [{**chain, "proof_file": None} for chain in compared]
-        findings: list[dict[str, Any]] = []
+            chains = session.call(AuditFeature.compare, str(peer))["chains"]
+        findings: list[_SideFinding] = []
         for side, ledger in sources.items():
             findings += _add_audit(session, chains, ledger, side, quick=quick)
-    for chain in chains:
-        if (proof := chain.pop("proof")) is not None:
-            chain["proof_file"] = str(_write_proof(proof_dir, chain, bytes.fromhex(proof)))
+    proof_files = {
+        chain["author"]: str(_write_proof(proof_dir, chain, bytes.fromhex(chain["proof"])))
+        for chain in chains
+        if chain["proof"] is not None
+    }
     code = _exit_code(chains, findings)
     labels = {"ours": str(sources["ours"].path), "theirs": str(other or peer)}
-    result = {"exit": int(code), **labels, "chains": chains, "findings": findings}
-    session.out(result, lambda: _lines(result, is_peer=peer is not None))
+    chains_json = [
+        {key: value for key, value in chain.items() if key != "proof"}
+        | {"proof_file": proof_files.get(chain["author"])}
+        for chain in chains
+    ]
+    damaged = {side: labels[side] for side, _finding in findings}
+    findings_json = [{"side": side, **finding} for side, finding in findings]
+    session.out(
+        {"exit": int(code), **labels, "chains": chains_json, "findings": findings_json},
+        lambda: _lines(chains, damaged, proof_files.values(), code, is_peer=peer is not None),
+    )
     return code
 
 
@@ -123,13 +140,13 @@ def _compare_files(ours: LedgerSource, theirs: LedgerSource) -> list[ComparedCha
 
 def _add_audit(
     session: Session,
-    chains: list[dict[str, Any]],
+    chains: list[ComparedChain],
     source: LedgerSource,
-    side: str,
+    side: _Side,
     *,
     quick: bool,
-) -> list[dict[str, Any]]:
-    """Audit one side, mark its damaged chains in `chains`, and return the damage as JSON.
+) -> list[_SideFinding]:
+    """Audit one side, mark its damaged chains in `chains`, and return the findings.
 
     Two copies can have the same head although an older entry of one was altered.
     """
@@ -145,16 +162,16 @@ def _add_audit(
             continue
         if finding.severity is Severity.CORRUPT and chain["relation"] not in ("forked", "damaged"):
             seq = finding.seqs[0] if finding.seqs else None
-            chain.update(relation="damaged", damaged=side, seq=seq, differs=True)
+            chain.update({"relation": "damaged", "damaged": side, "seq": seq, "differs": True})
     context = finding_context(session, source)
     return [
-        {"side": side, **findings_text.plain_finding(finding, context)}
+        (side, findings_text.plain_finding(finding, context))
         for finding in findings
         if finding.severity is Severity.CORRUPT
     ]
 
 
-def _write_proof(directory: Path, chain: dict[str, Any], bundle: bytes) -> Path:
+def _write_proof(directory: Path, chain: ComparedChain, bundle: bytes) -> Path:
     """Verify a fork proof and write it to a file whose name depends on its content."""
     from passby.node.features.audit.proof_bundle import check_bundle
     from passby.node.home.atomic_files import atomic_output
@@ -169,7 +186,7 @@ def _write_proof(directory: Path, chain: dict[str, Any], bundle: bytes) -> Path:
     return path
 
 
-def _exit_code(chains: list[dict[str, Any]], findings: list[dict[str, Any]]) -> _CompareExit:
+def _exit_code(chains: list[ComparedChain], findings: list[_SideFinding]) -> _CompareExit:
     if findings or any(chain["relation"] == "damaged" for chain in chains):
         return _CompareExit.DAMAGED
     if any(chain["relation"] == "forked" and not chain["resolved"] for chain in chains):
@@ -178,11 +195,19 @@ def _exit_code(chains: list[dict[str, Any]], findings: list[dict[str, Any]]) -> 
     return _CompareExit.DIFFERENT if is_different else _CompareExit.SAME
 
 
-def _lines(result: dict[str, Any], *, is_peer: bool) -> list[str]:
+def _lines(
+    chains: list[ComparedChain],
+    damaged: dict[_Side, str],
+    proof_files: Iterable[str],
+    code: _CompareExit,
+    *,
+    is_peer: bool,
+) -> list[str]:
+    """Return the report. `damaged` has the path of each copy in which the audit found damage."""
     from passby.node.cli.framework import clean
     from passby.node.features.audit.ledger_source import command_on
 
-    chains, copies = result["chains"], {"ours": _("this copy"), "theirs": _("the other copy")}
+    copies: dict[_Side, str] = {"ours": _("this copy"), "theirs": _("the other copy")}
     relations = {
         "equal": _("equal"),
         "behind": _("behind"),
@@ -203,12 +228,12 @@ def _lines(result: dict[str, Any], *, is_peer: bool) -> list[str]:
     ]
     lines = formatting.table(["name", "author", ">this copy", ">other copy", "result", ""], rows)
     for side, copy in copies.items():
-        if any(finding["side"] == side for finding in result["findings"]):
+        if side in damaged:
             lines.append(
                 _(
                     "To see the damage in {copy}, run: {command}",
                     copy=copy,
-                    command=command_on("audit", Path(result[side])),
+                    command=command_on("audit", Path(damaged[side])),
                 )
             )
     lines += [
@@ -216,14 +241,13 @@ def _lines(result: dict[str, Any], *, is_peer: bool) -> list[str]:
             "Fork proof written. To verify it, run: {command}",
             command=command_on("audit", Path(path)),
         )
-        for chain in chains
-        if (path := chain["proof_file"])
+        for path in proof_files
     ]
     differing = sum(chain["differs"] for chain in chains)
-    if result["exit"] == _CompareExit.SAME and is_peer:
+    if code == _CompareExit.SAME and is_peer:
         summary = _("All chains end with the same entry. Gaps in the peer's copy are not checked.")
         return [*lines, summary]
-    if result["exit"] == _CompareExit.SAME:
+    if code == _CompareExit.SAME:
         return [*lines, _("The two copies have the same chains.")]
     return [
         *lines,
@@ -235,13 +259,13 @@ def _lines(result: dict[str, Any], *, is_peer: bool) -> list[str]:
     ]
 
 
-def _is_partial(chain: dict[str, Any]) -> bool:
+def _is_partial(chain: ComparedChain) -> bool:
     """Return whether the copies end with the same entry, but one lacks entries before it."""
     return chain["relation"] == "equal" and bool(chain["gap_ours"] or chain["gap_theirs"])
 
 
-def _length_note(chain: dict[str, Any], copies: dict[str, str]) -> str:
-    shorter, longer = sorted(copies, key=chain.__getitem__)
+def _length_note(chain: ComparedChain, copies: dict[_Side, str]) -> str:
+    shorter, longer = sorted(copies, key=lambda side: chain[side])
     copy, first, last = copies[shorter], chain[shorter] + 1, chain[longer]
     if first == 1:
         return _("{copy} is missing the whole chain", copy=copy)
@@ -252,14 +276,14 @@ def _length_note(chain: dict[str, Any], copies: dict[str, str]) -> str:
     return _("{copy} is missing {entries}", copy=copy, entries=entries)
 
 
-def _notes(chain: dict[str, Any], copies: dict[str, str]) -> list[str]:
+def _notes(chain: ComparedChain, copies: dict[_Side, str]) -> list[str]:
     notes: list[str] = []
     seq, relation = chain["seq"], chain["relation"]
     if relation in ("behind", "ahead"):
         notes.append(_length_note(chain, copies))
     elif relation == "forked":
         notes.append(_("two signed versions of #{seq}", seq=seq))
-    elif relation == "damaged":
+    elif chain["damaged"] is not None:
         copy = copies[chain["damaged"]]
         notes.append(_("#{seq} in {copy}", seq=seq, copy=copy) if seq else copy)
         if chain["ours"] != chain["theirs"]:
@@ -269,9 +293,9 @@ def _notes(chain: dict[str, Any], copies: dict[str, str]) -> list[str]:
     if not chain["linked"]:
         notes.append(_("no overlap, so a fork cannot be ruled out"))
     for side, copy in copies.items():
-        if gap := chain[f"gap_{side}"]:
+        if gap := chain["gap_ours" if side == "ours" else "gap_theirs"]:
             notes.append(_("{copy} has a gap at #{seq}", copy=copy, seq=gap))
-        if seqs := chain[f"payloads_missing_{side}"]:
+        if seqs := chain["payloads_missing_ours" if side == "ours" else "payloads_missing_theirs"]:
             entries = " ".join(f"#{missing}" for missing in seqs[:_SEQS_SHOWN])
             notes.append(
                 _("{copy} is missing the payload of {entries}", copy=copy, entries=entries)

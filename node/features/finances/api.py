@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from passby.node.api.payment_types import OwedJson
 from passby.node.feature import NodeFeature, route
-from passby.node.features.finances.responses import OwedJson, TradingTotalsJson
+from passby.node.features.finances.responses import TradingTotalsJson
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service

@@ -6,6 +6,7 @@ from typing import Final
 
 import click
 
+from passby.node.api.payment_types import MoneySumJson, OwedJson, OwedPaymentJson
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command, command_hooks
 from passby.node.features.finances.api import FinancesFeature
@@ -14,9 +15,6 @@ from passby.node.features.finances.responses import (
     DealKindName,
     DealSumsJson,
     MoneyKind,
-    MoneySumJson,
-    OwedJson,
-    OwedPaymentJson,
     TradingTotalsJson,
 )
 from passby.node.parsing.times import local_zone

@@ -9,14 +9,13 @@ from typing import Final, NamedTuple
 from markupsafe import Markup
 from starlette.responses import Response
 
+from passby.node.api.payment_types import MoneySumJson, OwedPaymentJson
 from passby.node.api.trade_types import TradeJson
 from passby.node.features.finances.api import FinancesFeature
 from passby.node.features.finances.responses import (
     DealJson,
     DealSumsJson,
     MoneyKind,
-    MoneySumJson,
-    OwedPaymentJson,
     TradingTotalsJson,
 )
 from passby.node.features.finances.totals import month_of

@@ -2,21 +2,10 @@
 
 from typing import Literal, TypedDict
 
-from passby.node.api.trade_types import DebtJson
+from passby.node.api.payment_types import MoneySumJson
 
 MoneyKind = Literal["earned", "spent", "saved"]
 DealKindName = Literal["earned", "spent", "gave", "got", "lent", "borrowed", "swapped"]
-
-
-class MoneySumJson(TypedDict):
-    """A sum of money in one currency.
-
-    Attributes:
-        minor, currency: The sum in minor units, such as cents, and its currency.
-    """
-
-    minor: int
-    currency: str
 
 
 class DealCountsJson(TypedDict):
@@ -150,31 +139,3 @@ class TradingTotalsJson(TypedDict):
     kinds: list[CategorySumsJson]
     months: list[MonthSumsJson]
     deals: list[DealJson]
-
-
-class OwedPaymentJson(DebtJson):
-    """An agreed payment whose receipt has not been confirmed.
-
-    Attributes:
-        trade, at_ms: The trade's id, and when it was proposed.
-        name: The listing's name, or null if the node no longer stores it.
-        command: The command line with which you settle the payment.
-    """
-
-    trade: str
-    at_ms: int
-    name: str | None
-    command: str
-
-
-class OwedJson(TypedDict):
-    """Your outstanding payments.
-
-    Attributes:
-        to_you, by_you: The sums that are due to you and from you, per currency.
-        debts: The payments, those that are due first, and then oldest first.
-    """
-
-    to_you: list[MoneySumJson]
-    by_you: list[MoneySumJson]
-    debts: list[OwedPaymentJson]

@@ -20,14 +20,12 @@ from typing import NamedTuple, TypeVar
 
 from passby.ledger.open_lots import said_in
 from passby.node.api.limits import API_LIST_MAX
+from passby.node.api.payment_types import MoneySumJson, OwedJson, OwedPaymentJson
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_json import own_debts, own_trades, shown_debt
 from passby.node.features.finances.responses import (
     DealJson,
     DealSumsJson,
-    MoneySumJson,
-    OwedJson,
-    OwedPaymentJson,
     TradingPartnerJson,
     TradingTotalsJson,
 )

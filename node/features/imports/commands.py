@@ -12,7 +12,8 @@ from typing import Any, Final
 
 import click
 
-from passby.node.api import admin_endpoints
+from passby.node.api import admin_endpoints, market_endpoints
+from passby.node.api.listing_types import LotJson
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import Session, clean, command, export_all, run_instead, used_alone
@@ -334,12 +335,12 @@ def export_command(
 
     if as_csv and as_schemaorg:
         raise UsageError("Use --csv or --schema-org, not both.")
-    lots: list[dict[str, Any]] = []
+    lots: list[LotJson] = []
     while True:
-        response = session.get(
-            "/v1/book",
+        response = market_endpoints.search(
+            session,
             side="request" if wanted else "offer",
-            own=None if everybody else 1,
+            own=not everybody,
             radius_m=None if everybody else EVERYWHERE_M,
             limit=EXPORT_MAX,
             skip=len(lots),

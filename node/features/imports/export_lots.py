@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from passby.geo.cells import centre_of, parse_cell
+from passby.node.api.listing_types import LotJson
 from passby.node.parsing.csv_escaping import cell, decimal, text_cell
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import COLUMNS as LOT_COLUMNS
@@ -28,7 +29,7 @@ expiry time, which also have standard properties.
 """
 
 
-def schemaorg(lots: Sequence[Json], now_ms: int) -> Json:
+def schemaorg(lots: Sequence[LotJson], now_ms: int) -> Json:
     """Return listings, given in the JSON format of the local API, as one schema.org document.
 
     Prices are evaluated at `now_ms`. The schedule of a price that changes over time is added as the
@@ -40,7 +41,7 @@ def schemaorg(lots: Sequence[Json], now_ms: int) -> Json:
     }
 
 
-def _schemaorg_entry(lot: Json, now_ms: int) -> Json:
+def _schemaorg_entry(lot: LotJson, now_ms: int) -> Json:
     is_offer = lot["side"] == "offer"
     condition = lot.get("condition")
     item = {
@@ -60,15 +61,17 @@ def _schemaorg_entry(lot: Json, now_ms: int) -> Json:
         "minValue": lot["minimum"] if lot["minimum"] > 1 else None,
         "unitCode": lot["unit"],
     }
-    window = lot.get("window") or {}
+    window = lot.get("window")
     latitude, longitude = centre_of(parse_cell(lot["cell"]))
     coordinates = {"latitude": round(latitude, 5), "longitude": round(longitude, 5)}
-    extra = {"priceTerms": moving_price(lot)}
+    extra = {"priceTerms": moving_price(dict(lot))}
     for field in FIELDS:
         if field.kind not in _STANDARD_KINDS and field.name not in {"minimum", "until_ms"}:
             column = "needed_until" if field.name == "needed_until_ms" else field.column
             first_word, *other_words = column.split("_")
-            extra[first_word + "".join(map(str.capitalize, other_words))] = format_field(field, lot)
+            extra[first_word + "".join(map(str.capitalize, other_words))] = format_field(
+                field, dict(lot)
+            )
     return _without_none(
         {
             "@type": "Offer" if is_offer else "Demand",
@@ -77,8 +80,8 @@ def _schemaorg_entry(lot: Json, now_ms: int) -> Json:
             "inventoryLevel" if is_offer else "eligibleQuantity": _without_none(quantity),
             "priceSpecification": _price_specification(lot, now_ms),
             "validThrough": utc_time(lot["until_ms"]),
-            "availabilityStarts": utc_time(window.get("from_ms")),
-            "availabilityEnds": utc_time(window.get("until_ms")),
+            "availabilityStarts": utc_time(window["from_ms"] if window else None),
+            "availabilityEnds": utc_time(window["until_ms"] if window else None),
             "availableAtOrFrom" if is_offer else "areaServed": {
                 "@type": "Place",
                 "geo": {"@type": "GeoCoordinates", **coordinates},
@@ -97,7 +100,7 @@ def _schemaorg_entry(lot: Json, now_ms: int) -> Json:
     )
 
 
-def _price_specification(lot: Json, now_ms: int) -> Json:
+def _price_specification(lot: LotJson, now_ms: int) -> Json:
     price = price_from(lot["price"])
     count, code = coded_per(price, Unit(lot["unit"]))
     return {
@@ -116,7 +119,7 @@ def _without_none(properties: Mapping[str, Any]) -> Json:
     return {key: value for key, value in properties.items() if value is not None}
 
 
-def table(lots: Sequence[Json], now_ms: int) -> str:
+def table(lots: Sequence[LotJson], now_ms: int) -> str:
     """Return listings as CSV that `passby listing import` can read.
 
     A price that changes over time is written as its schedule if possible, and otherwise as its
@@ -129,10 +132,12 @@ def table(lots: Sequence[Json], now_ms: int) -> str:
     return out.getvalue()
 
 
-def _csv_row(lot: Json, now_ms: int) -> Iterator[str]:
+def _csv_row(lot: LotJson, now_ms: int) -> Iterator[str]:
     values = {
-        **{name: lot[name] for name in ("side", "name", "unit")},
-        **cells_of(lot, now_ms),
+        "side": lot["side"],
+        "name": lot["name"],
+        "unit": lot["unit"],
+        **cells_of(dict(lot), now_ms),
         "amount": lot["remaining"],
         "who": lot.get("author_name"),
         "id": f"urn:passby:{lot['id']}",

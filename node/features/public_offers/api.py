@@ -9,8 +9,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from passby.node.api.listing_types import LotJson
+from passby.node.api.sharing_types import OfferLink, SharedOffers
 from passby.node.feature import NodeFeature, route
-from passby.node.features.public_offers.responses import OfferLink, PublicOffer, SharedOffers
+from passby.node.features.public_offers.responses import PublicOffer
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
