@@ -132,6 +132,6 @@ def _check_ranges(at_ms: int, until_ms: int, remaining: int) -> None:
     A ledger entry can state values of up to 64 bits, but the columns are exact only below 2**53.
     """
     if not (0 <= at_ms <= AMOUNT_MAX and 0 <= until_ms <= AMOUNT_MAX):
-        raise RemoteError(Code.BAD_FIELD, "a time beyond all calendars")
+        raise RemoteError(Code.BAD_FIELD, "timestamp out of range")
     if not 0 <= remaining <= AMOUNT_MAX:
         raise RemoteError(Code.BAD_FIELD, "an amount out of range")

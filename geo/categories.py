@@ -70,7 +70,7 @@ def peer_category(text: str) -> str:
     """
     # Check the length first, so that oversized strings never enter the cache of `is_category`.
     if len(text) > _LENGTH_MAX or not is_category(text):
-        raise RemoteError(Code.BAD_PAYLOAD, "a category that is no lower-case path")
+        raise RemoteError(Code.BAD_PAYLOAD, "category must be a lower-case path")
     return text
 
 

@@ -70,7 +70,7 @@ def peer_cell(value: object) -> int:
         RemoteError: `value` is not a valid cell, or is coarser than a topic cell.
     """
     if not isinstance(value, int) or not is_cell(value):
-        raise RemoteError(Code.BAD_FIELD, "a place that is no cell")
+        raise RemoteError(Code.BAD_FIELD, "not a valid H3 cell")
     if not CELL_RESOLUTION_MIN <= h3.get_resolution(value) <= CELL_RESOLUTION_MAX:
         raise RemoteError(Code.BAD_FIELD, "a cell coarser than a topic")
     return value

@@ -108,17 +108,17 @@ def parse_vkey(text: str) -> VerifierKey:
     """Parse a verifier key in the form `name+id+base64`. Raises RemoteError if it is invalid."""
     parts = text.split("+", 2)
     if len(parts) != 3:
-        raise RemoteError(Code.MALFORMED, "a verifier key without its three parts")
+        raise RemoteError(Code.MALFORMED, "verifier key must have three parts")
     name, key_id, encoded_key = parts
     _check_name(name)
     data = read_base64(encoded_key)
     if len(data) != 1 + KEY_BYTES or data[0] not in set(KeyKind):
-        raise RemoteError(Code.BAD_KEY, "a verifier key of a kind that is not read here")
+        raise RemoteError(Code.BAD_KEY, "unsupported verifier key type")
     key = VerifierKey(name, KeyKind(data[0]), data[1:])
     if not is_point(key.public):
-        raise RemoteError(Code.BAD_KEY, "a verifier key that is no curve point")
+        raise RemoteError(Code.BAD_KEY, "verifier key is not a valid curve point")
     if key.id.hex() != key_id:
-        raise RemoteError(Code.BAD_KEY, "a verifier key under another key's id")
+        raise RemoteError(Code.BAD_KEY, "verifier key does not match its key id")
     return key
 
 
@@ -138,7 +138,7 @@ def parse_signatures(data: bytes) -> tuple[NoteSignature, ...]:
     """Parse one or more signature lines. Raises RemoteError if `data` contains anything else."""
     text = read_text(data)
     if not text.endswith("\n"):
-        raise RemoteError(Code.MALFORMED, "a signature line is cut off")
+        raise RemoteError(Code.MALFORMED, "truncated signature line")
     lines = text[:-1].split("\n")
     if len(lines) > NOTE_SIGNATURES_MAX:
         raise RemoteError(Code.TOO_LARGE, f"{len(lines)} signatures")
@@ -165,7 +165,7 @@ def check_signed(note: SignedNote, key: VerifierKey) -> None:
         if len(line.signature) != SIGNATURE_BYTES or not verify(
             key.public, line.signature + note.text
         ):
-            raise RemoteError(Code.BAD_SIGNATURE, f"a note with a false signature of {key.name}")
+            raise RemoteError(Code.BAD_SIGNATURE, f"note has an invalid signature by {key.name}")
 
 
 def read_text(data: bytes) -> str:
@@ -177,7 +177,7 @@ def read_text(data: bytes) -> str:
     try:
         text = data.decode()
     except UnicodeDecodeError:
-        raise RemoteError(Code.MALFORMED, "a note that is no UTF-8") from None
+        raise RemoteError(Code.MALFORMED, "note is not valid UTF-8") from None
     if not _CONTROLS.isdisjoint(text):
         raise RemoteError(Code.MALFORMED, "a note with control characters")
     return text
@@ -207,12 +207,12 @@ def _parse_signature_line(line: str) -> NoteSignature:
 
 def _check_name(name: str) -> None:
     if not name or "+" in name or any(char.isspace() or char in _CONTROLS for char in name):
-        raise RemoteError(Code.BAD_FIELD, "a key name that is empty or holds a space or plus")
+        raise RemoteError(Code.BAD_FIELD, "key name is empty or contains a space or plus sign")
     try:
         length = len(name.encode())
     except UnicodeEncodeError:
         # A name read from a file that is not UTF-8 contains surrogate escapes.
-        raise RemoteError(Code.BAD_FIELD, "a key name that is no text") from None
+        raise RemoteError(Code.BAD_FIELD, "key name is not valid text") from None
     if length > KEY_NAME_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a key name of over {KEY_NAME_MAX} bytes")
 
@@ -310,7 +310,7 @@ def author_of(origin: str) -> bytes:
     """Return the author key in a checkpoint origin. Raises RemoteError if it names no chain."""
     origin_match = _ORIGIN.fullmatch(origin)
     if not origin_match or not is_point(author := bytes.fromhex(origin_match[1])):
-        raise RemoteError(Code.BAD_FIELD, "an origin that names no chain")
+        raise RemoteError(Code.BAD_FIELD, "origin does not identify a chain")
     return author
 
 
@@ -340,11 +340,11 @@ def parse_checkpoint(data: bytes) -> SignedCheckpoint:
     # Only "\n" ends a line. splitlines() would also split at other characters.
     lines = read_text(note.text)[:-1].split("\n")
     if len(lines) < 3 or not all(lines):
-        raise RemoteError(Code.MALFORMED, "a checkpoint without its three lines")
+        raise RemoteError(Code.MALFORMED, "checkpoint must have three lines")
     origin, size, encoded_root, *extension = lines
     root = read_base64(encoded_root)
     if len(root) != HASH_BYTES:
-        raise RemoteError(Code.BAD_FIELD, "a checkpoint's root that is no hash")
+        raise RemoteError(Code.BAD_FIELD, "checkpoint root is not a hash")
     head = Checkpoint(origin, read_decimal(size), root, tuple(extension))
     return SignedCheckpoint(head, note)
 
@@ -359,7 +359,7 @@ def verify_checkpoint(signed: SignedCheckpoint) -> bytes:
     """
     author = author_of(signed.head.origin)
     if not 1 <= signed.head.size <= SEQ_MAX or signed.head.extension:
-        raise RemoteError(Code.BAD_FIELD, "a checkpoint that no chain has")
+        raise RemoteError(Code.BAD_FIELD, "invalid checkpoint")
     check_signed(signed.note, chain_key(author))
     return author
 
@@ -390,7 +390,7 @@ def cosigned_at(note: SignedNote, witness: VerifierKey) -> int | None:
 def read_decimal(text: str) -> int:
     """Parse a tree size: a decimal number from 0 to `TREE_SIZE_MAX` without leading zeros."""
     if not _DECIMAL.fullmatch(text) or (number := int(text)) > TREE_SIZE_MAX:
-        raise RemoteError(Code.BAD_FIELD, "not the size of a tree")
+        raise RemoteError(Code.BAD_FIELD, "invalid tree size")
     return number
 
 
@@ -454,12 +454,12 @@ def check_claim(claim: Claim) -> VerifiedClaim:
     signed = parse_checkpoint(claim.note)
     if len(signed.note.signatures) != 1:
         # Otherwise anyone could add a meaningless line and turn one proof into many distinct ones.
-        raise RemoteError(Code.NOT_CANONICAL, "a claim with more lines than its author's")
+        raise RemoteError(Code.NOT_CANONICAL, "claim extends beyond its author's tree")
     author, head = verify_checkpoint(signed), signed.head
     match claim:
         case LeafClaim(_, seq, leaf, hashes):
             if not is_included(leaf, seq - 1, head.size, hashes, head.root):
-                raise RemoteError(Code.BAD_LINK, "an inclusion proof that shows nothing")
+                raise RemoteError(Code.BAD_LINK, "invalid inclusion proof")
             return VerifiedClaim(author, seq, is_root=False, hash=leaf)
         case RootClaim():
             return VerifiedClaim(author, head.size, is_root=True, hash=head.root)

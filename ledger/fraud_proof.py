@@ -272,7 +272,7 @@ class Proof(msgspec.Struct, frozen=True):
         if self.elements:
             return self.elements[-1][0].author
         if not self.claims:
-            raise RemoteError(Code.MALFORMED, "a proof with too little or too much")
+            raise RemoteError(Code.MALFORMED, "proof has missing or extra parts")
         return author_of(parse_checkpoint(self.claims[0].note).head.origin)
 
     @property
@@ -308,7 +308,7 @@ def verify_proof(proof: Proof) -> Verified:
         proof.kind is ProofKind.TRADE,
     )
     if (proof.context and not is_trade_proof) or bool(proof.claims) != is_checkpoint_proof:
-        raise RemoteError(Code.MALFORMED, "a proof with too little or too much")
+        raise RemoteError(Code.MALFORMED, "proof has missing or extra parts")
     if is_checkpoint_proof:
         return _check_claims(proof)
     if not accused:
@@ -400,9 +400,9 @@ def _check_element(element: Element) -> None:
     ):
         raise RemoteError(Code.BAD_LINK, "an element whose entries are not linked")
     if not is_point(first.author):
-        raise RemoteError(Code.BAD_KEY, "an author that is no curve point")
+        raise RemoteError(Code.BAD_KEY, "author key is not a valid curve point")
     if not verify(first.author, last.raw):
-        raise RemoteError(Code.BAD_SIGNATURE, "an element that no signature vouches for")
+        raise RemoteError(Code.BAD_SIGNATURE, "proof element is not covered by a signature")
 
 
 def check_context(proof: Proof) -> None:
@@ -416,7 +416,7 @@ def check_context(proof: Proof) -> None:
         refs = to_visit.pop().body.refs
         to_visit.extend(unreferenced.pop(ref) for ref in refs if ref in unreferenced)
     if unreferenced:
-        raise RemoteError(Code.BAD_LINK, "a proof with an entry that nothing names")
+        raise RemoteError(Code.BAD_LINK, "proof contains an unreferenced entry")
 
 
 def is_trade_fault(proof: Proof) -> bool:
@@ -476,7 +476,7 @@ def decode_proof(data: bytes) -> Proof:
     if len(data) > PROOF_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a proof of {len(data)} bytes")
     if len(data) < 3:
-        raise RemoteError(Code.MALFORMED, "a proof is cut off")
+        raise RemoteError(Code.MALFORMED, "truncated proof")
     number, rule, count = data[:3]
     try:
         kind = ProofKind(number)
@@ -485,7 +485,7 @@ def decode_proof(data: bytes) -> Proof:
     is_checkpoint_proof = kind is ProofKind.CHECKPOINT
     is_count_valid = count < CLAIMS_MAX if is_checkpoint_proof else 1 <= count <= PROOF_ELEMENTS_MAX
     if not 1 <= rule <= len(RULES[kind]) or not is_count_valid:
-        raise RemoteError(Code.MALFORMED, "a proof with a rule or a number of elements amiss")
+        raise RemoteError(Code.MALFORMED, "proof has an invalid rule or element count")
     elements: list[Element] = []
     offset = 3
     for _ in range(count):
@@ -494,7 +494,7 @@ def decode_proof(data: bytes) -> Proof:
     if offset == len(data) or data[offset] > (
         CLAIMS_MAX if is_checkpoint_proof else PROOF_CONTEXT_MAX
     ):
-        raise RemoteError(Code.MALFORMED, "a proof is cut off, or its context too large")
+        raise RemoteError(Code.MALFORMED, "proof is truncated, or its context is too large")
     bodies, offset = data[offset], offset + 1
     claims: list[Claim] = []
     while is_checkpoint_proof and bodies:
@@ -520,7 +520,7 @@ def _encode_body(entry: Entry) -> bytes:
 def _read_element(data: bytes, offset: int) -> tuple[Element, int]:
     count, offset = read_uvarint(data, offset, RUN_MAX)
     if not count:
-        raise RemoteError(Code.MALFORMED, "an element of nothing")
+        raise RemoteError(Code.MALFORMED, "empty proof element")
     bodies: list[bytes] = []
     for _ in range(count):
         body, offset = read_body(data, offset)

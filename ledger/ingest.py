@@ -534,7 +534,7 @@ def _is_stored(view: View, entry: Entry) -> bool:
 
 def _check_key(view: View, entry: Entry) -> None:
     if view.head(entry.author) is None and not is_point(entry.author):
-        raise RemoteError(Code.BAD_KEY, "an author that is no curve point")
+        raise RemoteError(Code.BAD_KEY, "author key is not a valid curve point")
 
 
 def _check_signature(entry: Entry, known: Mapping[bytes, bool]) -> None:

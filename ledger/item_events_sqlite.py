@@ -352,7 +352,7 @@ def read_copied(data: bytes) -> Iterator[LifeChange]:
                     else _only_bytes(openings),
                 )
             case _:
-                raise RemoteError(Code.MALFORMED, "no copy of a life")
+                raise RemoteError(Code.MALFORMED, "not an item history backup")
 
 
 def _parse_entries(records: bytes | list[Any]) -> list[Entry]:

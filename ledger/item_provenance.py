@@ -231,7 +231,7 @@ def trace(
     item_entry: Entry | None = thing
     while item_entry is not None:
         if len(owners) == OWNERS_MAX:
-            raise RemoteError(Code.TOO_LARGE, f"a thing with more than {OWNERS_MAX} owners")
+            raise RemoteError(Code.TOO_LARGE, f"item has more than {OWNERS_MAX} owners")
         came_by = _origin(item_entry, evidence)
         owners.append(Ownership(item_entry, came_by))
         item_entry = (
@@ -246,13 +246,15 @@ def _origin(thing: Entry, evidence: EvidenceIndex) -> Entry | None:
         return None
     origin = evidence.by_id.get(thing.body.refs[0])
     if origin is None:
-        raise RemoteError(Code.GONE, "a title whose origin is not shown", penalty=0)
+        raise RemoteError(Code.GONE, "ownership claim has no proof of origin", penalty=0)
     if origin.body.type == EntryType.MINT:
         if not evidence.is_same(origin.author, thing.author):
-            raise RemoteError(Code.BAD_FIELD, "a thing made by somebody else")
+            raise RemoteError(Code.BAD_FIELD, "item was made by someone else")
         return None
     if origin.body.type != EntryType.HANDOVER:
-        raise RemoteError(Code.BAD_FIELD, "a title from what gives none")
+        raise RemoteError(
+            Code.BAD_FIELD, "ownership claim cites an entry that transfers no ownership"
+        )
     return origin
 
 
@@ -261,17 +263,17 @@ def _previous_item_entry(
 ) -> Entry:
     """Verify the handover `came_by` and return the previous owner's item entry."""
     if thing_amount(thing) > uint_fact(came_by, 1):
-        raise RemoteError(Code.BAD_FIELD, "more of a thing than was handed over")
+        raise RemoteError(Code.BAD_FIELD, "claimed quantity exceeds the quantity handed over")
     candidates: list[Entry] = []
     to_visit = [(came_by, thing.author)]
     for handover, holder in to_visit:
         if not _was_received_by(handover, holder, evidence):
-            raise RemoteError(Code.BAD_FIELD, "a hand-over to somebody else")
+            raise RemoteError(Code.BAD_FIELD, "item was handed over to someone else")
         offer = evidence.offer_of(handover)
         previous_item = None if offer is None else evidence.thing_in(offer)
         if previous_item is not None and offer is not None:
             if not evidence.is_same(previous_item.author, offer.author):
-                raise RemoteError(Code.BAD_FIELD, "an offer of somebody else's thing")
+                raise RemoteError(Code.BAD_FIELD, "offer is for someone else's item")
             candidates.append(previous_item)
         elif len(to_visit) < _HANDOVERS_MAX:
             # A carrier's handover, or a return, refers to the handovers that brought the goods.
@@ -282,7 +284,9 @@ def _previous_item_entry(
                 (entry, handover.author) for entry in earlier_handovers if entry is not None
             ]
     if not candidates:
-        raise RemoteError(Code.GONE, "a hand-over of a thing that is not shown", penalty=0)
+        raise RemoteError(
+            Code.GONE, "handover refers to an item that is missing from the proof", penalty=0
+        )
     # A carrier can deliver several items at once.
     return next(
         (candidate for candidate in candidates if thing_head(candidate) in heads), candidates[0]
@@ -355,7 +359,9 @@ def title_lies(
             thing = evidence.thing_in(entry)
             if thing is not None and not evidence.is_same(thing.author, entry.author):
                 violation = FalseOwnershipClaim(
-                    (entry.author,), "offers what is another's", (thing.id, entry.id)
+                    (entry.author,),
+                    "offers an item that belongs to someone else",
+                    (thing.id, entry.id),
                 )
                 violations.append(violation)
         elif entry.body.type == EntryType.THING:
@@ -371,13 +377,15 @@ def _false_origin(thing: Entry, index: EvidenceIndex) -> Iterator[FalseOwnership
     accused = (thing.author,)
     if origin.body.type == EntryType.MINT:
         if not index.is_same(origin.author, thing.author):
-            yield FalseOwnershipClaim(accused, "says it was made by another", (origin.id, thing.id))
+            yield FalseOwnershipClaim(
+                accused, "claims that someone else made it", (origin.id, thing.id)
+            )
     elif origin.body.type != EntryType.HANDOVER:
-        yield FalseOwnershipClaim(accused, "names no hand-over", (origin.id, thing.id))
+        yield FalseOwnershipClaim(accused, "cites no handover", (origin.id, thing.id))
     elif (commitment_entry := index.by_id.get(origin.body.refs[2])) is not None:
         evidence = (commitment_entry.id, origin.id, thing.id)
         if not _was_received_by(origin, thing.author, index):
-            yield FalseOwnershipClaim(accused, "was handed nothing", evidence)
+            yield FalseOwnershipClaim(accused, "received nothing in that handover", evidence)
         elif thing_amount(thing) > uint_fact(origin, 1):
             yield FalseOwnershipClaim(accused, "has more than was handed over", evidence)
 
@@ -411,7 +419,9 @@ def _oversold_items(index: EvidenceIndex) -> Iterator[FalseOwnershipClaim]:
                 accused = tuple(
                     dict.fromkeys(handover.author for _, _, handover in transfers[:number])
                 )
-                yield FalseOwnershipClaim(accused, "handed on more than there was", tuple(evidence))
+                yield FalseOwnershipClaim(
+                    accused, "handed over more than they owned", tuple(evidence)
+                )
                 break
 
 
@@ -480,14 +490,14 @@ def read_history(data: bytes) -> ThingHistory:
     if len(data) > THING_HISTORY_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a history of {len(data)} bytes")
     if not data.startswith(_MAGIC):
-        raise RemoteError(Code.MALFORMED, "no history of a thing")
+        raise RemoteError(Code.MALFORMED, "not an item history")
     length, offset = read_uvarint(data, len(_MAGIC), THING_HISTORY_MAX)
     steps, offset = read_bytes(data, offset, length)
     length, offset = read_uvarint(data, offset, _OPENINGS_MAX)
     packed_openings, offset = read_bytes(data, offset, length)
     records = read_records(data[offset:], _ENTRIES_MAX)
     if not records or records[0].entry.body.type != EntryType.THING:
-        raise RemoteError(Code.MALFORMED, "a history that nobody has signed")
+        raise RemoteError(Code.MALFORMED, "item history is not signed")
     entries = [record.entry for record in records]
     return ThingHistory(read_steps(steps), entries[0], entries[1:], split_openings(packed_openings))
 
@@ -534,13 +544,13 @@ def check(history: ThingHistory) -> CheckedHistory:
             # The event must cite its handover and follow the head that the giver published.
             came_by = step.event.refs[0] if step.event.refs else b""
             if life is None or heads.pop(came_by, None) != life.head:
-                raise RemoteError(Code.BAD_LINK, "a thing that came by no hand-over")
+                raise RemoteError(Code.BAD_LINK, "item was not acquired by a handover")
         life = replay_item_events((step,), life)
     if life is None or heads:
-        raise RemoteError(Code.BAD_LINK, "owners of whom the life says nothing")
+        raise RemoteError(Code.BAD_LINK, "history omits some of the item's owners")
     published = thing_id(history.thing), thing_head(history.thing), thing_amount(history.thing)
     if published != (life.thing, life.head, life.amount):
-        raise RemoteError(Code.BAD_LINK, "another life than its owner has published")
+        raise RemoteError(Code.BAD_LINK, "history differs from the one that its owner published")
     return CheckedHistory(life, owners, serial_is_true(life.product, history.entries))
 
 

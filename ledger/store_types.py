@@ -234,7 +234,7 @@ def checked_payload(held: Record, salt: bytes, payload: bytes) -> Record:
         or len(payload) != body.payload_len
         or payload_hash(salt, payload) != body.payload_hash
     ):
-        raise RemoteError(Code.BAD_PAYLOAD, "a payload that its entry does not name")
+        raise RemoteError(Code.BAD_PAYLOAD, "payload does not match its entry's commitment")
     return Record(held.entry, salt, payload)
 
 

@@ -409,7 +409,7 @@ class RequestTracker:
 
     def want(self, author: bytes, from_seq: int, to_seq: int, *, waits: bool = False) -> None:
         if self.is_asking(author) or not 1 <= from_seq <= to_seq <= SEQ_MAX:
-            raise ValueError("a range is open for this author, or this is none")
+            raise ValueError("invalid range, or a range is already open for this author")
         if len(self._requested_ranges) >= WANTS_OPEN_MAX:
             raise ValueError(f"{WANTS_OPEN_MAX} ranges are open with one peer")
         if self._finishing:
@@ -537,7 +537,7 @@ class RequestTracker:
             author, seq = place.author, place.seq
             request = self._requested_ranges.get(author)
             if request is None or seq != request.next_seq:
-                raise RemoteError(Code.OUT_OF_ORDER, "an entry nobody asked for")
+                raise RemoteError(Code.OUT_OF_ORDER, "unsolicited entry")
             request.next_seq += 1
             complete = seq == request.to_seq
             if complete:
@@ -589,7 +589,7 @@ class RequestTracker:
     def take_end(self, end: End) -> None:
         request = self._requested_ranges.pop(end.author, None)
         if request is None or end.next_seq != request.next_seq:
-            raise RemoteError(Code.OUT_OF_ORDER, "END of what was not open")
+            raise RemoteError(Code.OUT_OF_ORDER, "END for a range that is not open")
         if end.author in self._excerpts:
             self._close_excerpt(end.author, complete=False)
             return

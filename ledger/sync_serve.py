@@ -171,7 +171,7 @@ class SessionScopes:
         if previous is None:
             return [author for author in scope.authors if author in held]
         if previous.own != scope.own:
-            raise RemoteError(Code.BAD_FIELD, "a SCOPE of another chain than before")
+            raise RemoteError(Code.BAD_FIELD, "SCOPE changed to a different chain")
         candidates = scope.authors if covers(previous.cells, scope.cells) else held
         return [
             author
@@ -259,7 +259,7 @@ class Serving:
         self._end(author, request)
         # An honest peer waits for each END before it requests the chain again.
         if len(self._ends) > WANTS_OPEN_MAX:
-            raise RemoteError(Code.FLOOD, "WANTs taken back and asked again, unread")
+            raise RemoteError(Code.FLOOD, "WANTs cancelled and repeated without being read")
         return True
 
     def give_credit(self, credit: Credit) -> None:

@@ -236,10 +236,10 @@ def parse_request(body: bytes) -> AddCheckpoint:
     header, separator, checkpoint = body.partition(b"\n\n")
     old, *hashes = read_text(header).split("\n")
     if not separator or not old.startswith("old ") or len(hashes) > PROOF_HASHES_MAX:
-        raise RemoteError(Code.MALFORMED, "not a request to a witness")
+        raise RemoteError(Code.MALFORMED, "invalid witness request")
     proof = tuple(map(read_base64, hashes))
     if any(len(node) != HASH_BYTES for node in proof):
-        raise RemoteError(Code.BAD_FIELD, "a proof of what are no hashes")
+        raise RemoteError(Code.BAD_FIELD, "proof contains invalid hashes")
     return AddCheckpoint(
         read_decimal(old.removeprefix("old ")), proof, parse_checkpoint(checkpoint)
     )
@@ -270,7 +270,7 @@ def parse_reply(data: bytes) -> Reply:
         RemoteError: the response is malformed.
     """
     if not STATUS_BYTES <= len(data) <= WITNESS_REPLY_MAX:
-        raise RemoteError(Code.TOO_LARGE, f"an answer of {len(data)} bytes from a witness")
+        raise RemoteError(Code.TOO_LARGE, f"witness response of {len(data)} bytes")
     status, body = int.from_bytes(data[:STATUS_BYTES], "big"), data[STATUS_BYTES:]
     if status == COSIGNED:
         return Cosigned(parse_signatures(body))
@@ -343,10 +343,10 @@ def parse_question(body: bytes) -> Question:
         case ["newest", origin, digits] if body.endswith(b"\n"):
             size = read_decimal(digits)
             if not 1 <= size <= SEQ_MAX:
-                raise RemoteError(Code.BAD_FIELD, "a size that no chain has")
+                raise RemoteError(Code.BAD_FIELD, "invalid chain size")
             return AskNewest(author_of(origin), size)
         case _:
-            raise RemoteError(Code.MALFORMED, "not a question about checkpoints")
+            raise RemoteError(Code.MALFORMED, "invalid checkpoint request")
 
 
 def encode_answer(answer: VerifierKey | SignedCheckpoint | Refuse) -> bytes:
@@ -371,7 +371,7 @@ def parse_key_answer(data: bytes) -> VerifierKey | Refuse:
     text = read_text(body)
     key = parse_vkey(text.removesuffix("\n"))
     if not text.endswith("\n") or key.kind is not KeyKind.COSIGNATURE:
-        raise RemoteError(Code.BAD_KEY, "not the key of a witness")
+        raise RemoteError(Code.BAD_KEY, "invalid witness key")
     return key
 
 
@@ -388,7 +388,7 @@ def parse_newest_answer(data: bytes, question: AskNewest) -> SignedCheckpoint | 
         return body
     signed = parse_checkpoint(body)
     if verify_checkpoint(signed) != question.author or signed.head.size < question.size:
-        raise RemoteError(Code.BAD_FIELD, "a checkpoint that was not asked for")
+        raise RemoteError(Code.BAD_FIELD, "unsolicited checkpoint")
     return signed
 
 

@@ -184,7 +184,9 @@ class _PolicyParser:
                 self._groups[name] = self._parse_group(number, count, members)
             case ["quorum", name]:
                 if self._quorum is not None:
-                    raise _line_error(number, "there is a quorum already", "Keep one quorum line.")
+                    raise _line_error(
+                        number, "the quorum is already defined", "Use only one quorum line."
+                    )
                 if name != NONE and not self._is_defined(name):
                     raise _line_error(
                         number, f"{_quoted(name)} is not defined above", _DEFINE_FIRST_HINT
@@ -193,13 +195,13 @@ class _PolicyParser:
             case ["log", *_]:
                 raise _line_error(
                     number,
-                    "logs are not listed here",
-                    "Take the log line out: a chain is known by its author's key.",
+                    "log lines are not supported",
+                    "Remove the log line. A chain is identified by its author's key.",
                 )
             case _:
                 raise _line_error(
                     number,
-                    f"{_quoted(words[0])} with {len(words) - 1} words is no policy line",
+                    f"{_quoted(words[0])} with {len(words) - 1} values is not a valid policy line",
                     "Write witness NAME VKEY, group NAME K MEMBER... or quorum NAME.",
                 )
 
@@ -216,7 +218,9 @@ class _PolicyParser:
 
     def _check_new_name(self, number: int, name: str) -> None:
         if name == NONE or self._is_defined(name):
-            raise _line_error(number, f"{_quoted(name)} is taken", "Give each line another name.")
+            raise _line_error(
+                number, f"{_quoted(name)} is taken", "Give each line a different name."
+            )
         if len(self._witnesses) + len(self._groups) == POLICY_NAMES_MAX:
             raise _line_error(number, f"there are over {POLICY_NAMES_MAX} names", "Take some out.")
 
@@ -253,7 +257,9 @@ class _PolicyParser:
                 k = int(count) if count.isascii() and count.isdigit() and len(count) < 4 else 0
         if not 1 <= k <= len(members):
             raise _line_error(
-                number, f"{_quoted(count)} of {len(members)}", "Write any, all, or 1 to that many."
+                number,
+                f"{_quoted(count)} of {len(members)}",
+                "Use any, all, or a number from 1 to the number of members.",
             )
         return WitnessGroup(k, tuple(members))
 

@@ -75,7 +75,7 @@ def former_of_service(service: Any, name: str) -> Any:
     if name not in service_parts():
         raise AttributeError(f"{type(service).__name__!r} object has no attribute {name!r}")
     package, class_name, *attribute_path = service_parts()[name]
-    message = f"a service's {name} is had by its `feature` today"
+    message = f"a service's {name} is now available through its `feature` method"
     warnings.warn(message, DeprecationWarning, stacklevel=3)
     if "." in package:
         return getattr(import_module(f"passby.{package}"), class_name)(service)

@@ -143,7 +143,7 @@ def parse_keeper_request(data: bytes) -> KeepBackup | FetchBackup:
                 raise RemoteError(Code.BAD_SIGNATURE, "a backup that its device has not signed")
             return KeepBackup(device_certificate, made_at_ms, size, digest, signature)
         case _:
-            raise RemoteError(Code.MALFORMED, "no request about a backup")
+            raise RemoteError(Code.MALFORMED, "invalid backup request")
 
 
 def fetching_backup(nonce: bytes, keeper: str, fetcher: str) -> bytes:
@@ -168,9 +168,9 @@ def parse_fetched(label: bytes, data: bytes, root: bytes) -> KeepBackup:
     """
     header = parse_keeper_request(label)
     if not isinstance(header, KeepBackup) or header.certificate.root != root:
-        raise RemoteError(Code.BAD_FIELD, "a backup of somebody else")
+        raise RemoteError(Code.BAD_FIELD, "the backup belongs to someone else")
     if not header.is_about(data):
-        raise RemoteError(Code.BAD_FIELD, "another backup than its device has signed for")
+        raise RemoteError(Code.BAD_FIELD, "the backup does not match its device's signature")
     return header
 
 

@@ -41,7 +41,7 @@ def decode(data: bytes, max_bytes: int) -> Value:
         RemoteError: `data` is longer than `max_bytes`, malformed or not canonical.
     """
     if len(data) > max_bytes:
-        raise RemoteError(Code.TOO_LARGE, f"{len(data)} bytes where at most {max_bytes} may be")
+        raise RemoteError(Code.TOO_LARGE, f"{len(data)} bytes exceed the limit of {max_bytes}")
     try:
         value = msgpack.unpackb(
             data,
@@ -59,7 +59,7 @@ def decode(data: bytes, max_bytes: int) -> Value:
     except (ValueError, TypeError, RecursionError) as error:
         raise RemoteError(Code.MALFORMED, f"not canonical msgpack: {error}") from None
     if reencoded != data:
-        raise RemoteError(Code.NOT_CANONICAL, "msgpack with a second encoding")
+        raise RemoteError(Code.NOT_CANONICAL, "msgpack is not canonically encoded")
     return value  # type: ignore[no-any-return]  # members validated above
 
 
@@ -87,7 +87,7 @@ def _check_members(members: Iterable[object], depth: int) -> None:
             _check_members(keys, 0)
             _check_members(member.values(), depth - 1)
         else:
-            raise ValueError(f"{type(member).__name__} has no place in a signed value")
+            raise ValueError(f"{type(member).__name__} is not allowed in a signed value")
 
 
 def _check_text(text: str) -> None:
@@ -116,7 +116,7 @@ def _canonicalise(value: object, depth: int) -> object:
         }
     if isinstance(value, list | tuple):
         return [_canonicalise(member, depth - 1) for member in value]
-    raise ValueError(f"{type(value).__name__} has no place in a signed value")
+    raise ValueError(f"{type(value).__name__} is not allowed in a signed value")
 
 
 def encode_uvarint(number: int) -> bytes:
@@ -149,7 +149,7 @@ def read_uvarint(data: bytes, offset: int, largest: int) -> tuple[int, int]:
     shift = 0
     while True:
         if offset >= len(data):
-            raise RemoteError(Code.MALFORMED, "a length is cut off")
+            raise RemoteError(Code.MALFORMED, "truncated length prefix")
         byte = data[offset]
         offset += 1
         number |= (byte & 0x7F) << shift
@@ -157,7 +157,7 @@ def read_uvarint(data: bytes, offset: int, largest: int) -> tuple[int, int]:
             raise RemoteError(Code.TOO_LARGE, f"a length of over {largest}")
         if byte < 0x80:
             if byte == 0 and shift:
-                raise RemoteError(Code.NOT_CANONICAL, "a length with needless bytes")
+                raise RemoteError(Code.NOT_CANONICAL, "length prefix is not minimally encoded")
             return number, offset
         shift += 7
         if shift > 56:
@@ -172,5 +172,5 @@ def read_bytes(data: bytes, offset: int, length: int) -> tuple[bytes, int]:
     """
     end = offset + length
     if end > len(data):
-        raise RemoteError(Code.MALFORMED, "bytes are cut off")
+        raise RemoteError(Code.MALFORMED, "truncated byte string")
     return data[offset:end], end

@@ -271,7 +271,7 @@ def parse(raw: bytes) -> Message:
         ):
             kind = MessageKind(kind_code)
         case _:
-            raise RemoteError(Code.BAD_FIELD, "a message of no known form")
+            raise RemoteError(Code.BAD_FIELD, "unknown message format")
     try:
         body = msgspec.convert(fields, _BODY_TYPES[kind], strict=True)
     except msgspec.ValidationError as error:
@@ -300,7 +300,7 @@ def seal_message(message: Message, box: bytes, entropy: Callable[[int], bytes]) 
     try:
         sealed = public + crypto_box(message.raw, nonce, box, secret)
     except (CryptoError, ValueError, TypeError):
-        raise RemoteError(Code.BAD_KEY, "a box key that is none") from None
+        raise RemoteError(Code.BAD_KEY, "invalid encryption key") from None
     framed = box[:KEY_ID_BYTES] + sealed
     return encode_uvarint(len(framed)) + framed
 
@@ -336,11 +336,11 @@ def parse_status(answer: bytes, message: Message) -> Status:
             receipt, which only the real recipient can know.
     """
     if not answer or answer[0] not in set(Status):
-        raise RemoteError(Code.MALFORMED, "an answer that is none")
+        raise RemoteError(Code.MALFORMED, "invalid response")
     status = Status(answer[0])
     if status in (Status.TAKEN, Status.REFUSED):
         if answer[1:] != message.receipt:
-            raise RemoteError(Code.BAD_FIELD, "a message acknowledged by who cannot read it")
+            raise RemoteError(Code.BAD_FIELD, "acknowledgement is not from the recipient")
     elif len(answer) > 1:
-        raise RemoteError(Code.MALFORMED, "an answer with more behind it")
+        raise RemoteError(Code.MALFORMED, "trailing data after the response")
     return status

@@ -61,9 +61,9 @@ def peer_in(address: str) -> str | None:
 def _parse_addresses(members: object, most: int) -> tuple[str, ...]:
     """Validate a list of multiaddrs from a peer and return those in the supported form."""
     if not isinstance(members, list) or len(members) > most:
-        raise RemoteError(Code.BAD_FIELD, "no list of addresses")
+        raise RemoteError(Code.BAD_FIELD, "invalid address list")
     if not all(isinstance(address, str) and len(address) <= MULTIADDR_MAX for address in members):
-        raise RemoteError(Code.BAD_FIELD, "an address that is no text")
+        raise RemoteError(Code.BAD_FIELD, "address is not a string")
     return tuple(address for address in members if peer_in(address) is not None)
 
 
@@ -97,7 +97,7 @@ def parse_peers_asked(packed: bytes) -> PeersRequest:
         case [int(cell), own] if 0 <= cell < 2**64 and not isinstance(cell, bool):
             return PeersRequest(cell, _parse_addresses(own, EXCHANGE_OWN_MAX))
         case _:
-            raise RemoteError(Code.BAD_FIELD, "no question for peers")
+            raise RemoteError(Code.BAD_FIELD, "invalid peer exchange request")
 
 
 def encode_peers_told(addresses: Sequence[str]) -> bytes:
@@ -170,7 +170,7 @@ def parse_table_asked(packed: bytes) -> DhtRequest:
         ):
             return DhtRequest(TableKind(kind), key, _parse_addresses(own, EXCHANGE_OWN_MAX))
         case _:
-            raise RemoteError(Code.BAD_FIELD, "no question to the table")
+            raise RemoteError(Code.BAD_FIELD, "invalid DHT request")
 
 
 def encode_table_told(told: DhtResponse) -> bytes:
@@ -191,7 +191,7 @@ def parse_table_told(packed: bytes) -> DhtResponse:
                 _parse_addresses(providers, TABLE_TOLD_MAX), _parse_addresses(nodes, TABLE_TOLD_MAX)
             )
         case _:
-            raise RemoteError(Code.BAD_FIELD, "no answer of the table")
+            raise RemoteError(Code.BAD_FIELD, "invalid DHT response")
 
 
 # --- identity proof: which device key a peer has -----------------------------------------
@@ -232,7 +232,7 @@ def parse_who(packed: bytes, peer: str, asker: str, nonce: bytes) -> bytes:
         or not is_point(author)
         or not verify(author, signature + _identity_signing_input(author, peer, asker, nonce))
     ):
-        raise RemoteError(Code.BAD_SIGNATURE, "it is nobody's node whose key it has")
+        raise RemoteError(Code.BAD_SIGNATURE, "node key is not certified by an author")
     return author
 
 
@@ -273,7 +273,7 @@ def parse_reach_told(packed: bytes) -> tuple[ReachStatus, str]:
         if seen_at and str(ip_address(seen_at)) != seen_at:
             raise ValueError(seen_at)
     except (ValueError, IndexError) as error:
-        raise RemoteError(Code.BAD_FIELD, "no answer about a dial") from error
+        raise RemoteError(Code.BAD_FIELD, "invalid dial-back response") from error
     return status, seen_at
 
 
@@ -349,7 +349,7 @@ class PeerRecord:
         """
         start = SIGNATURE_BYTES + len(RECORD_PREFIX)
         if raw[SIGNATURE_BYTES:start] != RECORD_PREFIX:
-            raise RemoteError(Code.MALFORMED, "not a peer's word on its address")
+            raise RemoteError(Code.MALFORMED, "invalid signed peer record")
         match decode(raw[start:], PEER_RECORD_MAX):
             case [bytes(key), int(at_ms), str(address)] if (
                 len(key) == KEY_BYTES
@@ -359,11 +359,11 @@ class PeerRecord:
             ):
                 peer = peer_id_of(key)
             case _:
-                raise RemoteError(Code.BAD_FIELD, "no key, time and address")
+                raise RemoteError(Code.BAD_FIELD, "peer record lacks a key, time or address")
         if not address.endswith(f"/p2p/{peer}"):
-            raise RemoteError(Code.BAD_FIELD, "a peer's word on somebody else's address")
+            raise RemoteError(Code.BAD_FIELD, "peer record is for a different peer")
         if not is_point(key) or not verify(key, raw):
-            raise RemoteError(Code.BAD_SIGNATURE, "a peer's address that it has not signed")
+            raise RemoteError(Code.BAD_SIGNATURE, "peer record has an invalid signature")
         return cls(peer, address, at_ms, raw)
 
 
@@ -416,9 +416,9 @@ def parse_address_news(packed: bytes) -> AddressUpdate:
         ):
             pass
         case _:
-            raise RemoteError(Code.BAD_FIELD, "no news of addresses")
+            raise RemoteError(Code.BAD_FIELD, "invalid address update")
     if seen_at and not _is_ip(seen_at):
-        raise RemoteError(Code.BAD_FIELD, "seen at what is no IP address")
+        raise RemoteError(Code.BAD_FIELD, "observed address is not an IP address")
     verified_records = [PeerRecord.parse(_check_record_bytes(raw)) for raw in records]
     return AddressUpdate(
         seen_at,
@@ -437,19 +437,19 @@ def _is_ip(text: str) -> bool:
 
 def _address(text: Value) -> str:
     if not isinstance(text, str) or len(text) > MULTIADDR_MAX:
-        raise RemoteError(Code.BAD_FIELD, "an address that is no text")
+        raise RemoteError(Code.BAD_FIELD, "address is not a string")
     return text
 
 
 def _check_record_bytes(raw: Value) -> bytes:
     if not isinstance(raw, bytes):
-        raise RemoteError(Code.BAD_FIELD, "a record that is no bytes")
+        raise RemoteError(Code.BAD_FIELD, "record is not a byte string")
     return raw
 
 
 def _peer(text: Value) -> str:
     if not isinstance(text, str) or _PEER_ID.fullmatch(text) is None:
-        raise RemoteError(Code.BAD_FIELD, "a peer id that is none")
+        raise RemoteError(Code.BAD_FIELD, "invalid peer id")
     return text
 
 
@@ -492,4 +492,4 @@ def parse_seen_address(packed: bytes) -> SeenAddress:
             return SeenAddress(IPv4Address(ip), port_number)
         if family == _V6 and len(ip) == 16:
             return SeenAddress(IPv6Address(ip), port_number)
-    raise RemoteError(Code.BAD_FIELD, "no address of a TCP connection")
+    raise RemoteError(Code.BAD_FIELD, "not a TCP address")

@@ -167,7 +167,7 @@ def parse_entry(raw: bytes) -> Entry:
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise RemoteError(Code.MALFORMED, f"not an entry: {error}") from None
     if _encode_body(body) != packed:
-        raise RemoteError(Code.NOT_CANONICAL, "an entry with a second encoding")
+        raise RemoteError(Code.NOT_CANONICAL, "entry is not canonically encoded")
     digest = _ID_HASHER.copy()
     digest.update(packed)
     return Entry(raw, digest.digest(), body)
@@ -193,18 +193,18 @@ def read_record(data: bytes, offset: int) -> tuple[Record, int]:
     length, start = read_uvarint(data, offset, ENTRY_MAX)
     end = start + length
     if end > len(data):
-        raise RemoteError(Code.MALFORMED, "an entry is cut off")
+        raise RemoteError(Code.MALFORMED, "truncated entry")
     entry = parse_entry(data[start:end])
     length, start = read_uvarint(data, end, SALT_BYTES + PAYLOAD_MAX)
     if not length:
         return Record(entry), start
     end = start + length
     if end > len(data):
-        raise RemoteError(Code.MALFORMED, "a payload is cut off")
+        raise RemoteError(Code.MALFORMED, "truncated payload")
     payload = data[start + SALT_BYTES : end]
     body = entry.body
     if len(payload) != body.payload_len or carried_hash(data[start:end]) != body.payload_hash:
-        raise RemoteError(Code.BAD_PAYLOAD, "a payload that its entry does not name")
+        raise RemoteError(Code.BAD_PAYLOAD, "payload does not match its entry's commitment")
     return Record(entry, data[start : start + SALT_BYTES], payload), end
 
 

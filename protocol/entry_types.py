@@ -298,7 +298,7 @@ def check_shape(body: Body) -> None:
         raise RemoteError(Code.BAD_FIELD, "a field out of its range")
     for ref in body.refs:
         if len(ref) != HASH_BYTES:
-            raise RemoteError(Code.BAD_FIELD, "a ref that is no id")
+            raise RemoteError(Code.BAD_FIELD, "ref is not a valid id")
     for number in body.stock:
         if not 0 <= number <= AMOUNT_MAX:
             raise RemoteError(Code.BAD_FIELD, "a stock field out of its range")
@@ -323,7 +323,7 @@ def check_form(body: Body) -> None:
         or (kind == _GENESIS) is not is_first
         or (body.payload_hash is None) is not (body.payload_len == 0)
     ):
-        raise RemoteError(Code.BAD_FIELD, "fields that do not go together")
+        raise RemoteError(Code.BAD_FIELD, "inconsistent fields")
     ref_count = len(refs)
     if ref_count > 1 and (refs[0] == refs[1] or (ref_count > 2 and len({*refs}) != ref_count)):
         raise RemoteError(Code.BAD_FIELD, "a ref named twice")
@@ -339,7 +339,7 @@ def check_form(body: Body) -> None:
         or not shape.facts(facts, ref_count)
     ):
         name = EntryType(kind).name.lower()
-        raise RemoteError(Code.BAD_FIELD, f"{name} with refs, stock or facts amiss")
+        raise RemoteError(Code.BAD_FIELD, f"{name} has invalid refs, stock or facts")
 
 
 def trade_of(entry: Entry) -> bytes:
@@ -366,9 +366,9 @@ def check_record(record: Record) -> None:
     if body.type in PLACED_TYPES:
         cell = body.facts[0]
         if not isinstance(cell, int) or not is_cell_at(cell, TOPIC_RESOLUTION):
-            raise RemoteError(Code.BAD_FIELD, "a topic cell that is no cell of resolution 5")
+            raise RemoteError(Code.BAD_FIELD, "topic cell is not an H3 cell of resolution 5")
     if record.payload is not None and not isinstance(decode(record.payload, PAYLOAD_MAX), dict):
-        raise RemoteError(Code.BAD_PAYLOAD, "a payload that is no map")
+        raise RemoteError(Code.BAD_PAYLOAD, "payload is not a map")
 
 
 def check_signature(entry: Entry) -> None:
@@ -380,6 +380,6 @@ def check_signature(entry: Entry) -> None:
         RemoteError: the key or the signature is invalid.
     """
     if not is_point(entry.author):
-        raise RemoteError(Code.BAD_KEY, "an author that is no curve point")
+        raise RemoteError(Code.BAD_KEY, "author key is not a valid curve point")
     if not verify(entry.author, entry.raw):
         raise RemoteError(Code.BAD_SIGNATURE, "an entry not signed by its author")

@@ -63,7 +63,7 @@ def validate_gossip(data: bytes, topic: str, now_ms: int) -> Judgement:
     """
     cell = topic_cell(topic)
     if cell is None:
-        return Ignore("not a topic of ours")
+        return Ignore("unknown topic")
     if len(data) > GOSSIP_BUNDLE_MAX:
         return Reject(RemoteError(Code.TOO_LARGE, f"a gossip message of {len(data)} bytes"))
     try:
@@ -76,7 +76,7 @@ def validate_gossip(data: bytes, topic: str, now_ms: int) -> Judgement:
             # The signature covers only the payload's hash. A peer that forwarded the entry without
             # its payload would make every recipient treat the entry as already known.
             if record.payload is None and record.entry.body.payload_len:
-                raise RemoteError(Code.BAD_PAYLOAD, "news without its payload")
+                raise RemoteError(Code.BAD_PAYLOAD, "gossiped entry lacks its payload")
     except RemoteError as error:
         return Reject(error)
     for record in records:
@@ -93,4 +93,4 @@ def _check_topic(entry: Entry, cell: int) -> None:
         raise RemoteError(Code.WRONG_TOPIC, "a type that is not gossiped")
     # An adjust or close references an offer, not a cell, so its topic cannot be checked here.
     if entry.body.type in PLACED_TYPES and entry.body.facts[0] != cell:
-        raise RemoteError(Code.WRONG_TOPIC, "a lot gossiped under another cell")
+        raise RemoteError(Code.WRONG_TOPIC, "listing gossiped on another cell's topic")

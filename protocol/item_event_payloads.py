@@ -291,7 +291,7 @@ def read_short_code(code: bytes) -> tuple[bytes, Product]:
         all_fields = {**other_fields, **positional, "maker": maker, "minted": None, "code": code}
         product = msgspec.convert(all_fields, Product, strict=True)
     except (TypeError, ValueError, msgspec.ValidationError) as error:
-        raise RemoteError(Code.MALFORMED, f"no code of a thing: {error}") from None
+        raise RemoteError(Code.MALFORMED, f"invalid item code: {error}") from None
     if not isinstance(mint, bytes) or product.serial is None:
         raise RemoteError(Code.MALFORMED, "a code without a serial number")
     if not is_point(maker) or not verify(maker, signature + _SHORT_CODE_PREFIX + encoded):

@@ -250,7 +250,7 @@ def read_steps(data: bytes, most: int = LIFE_STEPS_MAX) -> list[LifeStep]:
     offset = 0
     while offset < len(data):
         if len(steps) == most:
-            raise RemoteError(Code.TOO_LARGE, f"a life of more than {most} events")
+            raise RemoteError(Code.TOO_LARGE, f"item history has more than {most} events")
         length, offset = read_uvarint(data, offset, LIFE_EVENT_MAX)
         raw, offset = read_bytes(data, offset, length)
         length, offset = read_uvarint(data, offset, SALT_BYTES + PAYLOAD_MAX)
@@ -263,14 +263,14 @@ def _read_step(raw: bytes, salted_payload: bytes) -> LifeStep:
     try:
         event = _decode(raw)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise RemoteError(Code.MALFORMED, f"no event of a life: {error}") from None
+        raise RemoteError(Code.MALFORMED, f"invalid item event: {error}") from None
     if _encode(event) != raw:
-        raise RemoteError(Code.NOT_CANONICAL, "an event with a second encoding")
+        raise RemoteError(Code.NOT_CANONICAL, "event is not canonically encoded")
     if not salted_payload:
         return LifeStep(event, event_id(raw))
     salt, payload = salted_payload[:SALT_BYTES], salted_payload[SALT_BYTES:]
     if not payload or payload_hash(salt, payload) != event.detail:
-        raise RemoteError(Code.BAD_PAYLOAD, "words that are not those of the event")
+        raise RemoteError(Code.BAD_PAYLOAD, "payload does not match the event")
     return LifeStep(event, event_id(raw), salt, payload)
 
 
@@ -310,11 +310,11 @@ def _apply_event(life: ItemState, step: LifeStep) -> ItemState:
         raise RemoteError(Code.BAD_LINK, "an event that does not follow the one before")
     # Nothing is left. A new owner continues from the event before the transfer, never after it.
     if amount == 0:
-        raise RemoteError(Code.OUT_OF_ORDER, "something happened to what is gone")
+        raise RemoteError(Code.OUT_OF_ORDER, "event after the end of the item's history")
     item_id, initial_amount = life.thing, life.whole
     if kind in LEAVING or kind in ONWARD:
         if event.amount > amount or (event.amount == 0 and kind is not ItemEventKind.USED):
-            raise RemoteError(Code.BAD_FIELD, "more was taken than there was, or nothing")
+            raise RemoteError(Code.BAD_FIELD, "amount removed is zero or exceeds the amount left")
         if kind in LEAVING:
             amount -= event.amount
         elif event.amount < amount:
@@ -322,12 +322,12 @@ def _apply_event(life: ItemState, step: LifeStep) -> ItemState:
     elif kind is ItemEventKind.MERGED:
         amount += event.amount
         if event.amount < 1 or amount > AMOUNT_MAX:
-            raise RemoteError(Code.BAD_FIELD, "more was put to it than can be counted, or nothing")
+            raise RemoteError(Code.BAD_FIELD, "amount added is zero or too large")
         # A merge creates a new item. Otherwise an owner who had already passed some on could appear
         # to pass on more than ever existed.
         item_id, initial_amount = step.id, amount
     elif event.amount:
-        raise RemoteError(Code.BAD_FIELD, "an amount where all of it stays")
+        raise RemoteError(Code.BAD_FIELD, "unexpected amount in an event that changes no quantity")
     opened_ms = event.at_ms if kind is ItemEventKind.OPENED else None
     # A mixture starts over with its current owner, because no handover delivered that quantity.
     is_mixed = kind is ItemEventKind.MERGED or (

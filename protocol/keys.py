@@ -147,7 +147,7 @@ class Certificate:
             case _:
                 raise RemoteError(Code.BAD_FIELD, "not a certificate")
         if not is_point(root) or not is_point(device):
-            raise RemoteError(Code.BAD_KEY, "a certificate with a key that is no curve point")
+            raise RemoteError(Code.BAD_KEY, "certificate key is not a valid curve point")
         if not verify(root, raw):
             raise RemoteError(Code.BAD_SIGNATURE, "a certificate not signed by its root")
         return cls(root, device, at_ms, raw)

@@ -175,12 +175,12 @@ def parse_request(data: bytes, holder: str) -> MailRequest:
         case b"\x05" if len(rest) == ID_BYTES:
             return MailBack(owner, rest)
         case _:
-            raise RemoteError(Code.MALFORMED, "no request to a mailbox")
+            raise RemoteError(Code.MALFORMED, "invalid mailbox request")
 
 
 def _check_sealed_size(sealed: bytes) -> bytes:
     if not SEALED_MIN <= len(sealed) <= SEALED_MAX:
-        raise RemoteError(Code.BAD_FIELD, "mail that is no sealed message")
+        raise RemoteError(Code.BAD_FIELD, "mail is not a sealed box")
     return sealed
 
 
@@ -211,13 +211,13 @@ def parse_answer(answer: bytes, receipt: bytes) -> MailStatus:
         RemoteError: the response is malformed, or reports TAKEN or REFUSED without that receipt.
     """
     if not answer or answer[0] not in set(MailStatus):
-        raise RemoteError(Code.MALFORMED, "a mailbox's answer that is none")
+        raise RemoteError(Code.MALFORMED, "invalid mailbox response")
     status = MailStatus(answer[0])
     if status in _STATUSES_WITH_RECEIPT:
         if answer[1:] != receipt:
-            raise RemoteError(Code.BAD_FIELD, "mail acknowledged by who has not read it")
+            raise RemoteError(Code.BAD_FIELD, "mail acknowledgement is not from the recipient")
     elif len(answer) > 1:
-        raise RemoteError(Code.MALFORMED, "a mailbox's answer with more behind it")
+        raise RemoteError(Code.MALFORMED, "trailing data after the mailbox response")
     return status
 
 

@@ -75,7 +75,7 @@ class SerialRange:
     def __init__(self, first: str, last: str) -> None:
         start, end = _SERIAL_PATTERN.fullmatch(first), _SERIAL_PATTERN.fullmatch(last)
         if start is None or end is None or start[1] != end[1] or int(start[2]) > int(end[2]):
-            raise ValueError(f"{first!r} to {last!r} is no range of serial numbers")
+            raise ValueError(f"{first!r} to {last!r} is not a range of serial numbers")
         self._word, self._digits = start[1], len(start[2])
         self._from, self._to = int(start[2]), int(end[2])
 
@@ -263,7 +263,7 @@ def signed_notice(record: Record) -> SignedNotice:
         raise RemoteError(Code.TOO_LARGE, f"a notice of {len(raw)} bytes")
     check_record(record)
     if body.type != EntryType.MAKER_NOTICE or record.payload is None:
-        raise RemoteError(Code.BAD_FIELD, "no notice of a maker")
+        raise RemoteError(Code.BAD_FIELD, "invalid maker notice")
     until_ms = body.facts[0]
     if (
         not isinstance(until_ms, int)
@@ -313,7 +313,7 @@ def _verified_devices(payload: MakerNotice, author: bytes) -> Iterator[bytes]:
             or genesis.body.type != EntryType.GENESIS
             or genesis.body.facts[0] != certificate_commitment(device.salt, device.certificate)
         ):
-            raise RemoteError(Code.BAD_FIELD, "a notice for the things of another maker")
+            raise RemoteError(Code.BAD_FIELD, "notice is about another maker's products")
         yield certificate.device
 
 
@@ -503,7 +503,7 @@ def parse_notice_message(data: bytes) -> NoticeMessage:
     match kind:
         case b"\x00":
             if len(rest) % NOTICE_SHORT_ID or len(rest) > NOTICES_ASKED_MAX * NOTICE_SHORT_ID:
-                raise RemoteError(Code.MALFORMED, "no question for notices")
+                raise RemoteError(Code.MALFORMED, "invalid notice request")
             return NoticesAsked(
                 frozenset(
                     rest[offset : offset + NOTICE_SHORT_ID]
@@ -519,7 +519,7 @@ def parse_notice_message(data: bytes) -> NoticeMessage:
         case b"\x04":
             return _parse_count_report(rest)
         case _:
-            raise RemoteError(Code.MALFORMED, "no message about notices")
+            raise RemoteError(Code.MALFORMED, "invalid notice message")
 
 
 def read_notices(data: bytes) -> list[SignedNotice]:
@@ -544,7 +544,7 @@ def _parse_count_report(data: bytes) -> CountReport:
     except msgspec.ValidationError as error:
         raise RemoteError(Code.BAD_FIELD, f"count: {error}") from None
     if abs(report.sum) > report.homes * (1 + COUNT_NOISE_MAX):
-        raise RemoteError(Code.BAD_FIELD, "a sum that so few homes cannot have")
+        raise RemoteError(Code.BAD_FIELD, "sum is too large for the number of households")
     return report
 
 
@@ -571,7 +571,7 @@ def unseal_words(sealed: bytes, keys: Iterable[BoxKey]) -> OwnerMessage:
         (decrypted for key in keys if (decrypted := key.unseal(sealed)) is not None), None
     )
     if plaintext is None:
-        raise RemoteError(Code.BAD_PAYLOAD, "words that are not sealed for this device", penalty=0)
+        raise RemoteError(Code.BAD_PAYLOAD, "message is not encrypted for this device", penalty=0)
     length = int.from_bytes(plaintext[:2], "big")
     # No penalty: the forwarding peer cannot see the plaintext.
     try:

@@ -101,7 +101,7 @@ def parse_picture_asked(data: bytes) -> PictureRequest:
         RemoteError: the request is malformed or its hop count exceeds PICTURE_HOPS_MAX.
     """
     if len(data) != QUESTION_BYTES or data[0] not in tuple(PictureSize):
-        raise RemoteError(Code.MALFORMED, "no question for a photo")
+        raise RemoteError(Code.MALFORMED, "invalid photo request")
     if data[1] > PICTURE_HOPS_MAX:
         raise RemoteError(Code.BAD_FIELD, "a question for everybody")
     return PictureRequest(data[2:], PictureSize(data[0]), data[1])
@@ -131,7 +131,7 @@ def jpeg_in(answer: bytes, picture: bytes, size: PictureSize) -> bytes:
         else _combine_digests(other_digest, jpeg_digest)
     )
     if actual_hash != picture:
-        raise RemoteError(Code.BAD_FIELD, "another photo than was asked for")
+        raise RemoteError(Code.BAD_FIELD, "received a different photo from the one requested")
     check_jpeg(jpeg, size)
     return jpeg
 
@@ -151,7 +151,7 @@ def check_jpeg(data: bytes, size: PictureSize) -> None:
             _check_frame(segment, size.side_max)
         elif marker == _JFIF:
             if len(segment) != 2 + _JFIF_BYTES or segment[4:9] != b"JFIF\x00":
-                raise RemoteError(Code.BAD_FIELD, "a photo with something beside its pixels")
+                raise RemoteError(Code.BAD_FIELD, "photo contains metadata")
         elif marker not in (*_TABLES, _SOS):
             raise RemoteError(Code.BAD_FIELD, f"a photo with a segment {marker:02x}")
     if frames != 1:
@@ -161,7 +161,7 @@ def check_jpeg(data: bytes, size: PictureSize) -> None:
 def _check_frame(segment: bytes, side_max: int) -> None:
     """Check that an SOF0 segment describes an 8-bit grey or colour image within `side_max`."""
     if len(segment) < 10 or len(segment) != 10 + 3 * segment[9] or segment[9] not in (1, 3):
-        raise RemoteError(Code.MALFORMED, "a JPEG of another kind")
+        raise RemoteError(Code.MALFORMED, "unsupported JPEG type")
     height, width = int.from_bytes(segment[5:7]), int.from_bytes(segment[7:9])
     if segment[4] != 8 or not 1 <= width <= side_max or not 1 <= height <= side_max:
         raise RemoteError(Code.TOO_LARGE, f"a photo of {width} x {height} pixels")
@@ -197,4 +197,4 @@ def _segments(data: bytes) -> Iterator[_Segment]:
             return
         yield _Segment(marker, data[offset:end])
         offset = end
-    raise RemoteError(Code.MALFORMED, "a JPEG that is cut off, or goes on behind its end")
+    raise RemoteError(Code.MALFORMED, "JPEG is truncated or has trailing data")

@@ -157,7 +157,7 @@ def parse_statement(raw: bytes) -> Statement:
         case _:
             raise RemoteError(Code.BAD_FIELD, "not a statement of a known kind")
     if not is_point(root) or not is_point(device):
-        raise RemoteError(Code.BAD_KEY, "a statement with a key that is no curve point")
+        raise RemoteError(Code.BAD_KEY, "statement key is not a valid curve point")
     if not verify(root, raw):
         raise RemoteError(Code.BAD_SIGNATURE, "a statement not signed by its root")
     if kind == HEAL:
@@ -171,9 +171,9 @@ def _parse_opening(fields: list[Value], root: bytes, device: bytes) -> Opening:
         case [bytes(salt), bytes(raw)] if len(salt) == SALT_BYTES:
             certificate = Certificate.parse(raw)
         case _:
-            raise RemoteError(Code.BAD_FIELD, "a seal with something else than an opening")
+            raise RemoteError(Code.BAD_FIELD, "revocation does not start with a genesis entry")
     if (certificate.root, certificate.device) != (root, device):
-        raise RemoteError(Code.BAD_FIELD, "a seal that opens with another's certificate")
+        raise RemoteError(Code.BAD_FIELD, "revocation starts with another device's certificate")
     return Opening(salt, certificate)
 
 

@@ -142,7 +142,7 @@ def seal_bytes(data: bytes, reader: bytes, entropy: Callable[[int], bytes]) -> b
         return public + crypto_box(data, nonce, reader, secret)
     except (CryptoError, ValueError, TypeError):
         # A low-order point yields no shared secret.
-        raise RemoteError(Code.BAD_KEY, "a box key that is none") from None
+        raise RemoteError(Code.BAD_KEY, "invalid encryption key") from None
 
 
 def unseal(sealed: Sealed, own: BoxKey, author: bytes, context: bytes) -> bytes | None:
@@ -160,7 +160,7 @@ def unseal(sealed: Sealed, own: BoxKey, author: bytes, context: bytes) -> bytes 
         (key for key in candidates if key is not None and len(key) == KEY_BYTES), None
     )
     if content_key is None:
-        raise RemoteError(Code.BAD_PAYLOAD, "a seal that its key does not open")
+        raise RemoteError(Code.BAD_PAYLOAD, "could not decrypt the sealed box with this key")
     try:
         return crypto_aead_xchacha20poly1305_ietf_decrypt(
             sealed.box, _associated_data(author, context), _NONCE, content_key

@@ -203,7 +203,7 @@ def place_at(data: bytes, start: int) -> RecordPlace:
         raise RemoteError(Code.MALFORMED, "not an entry")
     seq_at = entry_at + _SEQ_AT
     if entry_end > len(data) or seq_at >= entry_end:
-        raise RemoteError(Code.MALFORMED, "an entry is cut off")
+        raise RemoteError(Code.MALFORMED, "truncated entry")
     seq = data[seq_at]
     if seq >= 0x80:
         width = _SEQ_WIDTH.get(seq)
@@ -213,7 +213,7 @@ def place_at(data: bytes, start: int) -> RecordPlace:
     carried_length, carried_at = read_uvarint(data, entry_end, _CARRIED_MAX)
     end = carried_at + carried_length
     if end > len(data):
-        raise RemoteError(Code.MALFORMED, "a payload is cut off")
+        raise RemoteError(Code.MALFORMED, "truncated payload")
     author = data[author_at : author_at + KEY_BYTES]
     return RecordPlace(author, seq, start, entry_at, entry_end, end, length + carried_length)
 
@@ -315,7 +315,7 @@ def read_statements(body: bytes) -> Statements:
     """Parse the revocations and fork resolutions in a STATEMENT frame, without verifying them."""
     pairs = _read_pairs(body, 0, STATEMENTS_PER_FRAME_MAX, SIGNATURE_BYTES + STATEMENT_MAX)
     if not all(raw for _, raw in pairs):
-        raise RemoteError(Code.MALFORMED, "a statement of no bytes")
+        raise RemoteError(Code.MALFORMED, "empty statement")
     return Statements(tuple(raw for _, raw in pairs))
 
 
@@ -323,7 +323,7 @@ def read_ask(body: bytes) -> Ask:
     """Parse the body of an ASK frame, which is a list of entry ids."""
     count, remainder = divmod(len(body), HASH_BYTES)
     if remainder or not 1 <= count <= PAYLOADS_ASKED_MAX:
-        raise RemoteError(Code.MALFORMED, f"{len(body)} bytes are no list of ids")
+        raise RemoteError(Code.MALFORMED, f"{len(body)} bytes are not a list of ids")
     return Ask(
         tuple(body[offset : offset + HASH_BYTES] for offset in range(0, len(body), HASH_BYTES))
     )
@@ -361,7 +361,7 @@ def _read_pairs(
         header = body[offset : offset + fixed]
         length, offset = read_uvarint(body, offset + fixed, max_length)
         if len(body) - offset < length or len(pairs) == max_count:
-            raise RemoteError(Code.MALFORMED, "a list that is cut off, or too long")
+            raise RemoteError(Code.MALFORMED, "list is truncated or too long")
         pairs.append((header, body[offset : offset + length]))
         offset += length
     if not pairs:
@@ -699,16 +699,16 @@ def _read_wants(body: bytes) -> Wants:
     wants = _unpack_list(body, _want, WANTS_PER_FRAME_MAX, Want)
     for want in wants:
         if not want.takes_back and not 1 <= want.from_seq <= want.to_seq:
-            raise RemoteError(Code.BAD_FIELD, "a WANT of no range")
+            raise RemoteError(Code.BAD_FIELD, "WANT has an invalid range")
         if want.takes_back and want.from_seq:
-            raise RemoteError(Code.BAD_FIELD, "a WANT of no range")
+            raise RemoteError(Code.BAD_FIELD, "WANT has an invalid range")
     return Wants(wants)
 
 
 def _read_awaits(body: bytes) -> Awaits:
     wants = _read_wants(body).wants
     if any(want.takes_back for want in wants):
-        raise RemoteError(Code.BAD_FIELD, "an AWAIT of no range")
+        raise RemoteError(Code.BAD_FIELD, "AWAIT has an invalid range")
     return Awaits(wants)
 
 
@@ -771,7 +771,9 @@ def _unpack_list(
 ) -> tuple[M, ...]:
     count, remainder = divmod(len(body), layout.size)
     if remainder or not 1 <= count <= max_count:
-        raise RemoteError(Code.MALFORMED, f"{len(body)} bytes are no list of {layout.size} each")
+        raise RemoteError(
+            Code.MALFORMED, f"{len(body)} bytes are not a list of {layout.size}-byte elements"
+        )
     return tuple(factory(*fields) for fields in layout.iter_unpack(body))
 
 
@@ -848,7 +850,7 @@ class FrameReader:
         if length == 0:
             raise RemoteError(Code.MALFORMED, "a frame without a kind")
         if start > 1 and byte == 0:
-            raise RemoteError(Code.NOT_CANONICAL, "a length with needless bytes")
+            raise RemoteError(Code.NOT_CANONICAL, "length prefix is not minimally encoded")
         end = start + length
         if end > len(self._buffer):
             return None

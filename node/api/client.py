@@ -389,7 +389,7 @@ def _parts(answer: BufferedReader, headers: dict[bytes, bytes]) -> Iterator[byte
         while size := int(_read_line(answer).split(b";")[0], 16):
             yield from _read_exactly(answer, size)
             if _read_line(answer):
-                raise ValueError("a chunk longer than it says")
+                raise ValueError("chunk exceeds its declared length")
     elif b"content-length" in headers:
         yield from _read_exactly(answer, int(headers[b"content-length"]))
     else:

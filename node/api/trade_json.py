@@ -459,9 +459,9 @@ class _TradeJsonBuilder:
             why_not = _("This offer is paused. Resume it before you accept.")
         if acceptance.refusal(self._trade, if_freed=True) is None:
             # The stock is reserved for others, or the buyer has goods that are not collected yet.
-            words, command = "to put it in line", f"passby accept {short_id} --queue"
+            words, command = "to add it to the waiting list", f"passby accept {short_id} --queue"
         elif acceptance.refusal(self._trade, if_vouched=True) is None:
-            words = "to say that you know them, or no"
+            words = "to confirm that you know them, or decline"
             command = f"passby vouch {self._trade.taker.hex()[:12]}"
         else:
             words, command = "to decline", f"passby cancel {short_id}"

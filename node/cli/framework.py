@@ -639,7 +639,7 @@ def run_instead(session: Session, other: click.Command | list[str], **given: Any
     referenced. The keyword arguments are the command's already parsed parameters.
     """
     ctx = click.get_current_context().parent
-    assert ctx is not None, "a command stands below passby"
+    assert ctx is not None, "every command is a subcommand of passby"
     if isinstance(other, list):
         target: click.Command | None = ctx.command
         for name in other:

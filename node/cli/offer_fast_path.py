@@ -103,7 +103,7 @@ def _print_listing(path: Path, parsed: Reading, lot_id: str, *, is_told: bool) -
     language_match = re.search(r'(?m)^language *= *"([^"]+)"', text)
     home = f" --home {shell_path(path)}" if is_told else ""
     edit = f"{program()} listing edit {lot_id[:8]}"
-    summary = (*parsed["understood"], parsed["lot"].get("text", "").removesuffix("."))
+    summary = (*parsed["understood"], (parsed["lot"].get("text") or "").removesuffix("."))
     with use_catalogue(catalogue(language_match[1] if language_match else system_language())):
         lines = [
             _("Listed: {what}.", what=", ".join(filter(None, summary))),

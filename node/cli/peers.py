@@ -204,7 +204,7 @@ def invite_command(session: Session, *, drawn: bool, plain: bool, picture: Path 
     """Show an invite link for a neighbour, with a QR code on a terminal."""
     if drawn and (plain or session.as_json):
         raise UsageError(
-            "--qr does not go with --no-qr or --json.", "Use only one of these options."
+            "--qr can't be combined with --no-qr or --json.", "Use only one of these options."
         )
     check_picture(picture, session.line("invite --save invite.svg"))
     response = admin_endpoints.create_invite(session)

@@ -43,9 +43,8 @@ _RESOURCE_ERRORS: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM, e
 """Error codes for exhausted system resources. The file may be intact, so a retry can succeed."""
 _TEMPORARY_NAME: Final = ".{}.new"
 FROM_BACKUP: Final = (
-    "Put it back from a copy of the home. If there is none, `passby device restore` makes"
-    " a new device of"
-    " yours from a backup."
+    "Restore it from a copy of the data directory. If you have none, `passby device restore`"
+    " sets up a new device from a backup."
 )
 
 
@@ -87,10 +86,10 @@ def go_on_with_copy(path: Path) -> None:
         damaged_path = set_aside(path)
         temporary.rename(path)  # a crash before this leaves no file, so the store starts empty
     except OSError as error:
-        raise unwritable(path, error, "Make room on the disk.") from error
+        raise unwritable(path, error, "Free up some disk space.") from error
     log = logging.getLogger(__name__)
     log.warning(
-        "something in %s cannot be read: the whole file is kept as %s", path, damaged_path.name
+        "could not read part of %s; the original file is saved as %s", path, damaged_path.name
     )
 
 
@@ -226,7 +225,7 @@ class PrivateFile(Generic[T]):
             try:
                 replace_private(self._path, data)
             except OSError as error:
-                hint = "Make room on the disk, and try again."
+                hint = _("Free up some disk space and try again.")
                 raise unwritable(self._path, error, hint) from error
         self._value = value
 
@@ -245,7 +244,7 @@ class PrivateFile(Generic[T]):
                 raise msgspec.DecodeError(f"over {PRIVATE_FILE_MAX} bytes")
             data = in_utf_8(data)  # the user may have repaired it in an editor that writes UTF-16
             if self._has_unknown_format(data):
-                raise msgspec.ValidationError("Nothing in it is known here")
+                raise msgspec.ValidationError("None of its fields are recognised")
             return msgspec.json.decode(data, type=self._kind)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise ConfigError(
@@ -300,17 +299,17 @@ class PrivateLog(Generic[T]):
             import logging
 
             log = logging.getLogger(__name__)
-            log.warning("%s: %d lines cannot be read and are skipped", self._path, bad_lines)
+            log.warning("%s: skipped %d unreadable lines", self._path, bad_lines)
             # A crash can leave a torn last line. That write was never acknowledged, so it is safe
             # to drop.
             is_torn = bad_lines == 1 and self._size is None and records
             if is_run_here(self._path) and not is_torn:
                 damaged_path = set_aside(self._path)
-                log.warning("the damaged file is kept as %s", damaged_path)
+                log.warning("the damaged file is saved as %s", damaged_path)
                 try:
                     self.renew(records)
                 except OSError as error:
-                    raise unwritable(self._path, error, "Make room on the disk.") from error
+                    raise unwritable(self._path, error, "Free up some disk space.") from error
                 return records
             self._size = None
         return records

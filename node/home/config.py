@@ -295,7 +295,7 @@ def _suggest_key(key: str) -> str:
 
 def render(config: Config) -> str:
     """Return a complete config.toml for `config`, with a description above each key."""
-    lines = ["# passby: this node's choices. `passby config check` reads it over.", ""]
+    lines = ["# Settings of this passby node. Validate them with `passby config check`.", ""]
     for key, meaning in KEYS.items():
         value = getattr(config, key)
         lines += [

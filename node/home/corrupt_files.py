@@ -80,14 +80,14 @@ def make_way(path: Path, *, is_folder: bool = False) -> None:
     A symlink to the right type of object is accepted.
     """
     if os.path.lexists(path) and not (path.is_dir() if is_folder else path.is_file()):
-        _set_aside_and_log(path, "it is something else")
+        _set_aside_and_log(path, "it has the wrong file type")
 
 
 def _set_aside_and_log(path: Path, reason: str) -> None:
     import logging
 
     log = logging.getLogger(__name__)
-    log.warning("%s is set aside as %s: %s", path, set_aside(path).name, reason)
+    log.warning("moved %s to %s: %s", path, set_aside(path).name, reason)
 
 
 def set_aside(path: Path) -> Path:

@@ -76,7 +76,7 @@ def write_makers(path: Path, data: bytes) -> None:
     try:
         rows = msgspec.msgpack.decode(data, type=_Rows)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise RemoteError(Code.MALFORMED, f"no copy of serial numbers: {error}") from None
+        raise RemoteError(Code.MALFORMED, f"invalid backup of serial numbers: {error}") from None
     with closing(ValueStore(path)) as store:
         store.write(
             {(name, key): value for name, key, value in rows if name in _EXPORTED_MAKER_DATA}
@@ -104,7 +104,7 @@ def write_sensors(path: Path, data: bytes) -> None:
     try:
         definitions = msgspec.msgpack.decode(data, type=dict[str, bytes])
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise RemoteError(Code.MALFORMED, f"no copy of sensors: {error}") from None
+        raise RemoteError(Code.MALFORMED, f"invalid backup of sensors: {error}") from None
     with closing(SeriesStore(path)) as store:
         for name, definition in definitions.items():
             store.save_sensor(name, definition)

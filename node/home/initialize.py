@@ -106,7 +106,7 @@ def create_home_for(
         # initialised, nothing was signed with these keys, and the next `init` starts again.
         home.write_config(render(config))
     except OSError as error:
-        hint = "Choose another folder with --home, or make room for it."
+        hint = _("Free up some disk space, or choose another folder with --home.")
         raise unwritable(path, error, hint) from error
     return home
 

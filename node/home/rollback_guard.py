@@ -207,12 +207,14 @@ class RollbackGuard:
         try:
             raw = self._path.read_bytes()
         except FileNotFoundError:
-            raise _copied_error(f"the file {self._path} is gone, as after a restore") from None
+            raise _copied_error(
+                _("{path} is missing, as after a restore", path=self._path)
+            ) from None
         except OSError as error:
             raise _io_error(self._path, error) from error
         slots = _parse_slots(raw)
         if not slots:
-            raise _copied_error(f"the file {self._path} is not readable")
+            raise _copied_error(_("{path} is not readable", path=self._path))
         newest_slot, self._newest_position = max(
             slots, key=lambda slot_and_position: slot_and_position[0].seq
         )
@@ -236,18 +238,22 @@ class RollbackGuard:
         stored_id = id_at(newest_slot.seq) if newest_slot.seq else None
         if newest_slot.seq and (stored_id is None or stored_id.hex() != newest_slot.id_hex):
             raise _restored_error(
-                f"its own entry {newest_slot.seq} is another than the one written"
+                _("entry {seq} differs from the one that was written", seq=newest_slot.seq)
             )
         if newest_slot.inode != self._inode:
-            raise _copied_error(f"the file {self._path} is a copy")
+            raise _copied_error(_("{path} is a copy", path=self._path))
         mark = self._boot_mark()
         if mark and raw[2 * _SLOT_BYTES :] == mark:
             return
         if newest_slot.machine != self._machine:
             raise MovedError(
-                _ROLLBACK_MESSAGE.format("it was last written on another machine"),
-                "Connect with a neighbour: if none knows a newer entry, this device goes on by"
-                f" itself. {_UNLOCK_HINT}",
+                _rollback_message(_("it was last written on another machine")),
+                _with_unlock_hint(
+                    _(
+                        "Connect to a neighbour. If none has a newer entry, this device"
+                        " continues automatically."
+                    )
+                ),
             )
         self._write_mark(mark)
 
@@ -272,9 +278,10 @@ class RollbackGuard:
         except OSError as error:
             raise _io_error(self._path, error) from error
         raise CopiedError(
-            "A copy of this home is in use: it has just said something in your name.",
-            "Two copies that write would end this device for good. Stop one of them."
-            f" {_UNLOCK_HINT}",
+            _("A copy of this data directory is in use and has just signed an entry in your name."),
+            _with_unlock_hint(
+                _("Stop one of the copies. If both write, this device is frozen permanently.")
+            ),
         )
 
     def renew(self, head: Head | None) -> None:
@@ -368,26 +375,33 @@ def _uptime_s() -> float:
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
-_ROLLBACK_MESSAGE: Final = "This ledger is not the one last written here: {}."
-_UNLOCK_HINT: Final = (
-    "If no other copy of this home is in use, or ever will be, `passby device unlock` goes on with"
-    " your 24 words."
-)
+def _rollback_message(reason: str) -> str:
+    return _("This ledger is not the one last written here: {reason}.", reason=reason)
+
+
+def _with_unlock_hint(hint: str) -> str:
+    unlock_hint = _(
+        "If no other copy of this data directory will ever be used, run `passby device unlock`"
+        " and enter your recovery phrase."
+    )
+    return f"{hint} {unlock_hint}"
 
 
 def _copied_error(reason: str) -> CopiedError:
     return CopiedError(
-        _ROLLBACK_MESSAGE.format(reason),
-        f"Two copies that write would end this device for good. {_UNLOCK_HINT}",
+        _rollback_message(reason),
+        _with_unlock_hint(_("If two copies write, this device is frozen permanently.")),
     )
 
 
 def _restored_error(reason: str) -> RestoredError:
     return RestoredError(
-        _ROLLBACK_MESSAGE.format(reason),
-        "Going on could sign a second entry with a number already used, which freezes the chain"
-        " for good. Let the node ask its neighbours for its own newest entry, or begin a new"
-        " device with `passby init` in another home.",
+        _rollback_message(reason),
+        _(
+            "Continuing could reuse a sequence number, which freezes the chain permanently. Leave"
+            " the node running so that it can fetch its newest entries from neighbours, or set up a"
+            " new device with `passby init` in another data directory."
+        ),
     )
 
 

@@ -87,7 +87,9 @@ def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
             staging.rename(path)
             sync_folder(path.parent)
         except OSError as error:
-            raise unwritable(path.parent, error, "Use a home in a folder of your own.") from error
+            raise unwritable(
+                path.parent, error, "Use a data directory in a folder that you own."
+            ) from error
     return old_path
 
 

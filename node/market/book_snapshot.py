@@ -90,7 +90,9 @@ async def save_snapshot(path: Path, books: Books, read_by: str = "") -> None:
             archive.writestr(_LEXICON_VERSION_MEMBER, read_by)
         temp_path.replace(path)
     except OSError as error:
-        log.warning("the list of open lots is not saved, so the next start takes longer: %s", error)
+        log.warning(
+            "could not save the order book snapshot, so the next start will be slower: %s", error
+        )
         with suppress(OSError):
             temp_path.unlink(missing_ok=True)
 
@@ -107,13 +109,13 @@ def load_snapshot(path: Path, read_by: str = "") -> Books | None:
     try:
         with path.open("rb") as file, zipfile.ZipFile(file) as archive:
             if archive.read(_LEXICON_VERSION_MEMBER).decode() != read_by:
-                log.info("names mean something else now; the list of open lots is made anew")
+                log.info("the name classifier has changed; rebuilding the order book")
                 return None
             return _read_book(archive, Side.OFFER), _read_book(archive, Side.REQUEST)
     except FileNotFoundError:
         return None
     except (*DAMAGED_ZIP, msgspec.MsgspecError):
-        log.warning("the saved list of open lots cannot be read; it is made from the ledger")
+        log.warning("could not read the order book snapshot; rebuilding it from the ledger")
         with suppress(OSError):
             path.unlink(missing_ok=True)
         return None

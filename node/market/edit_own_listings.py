@@ -308,14 +308,14 @@ class OwnOffers:
         try:
             await self.move_house()
         except LocalError as error:
-            log.warning("own offers stay at the old home until the next start: %s", error)
+            log.warning("your offers stay at the previous location until the next start: %s", error)
         self.have_moved = True
         while True:
             self._due = trio.Event()
             try:
                 await self.tidy()
             except LocalError as error:
-                log.warning("an own offer waits to be brought up to date: %s", error)
+                log.warning("could not update one of your offers; will retry: %s", error)
             now_ms = self._node.clock()
             times = [*self.paused().values(), *(start for start, _ in self.paused_ahead().values())]
             ends_s = [(at_ms - now_ms) / 1000 for at_ms in times if at_ms]
@@ -346,7 +346,7 @@ class OwnOffers:
                 except RestoredError:
                     raise  # the chain is not writable yet, so move everything later
                 except (RefusedError, UsageError) as error:
-                    log.info("%s stays where it was: %s", lot.hex()[:12], error)
+                    log.info("could not move listing %s: %s", lot.hex()[:12], error)
         if previous_home != home:
             self._file.write(msgspec.structs.replace(self._file.read(), home=home))
         return moved
@@ -389,7 +389,7 @@ class OwnOffers:
                 raise  # the chain is not writable yet
             except (RefusedError, UsageError) as error:
                 # One offer that cannot be updated must not block the others.
-                log.warning("an own offer stays as it is: %s", error)
+                log.warning("could not update one of your offers: %s", error)
 
     async def _maintain_pause(self, first: bytes, until_ms: int) -> None:
         """Withhold any available stock of a paused offer, or resume it if the pause has ended."""
@@ -435,7 +435,7 @@ class OwnOffers:
     async def _withdraw_duplicate(self, lot: bytes) -> None:
         record, stock = self._own(lot, newest=False), self._chains.reader.lot(lot)
         if stock is None or not stock.closed:
-            log.info("%s is listed by another device of yours as well", lot.hex()[:12])
+            log.info("%s is also listed by another of your devices", lot.hex()[:12])
             try:
                 await self._node.append_drafts(taken_off(record.entry, stock, is_asked=False))
             except LocalError:
@@ -559,7 +559,7 @@ class OwnOffers:
             try:
                 self._remember(replaced=replaced)
             except LocalError as error:
-                log.warning("what is let go of stays on an offer's old terms: %s", error)
+                log.warning("released stock stays on the previous version of an offer: %s", error)
         notes = self._file.read()
         if notes.replaced or notes.paused:
             self._due.set()

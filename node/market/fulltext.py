@@ -125,7 +125,7 @@ class WordSearch:
                 await self._reconcile(loaded_books)
         except LocalError as error:
             # Logging is enough, because a search reports the same error to the user.
-            log.warning("lots cannot be searched by words: %s", error)
+            log.warning("full-text search is unavailable: %s", error)
 
     async def settle(self, books: tuple[Book, Book]) -> None:
         """Flush queued index updates, and reconcile with the order books if any were missed."""
@@ -217,7 +217,7 @@ class WordSearch:
             try:
                 return attempt()
             except LocalError as error:
-                log.warning("the index of words is made anew: %s", error)
+                log.warning("rebuilding the full-text index: %s", error)
                 self._needs_reconcile = True
                 if self._index is not None:
                     self._index.clear()

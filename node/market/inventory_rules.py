@@ -118,7 +118,7 @@ def below_in(text: str) -> Below:
         except ValueError:
             percent = -1
         if not 0 < percent <= 100:
-            raise UsageError(f'"{text}" is no part of a whole', "use a format like 20 %")
+            raise UsageError(f'"{text}" is not a fraction or percentage', "use a format like 20 %")
         return Below(part=percent / 100)
     return Below(amount=parse_amount(text))
 

@@ -364,7 +364,7 @@ class OwnOfferNotes(msgspec.Struct, frozen=True):
 
     def __post_init__(self) -> None:
         if self.home and not is_cell(self.home):
-            raise ValueError("home is no cell")
+            raise ValueError("home is not a valid H3 cell")
 
 
 # The subset of a participant's interface that publishing listings depends on.

@@ -146,7 +146,7 @@ async def list_again(
             draft = draft_of(listing, node.market.home, node.clock(), as_told)
         except (RefusedError, UsageError) as error:
             # For example, its pickup window has passed. The user can still list it again manually.
-            log.warning("%s is not listed again: %s", lot.record.entry.id.hex()[:12], error)
+            log.warning("could not relist %s: %s", lot.record.entry.id.hex()[:12], error)
             continue
         drafts.append((lot, replacing(draft, lot.record)))
     listed: dict[bytes, Record] = {}

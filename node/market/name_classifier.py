@@ -369,7 +369,7 @@ class BackgroundClassifier:
             if self._meanings.learn(name, category):
                 self.renew(books)
         except LocalError as error:
-            log.warning("the category of a name is not remembered: %s", error)
+            log.warning("could not save the category of a name: %s", error)
 
     def renew(self, books: Sequence[Book]) -> None:
         """Schedule all listings in `books` for reclassification after a lexicon change."""
@@ -407,7 +407,7 @@ class BackgroundClassifier:
                 try:
                     classified = await self._chains.read(partial(self._classify_batch, ids=batch))
                 except LocalError as error:
-                    log.warning("names of lots cannot be read now: %s", error)
+                    log.warning("could not classify listing names: %s", error)
                     break
                 for lot_id, kind in classified:
                     self._record_kind(books(), lot_id, kind)

@@ -130,7 +130,7 @@ class RecurringOffers:
             try:
                 next_ms = await self.look()
             except LocalError as error:
-                log.warning("an offer waits to be listed again: %s", error)
+                log.warning("could not relist a recurring offer; will retry: %s", error)
                 next_ms = None
             rest_s = float("inf") if next_ms is None else (next_ms - self._clock()) / 1000
             with trio.move_on_after(max(1, min(rest_s, REPEAT_CHECK_S))):
@@ -158,7 +158,7 @@ class RecurringOffers:
                     )
                     await self._offers.change(first, changes)
                 except (RefusedError, UsageError) as error:
-                    log.warning("%s does not come again: %s", first.hex()[:12], error)
+                    log.warning("stopped repeating %s: %s", first.hex()[:12], error)
                     continue  # carry on with the other offers
                 end_ms = changes["until_ms"]
             expiries.append(end_ms)

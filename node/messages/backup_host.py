@@ -114,7 +114,7 @@ class BackupKeeper:
                     case FetchBackup():
                         await self._send_backup(stream, request, scope)
             except LocalError as error:
-                log.warning("a backup of somebody else: %s", error)
+                log.warning("could not store another user's backup: %s", error)
                 await _send_status(stream, KeepStatus.NOT_NOW)
 
     @contextmanager
@@ -138,7 +138,7 @@ class BackupKeeper:
             await _send_status(stream, status)
             data = await read_framed(stream, asked.size)
             if not asked.is_about(data):
-                raise RemoteError(Code.BAD_FIELD, "another backup than was signed for")
+                raise RemoteError(Code.BAD_FIELD, "backup does not match its signature")
             is_stored = await self.store.put(asked, data)
         await _send_status(stream, KeepStatus.KEPT if is_stored else KeepStatus.NOT_NOW)
 
@@ -314,7 +314,7 @@ class BackupStore:
                     self._write, device, encode_uvarint(len(header)) + header + data, evicted
                 )
             except OSError as error:
-                raise unwritable(self._path, error, "Make room on the disk.") from error
+                raise unwritable(self._path, error, "Free up some disk space.") from error
             for backup in evicted:
                 del self._metadata[backup.device]
             self._metadata[device] = _metadata(asked)

@@ -201,7 +201,7 @@ class DailyBackup:
                 has_neighbour |= is_stored and not keeper.own
 
     def _postpone(self, keepers: Sequence[_Keeper], reason: str) -> None:
-        log.warning("no backup is left with others: %s", reason)
+        log.warning("could not store an off-site backup: %s", reason)
         self.fault = reason
         for keeper in keepers:
             self._attempted_at_s[keeper.author, keeper.is_mailbox] = trio.current_time()
@@ -223,7 +223,7 @@ class DailyBackup:
         try:
             self._file.write((place, *others)[:BACKUP_PLACES_MAX])
         except LocalError as error:
-            log.warning("a backup is kept, but that cannot be noted: %s", error)
+            log.warning("stored an off-site backup, but could not record that: %s", error)
         else:
             del self._attempted_at_s[keeper.author, keeper.is_mailbox]
         return True
@@ -320,7 +320,7 @@ async def leave_backup(
         finally:
             with trio.CancelScope(shield=True):
                 await stream.reset()
-    raise RemoteError(Code.GONE, "no answer about a backup", penalty=0)
+    raise RemoteError(Code.GONE, "no response to the backup request", penalty=0)
 
 
 async def fetch_backup(
@@ -358,7 +358,7 @@ async def fetch_backup(
         length, offset = read_uvarint(response, 0, KEEP_MAX)
         data = response[offset + length :]
         return parse_fetched(response[offset : offset + length], data, root.public), data
-    raise RemoteError(Code.GONE, "no answer about a backup", penalty=0)
+    raise RemoteError(Code.GONE, "no response to the backup request", penalty=0)
 
 
 async def _send_framed(stream: Stream, data: bytes) -> None:
@@ -372,7 +372,7 @@ def _raise_if_busy(response: bytes) -> None:
 
 def _parse_status(response: bytes) -> KeepStatus:
     if len(response) != 1 or response[0] not in set(KeepStatus):
-        raise RemoteError(Code.MALFORMED, "an answer about a backup that is none")
+        raise RemoteError(Code.MALFORMED, "invalid response to the backup request")
     return KeepStatus(response[0])
 
 

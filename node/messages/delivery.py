@@ -227,7 +227,7 @@ class Delivery:
             try:
                 response = await ask(self._network, peer, TALK_PROTOCOL, request, 1 + RECEIPT_BYTES)
             except RemoteError as error:
-                log.debug("%s does not take a guest's message: %s", peer, error)
+                log.debug("could not deliver a guest's message to %s: %s", peer, error)
             else:
                 return encode_uvarint(len(response)) + response
         for callback in self.on_not_forwarded:
@@ -367,7 +367,7 @@ class Delivery:
             response = await ask(self._network, peer, TALK_PROTOCOL, framed, 1 + RECEIPT_BYTES)
             return parse_status(response, message)
         except RemoteError as error:
-            log.debug("%s does not take a message: %s", peer, error)
+            log.debug("could not deliver a message to %s: %s", peer, error)
             return Status.NOT_NOW
 
     async def _contact_mailbox(self, message: Message, errand: MailboxOperation) -> None:

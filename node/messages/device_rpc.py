@@ -40,8 +40,8 @@ _INTERRUPTED_RESPONSE: Final = (
     msgspec.json.encode(
         {
             "error": {
-                "message": "Your other device was stopped while it did this.",
-                "hint": "Look whether it is done before you ask again.",
+                "message": "Your other device stopped while it was doing this.",
+                "hint": "Check whether it was done before you try again.",
                 "exit_code": int(Exit.FAILED),
             }
         }
@@ -168,7 +168,7 @@ class DeviceRpc:
         try:
             begun_at_seq = await self._messenger.begin(message, self._chains.head_seq(own_author))
         except LocalError as error:
-            log.warning("what another device of yours asks for has to wait: %s", error)
+            log.warning("postponed a request from another of your devices: %s", error)
             return
         if begun_at_seq is not None and self._chains.head_seq(own_author) != begun_at_seq:
             # The request was interrupted and the chain has grown since, so it may already have
@@ -176,7 +176,7 @@ class DeviceRpc:
             status, response = _INTERRUPTED_RESPONSE
         else:
             status, response = await self._execute(order.path, order.body)
-        log.info("another device of yours asked for %s: %s", order.path, status)
+        log.info("another of your devices requested %s: %s", order.path, status)
         outcome = DeviceResponse(
             message.id, status, response if len(response) <= ORDER_MAX else b"{}"
         )
@@ -187,7 +187,7 @@ class DeviceRpc:
         try:
             self._messenger.send(message.author, MessageKind.SAY, message.about, reply)
         except LocalError as error:
-            log.warning("your other device is not told what came of it: %s", error)
+            log.warning("could not send the result to your other device: %s", error)
         await self._messenger.try_save()
 
     def look(self) -> None:
@@ -227,7 +227,7 @@ class DeviceRpc:
                     {device.hex(): secret.hex() for device, secret in known.items()}
                 )
             except LocalError as error:
-                log.warning("a backup would lack the hand-over codes: %s", error)
+                log.warning("could not add the pickup codes to the backup: %s", error)
 
     def _share_codes(self) -> None:
         """Send the secret behind this device's handover codes to the user's devices that lack it.
@@ -248,7 +248,7 @@ class DeviceRpc:
                 try:
                     self._messenger.send(device, MessageKind.SAY, genesis.entry.id, content)
                 except RefusedError as error:
-                    log.info("%s is not told the codes: %s", device.hex()[:8], error)
+                    log.info("could not send the pickup codes to %s: %s", device.hex()[:8], error)
 
     def serve(self, act: Act) -> None:
         """Set the function that executes incoming requests. Until then, they are queued."""

@@ -21,6 +21,7 @@ import trio
 from passby.node.home.atomic_files import PrivateLog, in_thread, lines_of, unwritable
 from passby.protocol.direct_messages import Message, MessageKind, MessageText, Quote, parse
 from passby.protocol.errors import LocalError, RemoteError
+from passby.protocol.i18n import gettext as _
 
 TALK_HELD_MAX: Final = 2000
 """Maximum number of stored messages, sent and received together.
@@ -222,7 +223,9 @@ class MessageStore:
             except OSError as error:
                 self._unsaved, self._needs_rewrite = {}, True
                 assert self._path is not None  # `_log` is only set if there is a path
-                hint = "Make room on the disk: until then no message is sent or received."
+                hint = _(
+                    "Free up some disk space. Until then, no messages can be sent or received."
+                )
                 raise unwritable(self._path, error, hint) from error
 
     async def try_save(self) -> bool:
@@ -230,7 +233,7 @@ class MessageStore:
         try:
             await self.save()
         except LocalError as error:
-            log.warning("messages have to wait: %s %s", error.message, error.hint)
+            log.warning("messages are delayed: %s %s", error.message, error.hint)
             return False
         return True
 

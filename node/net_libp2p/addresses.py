@@ -67,7 +67,7 @@ def peer_address(text: str) -> tuple[ID, Multiaddr]:
         target = address.decapsulate(Multiaddr(f"/p2p/{peer}"))
         names = [protocol.name for protocol in target.protocols()]
         if str(address) != f"{target}/p2p/{peer}":
-            raise ValueError("something behind the id")
+            raise ValueError("unexpected text after the peer id")
     except Exception as error:
         raise UsageError(
             _("{address!r} is not a valid peer address.", address=text),
@@ -376,7 +376,7 @@ class ListenPort:
         """
         source = self._sources.get(target.ip.version)
         if source is None:
-            raise OSError("this node listens on no port of that kind")
+            raise OSError("this node has no listener for that transport")
         family = socket.AF_INET6 if target.ip.version == 6 else socket.AF_INET
         sock = trio.socket.socket(family, socket.SOCK_STREAM)
         try:

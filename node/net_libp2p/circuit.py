@@ -72,12 +72,12 @@ class RelayStream:
         try:
             return kind.FromString(payload)
         except DecodeError as error:
-            raise RemoteError(Code.MALFORMED, "no message of a relay's") from error
+            raise RemoteError(Code.MALFORMED, "invalid relay message") from error
 
     async def _receive_chunk(self) -> bytes:
         data = await self.stream.receive_some()
         if not data:
-            raise RemoteError(Code.GONE, "the relay's stream is cut off", penalty=0)
+            raise RemoteError(Code.GONE, "the relay stream ended early", penalty=0)
         return data
 
     async def send(self, message: Message) -> None:

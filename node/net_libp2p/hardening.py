@@ -145,7 +145,7 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
         if unread + length > STREAM_UNREAD_MAX:
             # libp2p would only log a warning when a peer exceeds its receive window.
             await self.secured_conn.close()
-            raise trio.BrokenResourceError("the peer sends more than anybody reads")
+            raise trio.BrokenResourceError("the peer exceeded the receive buffer")
         # No per-frame timeout as in libp2p: a peer that withholds the rest of a frame cannot answer
         # pings either, so the ping timeout disconnects it.
         return await self._line.take(length)

@@ -470,6 +470,6 @@ async def _expect_message(relay_stream: RelayStream, kind: HolePunch.Type.ValueT
     with trio.move_on_after(ASK_WITHIN_S):
         message = await relay_stream.message(HolePunch)
         if message.type != kind:
-            raise RemoteError(Code.BAD_FIELD, "a step out of turn while punching a hole")
+            raise RemoteError(Code.BAD_FIELD, "unexpected hole punching message")
         return message
-    raise RemoteError(Code.GONE, "no more is said of a hole to punch", penalty=0)
+    raise RemoteError(Code.GONE, "the hole punching stream ended early", penalty=0)

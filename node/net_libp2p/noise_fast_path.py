@@ -73,7 +73,7 @@ class SecureLine:
         while len(self.unread) < size:
             chunk = await self._raw.read(STREAM_READ_MAX)
             if not chunk:
-                raise ConnectionClosedError("the peer has hung up")
+                raise ConnectionClosedError("the peer closed the connection")
             self._ciphertext += chunk
             self._decrypt_messages()
 

@@ -65,7 +65,7 @@ class QuickLock:
 
     def release(self) -> None:
         """Release the lock, handing it to the first waiting task if there is one."""
-        assert self._is_locked, "a lock that nobody has is released"
+        assert self._is_locked, "released a lock that is not held"
         if not self._waiters.unpark():
             self._is_locked = False
 

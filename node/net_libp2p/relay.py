@@ -214,7 +214,9 @@ class Relay:
             circuit = self._new_circuit(relay_stream, request)
             connection = await self._upgrade(*as_connection(circuit, stream.peer, None))
         except Exception as error:
-            raise RemoteError(Code.GONE, f"no handshake by relay: {error!r}", penalty=0) from error
+            raise RemoteError(
+                Code.GONE, f"handshake through the relay failed: {error!r}", penalty=0
+            ) from error
         # Returning would close the stream that carries the connection.
         await connection.event_closed.wait()
 
@@ -286,10 +288,10 @@ class Relay:
 
 
 _STATUS_TEXTS: Final = {
-    RESOURCE_LIMIT_EXCEEDED: "it relays as much as it may",
-    PERMISSION_DENIED: "it does not allow that",
-    NO_RESERVATION: "the peer is not connected with it",
-    CONNECTION_FAILED: "the peer does not answer it",
+    RESOURCE_LIMIT_EXCEEDED: "it has reached its resource limit",
+    PERMISSION_DENIED: "it denied permission",
+    NO_RESERVATION: "the peer is not connected to it",
+    CONNECTION_FAILED: "it could not reach the peer",
 }
 
 

@@ -182,7 +182,7 @@ class AddressUpdates:
             response = await ask(self._network, peer, NEWS_PROTOCOL, framed, NEWS_MAX)
             self._apply_update(peer, parse_address_news(response))
         except RemoteError as error:
-            log.debug("%s does not hear where this node is: %s", peer, error)
+            log.debug("could not send this node's addresses to %s: %s", peer, error)
             if error.code is Code.GONE and peer in self._last_sent:
                 self._last_sent[peer].again_s = trio.current_time() + NEWS_AGAIN_S
             if error.penalty:

@@ -256,11 +256,14 @@ class GateRefusal(Enum):
         """The explanation for the user, worded to follow the peer id in an error message."""
         match self:
             case GateRefusal.BLOCKED:
-                return "is blocked here. Let it in: `passby neighbour unblock WHO`."
+                return "is blocked. To unblock them, run `passby neighbour unblock WHO`."
             case GateRefusal.BANNED:
-                return "broke the rules and is kept out. Let it in: `passby neighbour unban WHO`."
+                return (
+                    "is banned for protocol violations. To lift the ban, run `passby neighbour"
+                    " unban WHO`."
+                )
             case GateRefusal.MUTED:
-                return "broke the rules and is kept out. Try again in an hour."
+                return "is banned for protocol violations. Try again in an hour."
 
 
 class _SavedScore(msgspec.Struct, frozen=True):

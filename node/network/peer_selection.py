@@ -278,7 +278,7 @@ class PeerFinder:
         try:
             await self._exchange.ask(peer)
         except RemoteError as error:
-            log.debug("%s does not say whom it knows: %s", peer, error)
+            log.debug("peer exchange with %s failed: %s", peer, error)
             if error.penalty:
                 self._network.penalise(peer, error.penalty)
 

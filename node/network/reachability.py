@@ -225,7 +225,7 @@ class Reachability:
                 )
                 status, observed_ip = parse_reach_told(response)
             except RemoteError as error:
-                log.debug("%s does not dial back: %s", peer, error)
+                log.debug("dial-back by %s failed: %s", peer, error)
                 continue
             if status is ReachStatus.NOT_NOW:
                 continue
@@ -372,7 +372,7 @@ class RelayFinder:
                 await self._network.probe(address)
                 await self._ask_relay(address)
             except (LocalError, RemoteError) as error:
-                log.debug("%s keeps no place for this node: %s", address, error)
+                log.debug("%s refused a relay reservation: %s", address, error)
             else:
                 log.info("this node is reachable through the relay %s", address)
 

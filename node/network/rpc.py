@@ -68,5 +68,5 @@ async def read_framed(stream: Stream, most: int) -> bytes:
 async def _receive_chunk(stream: Stream) -> bytes:
     chunk = await stream.receive_some()
     if not chunk:
-        raise RemoteError(Code.MALFORMED, "a message that is cut off", penalty=0)
+        raise RemoteError(Code.MALFORMED, "truncated message", penalty=0)
     return chunk

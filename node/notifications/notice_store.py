@@ -445,7 +445,11 @@ class NoticeStore:
         try:
             await self.save()
         except LocalError as error:
-            log.warning("news may be told again: %s %s", error.message, error.hint)
+            log.warning(
+                "could not save notifications, so some may be repeated: %s %s",
+                error.message,
+                error.hint,
+            )
             return False
         return True
 

@@ -164,7 +164,7 @@ class Notifier:
                 if error is None:
                     self.faults.pop(channel, None)
                 else:
-                    log.warning("a notice was not told: %s", error)
+                    log.warning("could not deliver a notification: %s", error)
                     self.faults[channel] = error
             if errors.get("desktop") and self._desktop.is_absent:
                 self._missed.update(notice.id for notice in notices)

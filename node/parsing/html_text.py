@@ -118,9 +118,7 @@ def clean(text: str, longest: int) -> str:
     if text.isascii() and text.isprintable():
         return " ".join(text.split())[:longest].rstrip()
     if any("\ud800" <= char <= "\udfff" for char in text):
-        raise UsageError(
-            f'"{shown(text)}" holds bytes that are not UTF-8', "save the file as UTF-8"
-        )
+        raise UsageError(f'"{shown(text)}" contains invalid UTF-8', "save the file as UTF-8")
     text = text.translate(_RESTORE)
     cleaned = _INVISIBLE_CHARS.sub("", " ".join(unicodedata.normalize("NFC", text).split()))
     end = longest

@@ -210,7 +210,7 @@ def _currency(money: Money, default: str | None) -> str:
             *candidates,
         )
     if code is None:
-        raise UnclearCurrency("the price names no currency", _FORMAT_HINT, "EUR")
+        raise UnclearCurrency("the price has no currency", _FORMAT_HINT, "EUR")
     decimals_of(code)
     return code
 

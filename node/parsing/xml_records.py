@@ -48,7 +48,7 @@ class BadXml(UsageError):  # noqa: N818 - named after the file's condition
     """
 
     def __init__(self, line: int, reason: str) -> None:
-        super().__init__(f"line {line}: {reason}", "save the file again where it comes from")
+        super().__init__(f"line {line}: {reason}", "export the file again from its source")
         self.line = line
         self.reason = reason
 

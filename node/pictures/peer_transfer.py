@@ -298,7 +298,7 @@ class Pictures:
                     try:
                         await self.store.put(*key, response, until_ms, is_own=False)
                     except LocalError as error:
-                        log.info("a photo is shown, and not kept: %s", error)
+                        log.info("could not cache a photo: %s", error)
                     return response
         self._missed[key] = trio.current_time()
         self._missed.move_to_end(key)

@@ -111,7 +111,7 @@ class PictureStore:
             )
             jpeg_in(response, picture, size)
         except (OSError, RemoteError) as error:
-            log.warning("a photo is damaged, and fetched again: %s", error)
+            log.warning("fetching a damaged photo again: %s", error)
             async with self._write_lock:
                 await self._delete([key])
             return None
@@ -141,7 +141,7 @@ class PictureStore:
             try:
                 await in_thread(self._write, self._file(key, is_own=is_own), answer, stored)
             except OSError as error:
-                raise unwritable(self._path, error, "Make room on the disk.") from error
+                raise unwritable(self._path, error, "Free up some disk space.") from error
             self._stored_files[key] = stored
             self._total_bytes += stored.size
 
@@ -183,7 +183,9 @@ class PictureStore:
                 try:
                     _set_expiry(self._file((picture, size), is_own=stored.is_own), until_ms)
                 except OSError as error:
-                    log.warning("a photo may be let go of early: %s", error)
+                    log.warning(
+                        "could not update a photo's last use, so it may be evicted early: %s", error
+                    )
 
     async def run(self) -> None:
         """Delete expired photos periodically, until cancelled."""
@@ -239,4 +241,4 @@ def _remove(files: list[Path]) -> None:
         try:
             file.unlink(missing_ok=True)
         except OSError as error:
-            log.warning("a photo stays on the disk: %s", error)
+            log.warning("could not delete a photo: %s", error)

@@ -106,7 +106,7 @@ class BulkProcess:
         elif not self._is_up and _is_readable(self._from, 0):
             self._is_up = self._from.read(1) == _READY
             if not self._is_up:
-                log.warning("the bulk process does not start; its work is done here")
+                log.warning("the bulk ingest process did not start; ingesting in the main process")
                 self.stop()
         return self._is_up
 
@@ -128,7 +128,7 @@ class BulkProcess:
         except installation.CodeReplacedError:
             pass  # the writer thread does the work itself until the node restarts
         except OSError as error:
-            log.warning("the bulk process cannot be started: %s", error)
+            log.warning("could not start the bulk ingest process: %s", error)
 
     @property
     def _to(self) -> BinaryIO:
@@ -154,7 +154,7 @@ class BulkProcess:
             digest, places, trouble = _decode_response(self._read_response())
         except (OSError, EOFError, msgspec.DecodeError) as error:
             self.kill()
-            raise BulkWriterGoneError(f"the bulk process has ended: {error!r}") from error
+            raise BulkWriterGoneError(f"the bulk ingest process exited: {error!r}") from error
         if trouble is not None:
             raise LocalError(trouble.message, trouble.hint, Exit(trouble.exit_code))
         assert digest is not None
@@ -172,7 +172,7 @@ class BulkProcess:
     def _read_response(self) -> bytes:
         (length,) = _length.unpack(self._read_exactly(_length.size))
         if length > _RESPONSE_MAX:
-            raise EOFError("its answer is too long")
+            raise EOFError("its response is too long")
         return self._read_exactly(length)
 
     def _read_exactly(self, length: int) -> bytes:

@@ -89,7 +89,7 @@ def call_all(callbacks: Iterable[Callable[[T], None]], news: T) -> None:
         except Exception:  # logged with its traceback
             # The records are already stored. A bug in a callback must not fail the task that
             # brought them.
-            log.exception("a bug in a function that is called with new records")
+            log.exception("a callback for new records failed because of a bug")
 
 
 # An in-memory cache of the newest records of each chain.

@@ -100,7 +100,7 @@ class Upgrade:
         self._finish()
         outdated = [name for name in _SCHEMAS if self._is_outdated(name)]
         if outdated:
-            log.info("the home gets the form of this version: %s", ", ".join(outdated))
+            log.info("migrating the data directory to this version: %s", ", ".join(outdated))
             self._replace(outdated, self._home, still_here, _migrate)
         self._import_saved_entries()
         return bool(outdated)
@@ -306,7 +306,7 @@ class Upgrade:
         while (until_ms := self.kept_until_ms()) is not None:
             if time.time() * 1000 >= until_ms and not await trio.to_thread.run_sync(wrong):
                 await trio.to_thread.run_sync(self.forget)
-                log.info("what was kept from before the upgrade is removed")
+                log.info("removed the pre-upgrade backup")
                 return
             await trio.sleep(BEFORE_LOOK_S)
 

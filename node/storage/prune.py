@@ -111,7 +111,7 @@ class Pruner:
             except RefusedError:
                 continue
             except LocalError as error:
-                log.warning("nothing more was pruned: %s %s", error.message, error.hint)
+                log.warning("pruning stopped: %s %s", error.message, error.hint)
                 continue
             if freed:
                 entries = sum(amount.entries for amount in freed.values())

@@ -164,7 +164,7 @@ class SelfRepair:
             except Exception as error:
                 if not self._chains.is_repairable or not self._is_ledger_damage(error):
                     raise
-                log.warning("a task waits for the ledger to be repaired: %r", error)
+                log.warning("a task is waiting for the ledger repair: %r", error)
                 self.scan_now()
                 while self.is_scanning and self.repairs == repairs:
                     await self._progressed.wait()

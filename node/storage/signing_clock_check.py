@@ -93,7 +93,7 @@ class ClockGuard:
             self._start_ms = epoch_ms
         if head_ms is not None and head_ms - self._clock() > CLOCK_SKEW_MAX_S * 1000:
             behind_s = (head_ms - self._clock()) / 1000
-            return f"this clock is {_format_duration(behind_s)} behind the newest own entry"
+            return f"this clock is {_format_duration(behind_s)} behind this device's newest entry"
         # Times that peers reported before the local clock jumped are no longer comparable.
         offsets_ms = [
             offset_ms

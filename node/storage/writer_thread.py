@@ -222,7 +222,7 @@ class SqliteStorage(Storage):
         except trio.WouldBlock:
             await self._write_slots.acquire()
         try:
-            assert not self._stopping, "storage is closed before those who use it"
+            assert not self._stopping, "storage was closed while still in use"
             done = trio.Event()
             # Tasks finish in order, so it is enough to wait for the last one.
             requests[-1].on_finished = lambda: self._token.run_sync_soon(done.set)

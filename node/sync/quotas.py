@@ -441,7 +441,7 @@ class Quotas:
             await self._chains.call(lambda store: store.note_known(undated))
         except LocalError as error:
             # These authors' days will be counted from the next start.
-            log.warning("cannot note since when strangers are known: %s", error)
+            log.warning("could not save when unknown authors were first seen: %s", error)
         for author in undated:
             self._unsaved_first_seen.pop(author, None)
 
@@ -453,9 +453,9 @@ class Quotas:
             self._forgotten[author] = now_s + FORGOTTEN_FOR_S
         while len(self._forgotten) > FORGOTTEN_MAX:
             self._forgotten.popitem(last=False)
-        log.info("%s chains of strangers make room for newer ones", len(authors))
+        log.info("evicting %s chains of unknown authors to make room for newer ones", len(authors))
         try:
             await self._chains.forget(authors)
         except LocalError as error:
             # The chains stay on disk, and are counted again after the next start.
-            log.warning("old chains of strangers cannot be deleted: %s", error)
+            log.warning("could not delete old chains of unknown authors: %s", error)

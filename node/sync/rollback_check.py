@@ -34,6 +34,7 @@ from passby.node.network.limits import SCORE_REJECT
 from passby.node.network.token_bucket import Bucket
 from passby.node.storage.chains import Chains
 from passby.protocol.errors import LocalError, RefusedError
+from passby.protocol.i18n import gettext as _
 
 OWN_HEAD_WAIT_S: Final = 3
 """Seconds that an append waits for a new peer to say whether it has newer entries of ours."""
@@ -270,10 +271,16 @@ class RollbackCheck:
         )
         if claimed_seq > own_seq:
             raise RestoredError(
-                f"This ledger is not the newest: your own chain ends at entry {own_seq} here, and a"
-                f" neighbour holds {claimed_seq}.",
-                "The disk or the machine was set back to an earlier state. The missing entries are"
-                " being fetched; try again in a moment.",
+                _(
+                    "This ledger is out of date: your chain ends at entry {own_seq} here, but a"
+                    " neighbour has entry {claimed_seq}.",
+                    own_seq=own_seq,
+                    claimed_seq=claimed_seq,
+                ),
+                _(
+                    "The disk or the machine was restored to an earlier state. The missing entries"
+                    " are being fetched. Try again in a moment."
+                ),
             )
         self._claims.appended_s = trio.current_time()
 
@@ -409,7 +416,7 @@ class ReadOnlyMode:
             if self._own_head.is_confirmed:
                 try:
                     await self.end()
-                    log.info("this home is on another machine now, and goes on there")
+                    log.info("this data directory has moved to another machine; continuing there")
                 except LocalError as error:
-                    log.info("nothing is written yet: %s", error)
+                    log.info("appends are suspended: %s", error)
             await trio.sleep(MOVED_LOOK_S)

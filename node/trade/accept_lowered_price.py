@@ -170,10 +170,10 @@ class LoweredPriceAcceptor:
                     if isinstance(message.body, Quote) and message.body.text is None:
                         await self._accept_quote(message, message.body)
                 except LocalError as error:
-                    log.info("a lower price waits for a person: %s", error)
+                    log.info("a trade at a lowered price needs manual approval: %s", error)
                 except Exception:  # logged with its traceback
                     # Quotes come from peers, and a bad one must not stop the node.
-                    log.exception("a bug in a yes at a lower price")
+                    log.exception("accepting a trade at a lowered price failed because of a bug")
             await self._wakeup.wait()
 
     async def _accept_quote(self, message: Message, quote: Quote) -> None:

@@ -266,7 +266,7 @@ class Rules:
     def _set_rules(self, rules: RulesText, error: ConfigError | None) -> None:
         # Log each error once, not on every evaluation of the rules.
         if error is not None and str(error) != str(self._error):
-            log.warning("none of your rules counts now: %s %s", error.message, error.hint)
+            log.warning("your trade rules are suspended: %s %s", error.message, error.hint)
         self._rules, self._error = rules, error
 
     def accepts(self, trade: Trade) -> bool:

@@ -97,7 +97,7 @@ class FulfilledRequests:
                 try:
                     await self.see_goods(trade)
                 except LocalError as error:
-                    log.warning("a fulfilled request stays open for now: %s", error)
+                    log.warning("could not close a fulfilled request yet: %s", error)
                     break
                 self._trades_to_check.discard(trade)
             with trio.move_on_after(FULFILLED_AGAIN_S if self._trades_to_check else float("inf")):

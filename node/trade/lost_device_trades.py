@@ -179,10 +179,10 @@ class DeviceTakeover:
                 try:
                     await step()
                 except LocalError as error:
-                    log.warning("what a lost device had agreed waits: %s", error)
+                    log.warning("could not take over a lost device's trades yet: %s", error)
                 except Exception:  # logged with its traceback
                     # These trades come from peers, and a bad one must not stop the node.
-                    log.exception("a bug in what a lost device had agreed")
+                    log.exception("taking over a lost device's trades failed because of a bug")
             await self._wakeup.wait()
 
     async def _take_quotes(self) -> None:
@@ -191,7 +191,7 @@ class DeviceTakeover:
                 await self._take_quote(quote, old_trade)
             except RefusedError as error:
                 # One unavailable offer must not block the replacement of other trades.
-                log.info("trade %s is not agreed anew: %s", old_trade.id.hex()[:12], error)
+                log.info("could not renew trade %s: %s", old_trade.id.hex()[:12], error)
 
     async def _take_quote(self, quote: Quote, old_trade: Trade) -> None:
         new_trade = self._find_own_proposal(quote.lot, old_trade.propose.at_ms)

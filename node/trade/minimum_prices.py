@@ -155,7 +155,7 @@ class LowestPrices:
             )
             self._answer_bid(message, bid, lowest)
         except LocalError as error:
-            log.info("a bid waits for an answer: %s", error)
+            log.info("could not answer a bid yet: %s", error)
 
     def _answer_bid(self, message: Message, bid: Bid, lowest: LowestPrice) -> None:
         record = self._chains.reader.record(message.about)

@@ -89,7 +89,7 @@ class PendingRatings:
                 for trade_id in list(self._file.read()):
                     await self._publish_if_ready(trade_id)
             except LocalError as error:
-                log.warning("a rating stays at home for now: %s", error)
+                log.warning("could not publish a rating yet: %s", error)
                 wait_s = RATINGS_AGAIN_S
             with trio.move_on_after(wait_s):
                 await self._wakeup.wait()
@@ -103,7 +103,7 @@ class PendingRatings:
         except RestoredError:
             raise
         except RefusedError as error:  # disputed, returned, pruned or already rated
-            log.info("a kept rating is dropped: %s", error.message)
+            log.info("dropped a pending rating: %s", error.message)
         # A crash here is safe: the retry is refused, because a trade can be rated only once.
         self._file.write(
             {

@@ -209,7 +209,7 @@ class Quotes:
                 note = _("This offer has changed since you requested it.")
                 self.quote(record, lot, amount, total, until_ms, note, to=trade.taker)
             except LocalError as error:
-                log.info("%s hears of no change: %s", trade.taker.hex()[:8], error)
+                log.info("could not notify %s of a change: %s", trade.taker.hex()[:8], error)
 
     def asked_before(self, quote: Message) -> Trade | None:
         """Return the earlier proposal that a quote responds to, or None if there is none.

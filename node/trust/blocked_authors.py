@@ -75,7 +75,7 @@ class BlockedAuthors:
                 try:
                     self.blocked.note_peer(block, peer)
                 except LocalError as error:
-                    log.warning("the node of somebody you blocked stays connected: %s", error)
+                    log.warning("could not disconnect a blocked peer: %s", error)
 
     def _compute(self) -> frozenset[bytes]:
         """Recompute the blocked authors, and return those whose status has changed."""

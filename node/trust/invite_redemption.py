@@ -204,9 +204,9 @@ class Joining:
     async def _redeem(self, author: bytes, token: bytes) -> InviteAnswer:
         prefix, proof = token[:_TOKEN_PREFIX_BYTES], token[_TOKEN_PREFIX_BYTES:]
         if not hmac.compare_digest(proof, self._mac(prefix)):
-            raise RemoteError(Code.BAD_FIELD, "an invite that was never given")
+            raise RemoteError(Code.BAD_FIELD, "unknown invite")
         if author == self._chains.author or not is_point(author):
-            raise RemoteError(Code.BAD_KEY, "an invite used for what is no other author")
+            raise RemoteError(Code.BAD_KEY, "an invite must be redeemed by another author")
         async with self._redeem_lock:
             if self._expires_s(token) < self._clock() // 1000:
                 return InviteAnswer.OVER
@@ -280,7 +280,7 @@ class Joining:
                 await stream.close()
             answer = InviteAnswer(status)
         except (RemoteError, trio.TooSlowError, ValueError) as error:
-            log.info("%s does not answer the invite: %r", peer, error)
+            log.info("%s did not respond to the invite: %r", peer, error)
             # A peer that does not support the join protocol will not support it on a retry either.
             is_unsupported = isinstance(error, RemoteError) and error.code is Code.VERSION
             return None if is_unsupported else InviteAnswer.NOT_NOW

@@ -213,7 +213,7 @@ class WebOfTrust:
                 self._compute()
             except DamagedError as error:
                 # The previous result stays in use until the chain is repaired.
-                log.warning("cannot find out who is vouched for: %s", error)
+                log.warning("could not compute the web of trust: %s", error)
             await trio.sleep(TRUST_AGAIN_S)
 
     def _compute(self) -> None:

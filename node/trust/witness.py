@@ -393,7 +393,7 @@ class WitnessPeers:
             try:
                 key = await self.key_of(peer)
             except RemoteError as error:
-                log.info("%s does not name its witness key: %s", peer, error)
+                log.info("could not fetch the witness key of %s: %s", peer, error)
                 return
             if key is not None:
                 keys_by_peer[peer] = key

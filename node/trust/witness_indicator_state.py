@@ -145,9 +145,9 @@ class NeighbourWitnesses:
         try:
             seen = await self._query_neighbours(author, least, neighbours)
         except PassbyError as error:
-            log.info("nobody can say who has seen %s: %s", author.hex()[:12], error)
+            log.info("could not check the witnesses of %s: %s", author.hex()[:12], error)
         except Exception:  # logged in full; viewing an offer must not crash the node
-            log.exception("a bug in asking who has seen %s", author.hex())
+            log.exception("checking the witnesses of %s failed because of a bug", author.hex())
         finally:
             until_s = trio.current_time() + (SEEN_FOR_S if seen.by else UNSEEN_FOR_S)
             self._cache.pop(author, None)

@@ -32,6 +32,7 @@ from passby.node.trust.witness import Checkpoints, OwnWitness, WitnessPeers
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import Exit, LocalError, PassbyError
+from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Leg, Trade
 
 QUORUM_WANTED_S: Final = 60
@@ -70,14 +71,20 @@ class NoQuorumError(LocalError):
 
     def __init__(self, cover: QuorumStatus) -> None:
         lacking = ", ".join(map(readable, cover.lacking))
-        missing = f"; lacking: {lacking}" if lacking else ""
+        missing = "; " + _("missing: {names}", names=lacking) if lacking else ""
         why = f" ({cover.why})" if cover.why else ""
         total = len(cover.cosigned) + len(cover.lacking)
         super().__init__(
-            f"No quorum: {len(cover.cosigned)} of {total} witnesses have cosigned{missing}{why}.",
-            "Do not pay in advance. Try again when they can be reached;"
-            " `passby ledger policy check` tells"
-            " who can.",
+            _(
+                "No quorum: {count} of {total} witnesses have cosigned{details}.",
+                count=len(cover.cosigned),
+                total=total,
+                details=missing + why,
+            ),
+            _(
+                "Do not pay in advance. Try again when the witnesses are online. To see which are,"
+                " run `passby ledger policy check`."
+            ),
         )
 
 
@@ -203,10 +210,10 @@ class Quorum:
     def _cover(self, author: bytes, seq: int, entry_id: bytes, since_s: int = 0) -> QuorumStatus:
         policy = self.policy
         if self._chains.is_frozen(author):
-            return _not_covered(policy, "the lister was caught with two histories")
+            return _not_covered(policy, "the seller's chain is forked")
         record = self._chains.reader.record_at(author, seq)
         if record is None or record.entry.id != entry_id:
-            return _not_covered(policy, "the entry is not in the chain held here")
+            return _not_covered(policy, "the entry is not in the stored chain")
         checkpoints = [self._notes.get(author), self._chains.reader.checkpoint(author)]
         covers = [
             self._count(policy, checkpoint, author, since_s)
@@ -214,7 +221,7 @@ class Quorum:
             if checkpoint is not None and checkpoint.head.size >= seq
         ]
         if not covers:
-            return _not_covered(policy, "no checkpoint of the lister covers it yet")
+            return _not_covered(policy, "no checkpoint of the seller's chain covers it yet")
         return max(covers, key=lambda cover: (cover.reached, len(cover.cosigned)))
 
     def _count(
@@ -222,7 +229,7 @@ class Quorum:
     ) -> QuorumStatus:
         # A fork resolution may have chosen another branch since this checkpoint was collected.
         if not self._checkpoints.agrees(checkpoint, author):
-            return _not_covered(policy, "the lister's checkpoint is not of the chain held here")
+            return _not_covered(policy, "the seller's checkpoint does not match the stored chain")
         now_s = self._chains.now_ms() // 1000
         quorum = satisfied(sifted(checkpoint, policy.witnesses.values()), policy, now_s, since_s)
         lacking = tuple(name for name in policy.witnesses if name not in quorum.counted)
@@ -240,7 +247,9 @@ class Quorum:
                 except LocalError as error:
                     log.warning("no cosignatures for %s: %s", author.hex()[:12], error)
                 except Exception:  # logged in full; a trade with strangers must not crash the node
-                    log.exception("a bug in gathering cosignatures for %s", author.hex())
+                    log.exception(
+                        "collecting cosignatures for %s failed because of a bug", author.hex()
+                    )
                 finally:
                     self._wanted.pop(author, None)
                     pursued.discard(author)
@@ -303,7 +312,7 @@ class Quorum:
             or not self._checkpoints.agrees(checkpoint, author)
         ):
             checkpoint = await self.checkpoint(author, seq)
-        for _ in range(2):
+        for _attempt in range(2):
             if checkpoint is None:
                 break
             self._store_checkpoint(author, checkpoint)
@@ -350,7 +359,7 @@ class Quorum:
                         matches.append(signed)
                         scope.cancel()
                     case False:
-                        log.warning("%s has another history of %s", peer, author.hex()[:12])
+                        log.warning("%s has a conflicting history for %s", peer, author.hex()[:12])
                         await self._report_fork(author, signed)
                     case None:
                         pass  # sync has to deliver the entries first

@@ -228,7 +228,7 @@ async def test_keys_alone_do_not_begin_a_second_chain(tmp_path: Path) -> None:
     await say(home)
     for gone in ("passby.db", "passby.db-wal", "passby.db-shm", "head.guard"):
         (home.path / gone).unlink(missing_ok=True)
-    with pytest.raises(RefusedError, match="is gone"):
+    with pytest.raises(RefusedError, match="is missing"):
         await say(home)
 
 

@@ -89,7 +89,7 @@ async def test_a_lister_who_forks_under_a_partition_sells_to_one_who_asks_for_a_
         (evidence,) = one.participant.chains.reader.evidence(liar.author)
         assert prove_evidence(evidence) is not None
     assert not cover(ben, trades[ben]).reached
-    assert "two histories" in cover(ben, trades[ben]).why
+    assert "is forked" in cover(ben, trades[ben]).why
     assert not ben.trade(trades[ben]).confirms
 
 

@@ -224,7 +224,7 @@ def test_a_leaf_at_another_place_claims_nothing() -> None:
 def test_a_checkpoint_with_a_line_that_anybody_added_claims_nothing() -> None:
     signed = parse_checkpoint(root_claim(HONEST, 9).note)
     more = signed.with_lines((NoteSignature("somebody", b"\x01\x02\x03\x04", bytes(64)),))
-    with pytest.raises(RemoteError, match="more lines"):
+    with pytest.raises(RemoteError, match="extends beyond"):
         check_claim(RootClaim(more.encode()))
 
 

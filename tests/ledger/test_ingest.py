@@ -427,7 +427,7 @@ def test_an_entry_out_of_shape_is_rejected(store: MemoryStore) -> None:
     bob.say(2, facts=(1, 2))
     batch = take(store, bob.records)
     assert kinds(batch.outcomes) == [Append, Rejected]
-    with pytest.raises(RemoteError, match="amiss"):
+    with pytest.raises(RemoteError, match="invalid refs"):
         take(store, bob.records, SignatureCheck.RUNS)
 
 

@@ -132,7 +132,7 @@ def test_a_flipped_bit_under_the_tree_is_damage_and_no_other_root(sqlite: Sqlite
     ((raw,),) = sqlite._all("SELECT raw FROM entries WHERE place & 0xFFFFFFFF = 5")
     flipped = raw[:-1] + bytes([raw[-1] ^ 1])
     sqlite._db.execute("UPDATE entries SET raw = ? WHERE place & 0xFFFFFFFF = 5", (flipped,))
-    with pytest.raises(DamagedError, match="another id"):
+    with pytest.raises(DamagedError, match="stored id"):
         root_at(sqlite.tree(ADA.public), LONG)
 
 

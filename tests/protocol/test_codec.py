@@ -37,7 +37,7 @@ def test_needlessly_long_forms_are_refused(data: bytes) -> None:
 
 @pytest.mark.parametrize("value", [1.0, float("nan")])
 def test_floats_are_refused_both_ways(value: float) -> None:
-    with pytest.raises(ValueError, match="no place"):
+    with pytest.raises(ValueError, match="not allowed"):
         encode([value])  # type: ignore[list-item]  # what is tested
     refused(msgpack.packb(value), Code.MALFORMED)
 

@@ -140,5 +140,5 @@ def test_serial_numbers_in_a_row_keep_their_zeros() -> None:
     assert "B099" not in between
     assert list(SerialRange("9", "11")) == ["9", "10", "11"]
     for first, last in (("A2", "A1"), ("A1", "B2"), ("A", "B")):
-        with pytest.raises(ValueError, match="no range"):
+        with pytest.raises(ValueError, match="not a range"):
             SerialRange(first, last)

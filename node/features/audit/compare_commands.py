@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from passby.node.features.audit.report_types import AuditFinding
 
 _Side: TypeAlias = Literal["ours", "theirs"]
-_SideFinding: TypeAlias = "tuple[_Side, AuditFinding]"
+_SideFinding: TypeAlias = tuple[_Side, "AuditFinding"]
 _SEQS_SHOWN: Final = 8
 """Maximum number of sequence numbers listed in one note."""
 
@@ -265,7 +265,7 @@ def _is_partial(chain: ComparedChain) -> bool:
 
 
 def _length_note(chain: ComparedChain, copies: dict[_Side, str]) -> str:
-    shorter, longer = sorted(copies, key=lambda side: chain[side])
+    shorter, longer = sorted(copies, key=lambda side: chain["ours" if side == "ours" else "theirs"])
     copy, first, last = copies[shorter], chain[shorter] + 1, chain[longer]
     if first == 1:
         return _("{copy} is missing the whole chain", copy=copy)

@@ -120,7 +120,7 @@ def _chain_remarks(trace: ChainTrace, status_notes: list[str]) -> str:
     ]
     if extra_count := len(gaps[_GAPS_LISTED_MAX:]):
         gaps[_GAPS_LISTED_MAX:] = [f"{extra_count:,} more gaps"]
-    strays = [f"{len(trace.strays)} shown by a proof beside it"] if trace.strays else []
+    strays = [f"{len(trace.strays)} known only from a proof"] if trace.strays else []
     return "; ".join([*status_notes, *gaps, *strays])
 
 
@@ -134,12 +134,12 @@ def _legend(picture: DiagramLayout) -> Iterator[tuple[str, str, str]]:
     if types - GLYPHS.keys():
         yield "·", "other", "another type"
     if DrawnMarkKind.RUN in kinds:
-        yield "+3", "run", "so many entries in a row"
+        yield "+3", "run", "consecutive entries"
     for gap, (sign, description) in _GAP_SYMBOLS.items():
         if gap in gaps:
             yield sign if gap is GapKind.DAMAGED else f"{sign} 3", _gap_class(gap), description
     if DrawnMarkKind.STRAY in kinds:
-        yield "O", "market stray", "shown by a proof, not in the chain"
+        yield "O", "market stray", "known from a proof, not in the chain"
 
 
 def _gap_class(gap: GapKind) -> str:
@@ -188,7 +188,7 @@ def words_of(picture: DiagramLayout, mark: DrawnMark) -> str:
     if mark.point is not None:
         title = f" “{cut(mark.point.name, 60)}”" if mark.point.name else ""
         description = f"{type_name(mark.point.type)}{title}"
-        stray_note = ", not of the chain that is held" if mark.kind is DrawnMarkKind.STRAY else ""
+        stray_note = ", not part of the stored chain" if mark.kind is DrawnMarkKind.STRAY else ""
         revoked_note = ", above the seal" if mark.above else ""
         return (
             f"{author_label} {seq_range}: {description}{stray_note}{revoked_note}, "

@@ -160,12 +160,12 @@ def decode_bundle(data: bytes) -> Bundle:
     if not content.startswith(MAGIC):
         raise RemoteError(Code.MALFORMED, "not a bundle")
     if hashlib.sha256(content).digest() != digest:
-        raise RemoteError(Code.MALFORMED, "a bundle that is torn or was changed")
+        raise RemoteError(Code.MALFORMED, "the bundle is truncated or was modified")
     offset = len(MAGIC) + 1
     try:
         about = BundleSubject(content[offset - 1])
     except (IndexError, ValueError):
-        raise RemoteError(Code.MALFORMED, "a bundle about nothing known") from None
+        raise RemoteError(Code.MALFORMED, "the bundle's subject is of an unknown type") from None
     subject, offset = read_bytes(content, offset, HASH_BYTES)
     count, offset = read_uvarint(content, offset, len(content) // _RUN_BYTES_MIN)
     runs: list[tuple[Record, ...]] = []
@@ -209,7 +209,7 @@ def _parse_record(raw: bytes, salted_payload: bytes) -> Record:
     salt, payload = salted_payload[:SALT_BYTES], salted_payload[SALT_BYTES:]
     body = entry.body
     if len(payload) != body.payload_len or payload_hash(salt, payload) != body.payload_hash:
-        raise RemoteError(Code.BAD_PAYLOAD, "a payload that its entry does not name")
+        raise RemoteError(Code.BAD_PAYLOAD, "payload does not match its entry's commitment")
     return Record(entry, salt, payload)
 
 
@@ -299,7 +299,7 @@ def _check_subject(bundle: Bundle, entries: dict[bytes, Entry], proven: Iterable
         case _:
             assert_never(bundle.about)
     if not has_subject:
-        raise RemoteError(Code.BAD_FIELD, "a bundle without what it is about")
+        raise RemoteError(Code.BAD_FIELD, "the bundle does not contain its subject")
 
 
 def _check_chains(

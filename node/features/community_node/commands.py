@@ -99,7 +99,7 @@ def _street_link(session: Session, *, check: bool, qr: bool | None, save: Path |
     """
     if qr and session.as_json:
         raise UsageError(
-            "--qr does not go with --no-qr or --json.", "Use only one of these options."
+            "--qr can't be combined with --no-qr or --json.", "Use only one of these options."
         )
     check_picture(save, session.line("community link --save link.svg"))
     community = session.call(CommunityLinkFeature.show, check=check)

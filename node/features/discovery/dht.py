@@ -319,7 +319,7 @@ class Dht:
             try:
                 await connect_first(self._network, addresses, keep=False)
             except LocalError as error:
-                log.debug("%s is not where the table says: %s", peer, error)
+                log.debug("could not reach %s at its DHT address: %s", peer, error)
 
     async def provide(self, key: bytes) -> int:
         """Register this node as a provider of `key` with the closest nodes.
@@ -398,7 +398,7 @@ class Dht:
             response = parse_table_told(data)
             peer_ip = ip_of(self._network, peer)
         except (LocalError, RemoteError) as error:
-            log.debug("%s does not answer a question of the table: %s", peer, error)
+            log.debug("DHT query to %s failed: %s", peer, error)
             self._contacts.pop(peer, None)
             if isinstance(error, RemoteError) and error.penalty:
                 self._network.penalise(peer, error.penalty)

@@ -125,7 +125,9 @@ class MdnsDiscovery:
                 )
             except Exception as error:  # noqa: BLE001 - OSError or zeroconf's errors, by platform
                 _log.warning(
-                    "no neighbours by mDNS%s: %r", " on IPv6" if ipv6_interfaces else "", error
+                    "mDNS discovery is unavailable%s: %r",
+                    " on IPv6" if ipv6_interfaces else "",
+                    error,
                 )
 
         async with trio.open_nursery() as nursery:
@@ -295,7 +297,7 @@ async def connect_found(network: Network, found: trio.MemoryReceiveChannel[Found
             if node.peer in dialling:
                 dialling[node.peer].cancel()
             elif len(dialling) >= MDNS_FOUND_MAX:
-                _log.debug("too many at once: %r passed over", node)
+                _log.debug("too many concurrent mDNS peers; skipped %r", node)
                 continue
             scope = dialling[node.peer] = trio.CancelScope()
             nursery.start_soon(dial, node, scope)

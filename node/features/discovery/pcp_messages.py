@@ -91,21 +91,21 @@ def parse_pcp_answer(data: bytes) -> PcpAnswer:
         RemoteError: the datagram is not a response to a TCP mapping request.
     """
     if len(data) < _PCP_HEADER.size:
-        raise RemoteError(Code.BAD_FIELD, "a PCP answer that is too short")
+        raise RemoteError(Code.BAD_FIELD, "PCP response is too short")
     version, opcode, result = _PCP_HEADER.unpack_from(data)
     if not opcode & _RESPONSE_BIT:
-        raise RemoteError(Code.BAD_FIELD, "a PCP question instead of an answer")
+        raise RemoteError(Code.BAD_FIELD, "expected a PCP response, got a request")
     if version != _VERSION:
         return PcpAnswer(UNSUPPORTED_VERSION)
     if result == UNSUPPORTED_VERSION:
         return PcpAnswer(result)
     if len(data) < _PCP_RESPONSE.size or opcode != _MAP | _RESPONSE_BIT:
-        raise RemoteError(Code.BAD_FIELD, "a PCP answer to something else")
+        raise RemoteError(Code.BAD_FIELD, "PCP response does not match the request")
     _, _, result, lifetime_s, _epoch_s, nonce, protocol, port, outer_port, outer = (
         _PCP_RESPONSE.unpack_from(data)
     )
     if protocol != _TCP:
-        raise RemoteError(Code.BAD_FIELD, "a PCP answer about another protocol")
+        raise RemoteError(Code.BAD_FIELD, "PCP response is for a different protocol")
     external_ip = IPv6Address(outer)
     return PcpAnswer(
         result, lifetime_s, nonce, port, outer_port, external_ip.ipv4_mapped or external_ip
@@ -156,7 +156,7 @@ def parse_address_answer(data: bytes) -> IPv4Address | None:
     if result:
         return None
     if len(data) < _PMP_HEADER.size + 4:
-        raise RemoteError(Code.BAD_FIELD, "a NAT-PMP answer without an address")
+        raise RemoteError(Code.BAD_FIELD, "NAT-PMP response has no address")
     return IPv4Address(data[_PMP_HEADER.size : _PMP_HEADER.size + 4])
 
 
@@ -166,15 +166,15 @@ def parse_port_answer(data: bytes) -> NatPmpPort:
     if result:
         return NatPmpPort(result)
     if len(data) < _PMP_RESPONSE.size:
-        raise RemoteError(Code.BAD_FIELD, "a NAT-PMP answer without a port")
+        raise RemoteError(Code.BAD_FIELD, "NAT-PMP response has no port")
     _, _, _, _, port, outer_port, lifetime_s = _PMP_RESPONSE.unpack_from(data)
     return NatPmpPort(0, port, outer_port, lifetime_s)
 
 
 def _pmp_result_code(data: bytes, opcode: int) -> int:
     if len(data) < _PMP_HEADER.size:
-        raise RemoteError(Code.BAD_FIELD, "a NAT-PMP answer that is too short")
+        raise RemoteError(Code.BAD_FIELD, "NAT-PMP response is too short")
     version, response_opcode, result, _epoch_s = _PMP_HEADER.unpack_from(data)
     if version != 0 or response_opcode != opcode | _RESPONSE_BIT:
-        raise RemoteError(Code.BAD_FIELD, "a NAT-PMP answer to something else")
+        raise RemoteError(Code.BAD_FIELD, "NAT-PMP response does not match the request")
     return int(result)

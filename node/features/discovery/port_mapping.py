@@ -143,7 +143,7 @@ class RouterPorts(OpenedPorts):
         self.state = state
         self._first_result.set()
         if self.outside() != old_external:
-            log.info("the router lets others in at %s", self.outside() or "no port")
+            log.info("the router forwards inbound connections from %s", self.outside() or "no port")
             self.on_opened()
         return wait_s
 

@@ -104,7 +104,7 @@ async def _in_thread(exchange: Callable[[], Found], otherwise: Found) -> Found:
         return await trio.to_thread.run_sync(
             exchange, abandon_on_cancel=True, limiter=_thread_limiter
         )
-    log.info("the router does not finish what it says by UPnP")
+    log.info("the router's UPnP response is incomplete")
     return otherwise
 
 
@@ -126,7 +126,7 @@ async def _find_router(wanted: WantedPort) -> str:
                     try:
                         return read_location(data, wanted.router.address)
                     except RemoteError as error:
-                        log.debug("UPnP answer of the router: %s", error)
+                        log.debug("UPnP response from the router: %s", error)
         except OSError as error:
             log.debug("no search for UPnP: %s", error)
     return ""
@@ -143,9 +143,9 @@ def read_location(data: bytes, router: Address) -> str:
     headers = {name.strip().lower(): value.strip() for name, _, value in split_lines}
     location = headers.get("location", "")
     if not status.startswith("HTTP/1.1 200"):
-        raise RemoteError(Code.BAD_FIELD, "no answer to a search by UPnP")
+        raise RemoteError(Code.BAD_FIELD, "no response to UPnP discovery")
     if not _points_to_router(location, router):
-        raise RemoteError(Code.BAD_FIELD, "a router that describes itself somewhere else")
+        raise RemoteError(Code.BAD_FIELD, "the router's UPnP description is on a different host")
     return location
 
 
@@ -256,7 +256,7 @@ def _http_request(url: str, body: str, headers: dict[str, str]) -> str:
                 response.begin()
                 return response.read(UPNP_TEXT_MAX).decode(errors="replace")
     except (OSError, HTTPException, ValueError, OverflowError) as error:
-        log.debug("the router does not answer by UPnP: %s", error)
+        log.debug("UPnP request to the router failed: %s", error)
         return ""
 
 

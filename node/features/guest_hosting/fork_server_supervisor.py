@@ -65,7 +65,7 @@ class GuestSupervisor:
         while True:
             if self._process is None or self._process.poll() is not None:
                 if self._process is not None:
-                    log.warning("the guests' nodes have ended; they start again")
+                    log.warning("the guests' nodes exited; restarting them")
                     await trio.sleep(HOST_AGAIN_S)
                 self._launch_settings, self._process = (
                     launch_settings,
@@ -113,7 +113,7 @@ class GuestSupervisor:
         try:
             process.wait(HOST_ENDS_WITHIN_S)
         except subprocess.TimeoutExpired:
-            log.warning("the guests' nodes take long to end; the next ones wait for them")
+            log.warning("the guests' nodes are slow to exit; waiting before restarting them")
 
 
 def near_address(addresses: Sequence[str]) -> str:

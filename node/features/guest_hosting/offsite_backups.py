@@ -74,7 +74,7 @@ class OffsiteBackups:
         try:
             label, data = await trio.to_thread.run_sync(read_kept, self._backups_path, device)
         except LocalError as error:
-            log.warning("a guest's backup is not handed on: %s", error)
+            log.warning("could not forward a guest's backup: %s", error)
             return
         for peer in list(self._node.network.connected_since()):
             author = self._node.peer_identities.of(peer)

@@ -151,7 +151,7 @@ class ReverseProxy:
         try:
             yield
         except _CONNECTION_ERRORS as error:
-            log.info("%s's node does not answer: %r", guest, error)
+            log.info("%s's node does not respond: %r", guest, error)
             self._addresses.pop(guest, None)
             raise NotRunningError(_("Your node is still starting.")) from None
 

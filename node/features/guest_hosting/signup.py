@@ -280,7 +280,7 @@ class SignupPage:
             try:
                 take_in(store, dealings(self._operator(), backup.device))
             except LocalError as error:  # sync fetches these chains later and handles errors
-                log.info("what neighbours know comes later: %s", error)
+                log.info("the initial sync is postponed: %s", error)
 
     def _operator(self) -> Home:
         return Home(self._guests.operator)

@@ -143,7 +143,7 @@ def import_command(
         )
     if whole and (again or first > 1):
         raise UsageError(
-            "--all-of-it compares the whole file, and goes with no --from and no --again.",
+            "--all-of-it compares the whole file, so it can't be combined with --from or --again.",
             _(
                 "Example: {command}",
                 command=session.line(f"listing import {shell_path(file)} --all-of-it"),

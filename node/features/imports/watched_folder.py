@@ -174,7 +174,7 @@ class WatchedFolders:
         counts = Counter(str(result.get("done", "refused")) for result in results)
         if counts.keys() - {"same"} or parsed.bad:
             summary = ", ".join(f"{count} {done}" for done, count in sorted(counts.items()))
-            log.info("%s: %s; %s rows cannot be read", path.name, summary, len(parsed.bad))
+            log.info("%s: %s; could not read %s rows", path.name, summary, len(parsed.bad))
 
     async def _add_photos(self, table: Path, parsed: FileRows) -> None:
         """Store the photos that the rows refer to, and add their IDs to each row's listing.

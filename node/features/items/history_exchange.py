@@ -160,7 +160,9 @@ class HistoryExchange:
             if response:
                 history, _ = await _verify(response)
                 if history.thing.id != entry:
-                    raise RemoteError(Code.BAD_FIELD, "another history than was asked for")
+                    raise RemoteError(
+                        Code.BAD_FIELD, "received a different history from the one requested"
+                    )
         except RemoteError as error:
             if (author := self._identities.of(peer)) is not None:
                 self._false[entry, author] = error.code, error.detail
@@ -186,7 +188,7 @@ class HistoryExchange:
         with trio.move_on_after(ASK_WITHIN_S):
             request = await read_framed(stream, 1 + HASH_BYTES)
             if len(request) != 1 + HASH_BYTES or request[0] > HISTORY_HOPS_MAX:
-                raise RemoteError(Code.MALFORMED, "no question for a history")
+                raise RemoteError(Code.MALFORMED, "invalid history request")
             hops, entry = request[0], request[1:]
             response = b""
             # The lookup is charged too, even if the response then exceeds the peer's rate limit.

@@ -149,7 +149,10 @@ def _open_or_repair(path: Path, read: Callable[[KeptLife], T]) -> tuple[ItemHist
         damaged_path = set_aside(path)
         new_path.rename(path)
         log.warning(
-            "own things are damaged: %s; %d can be read, see %s", error, len(salvaged), damaged_path
+            "the inventory is damaged: %s; %d items are readable, see %s",
+            error,
+            len(salvaged),
+            damaged_path,
         )
     return _open_and_load(path, read)
 

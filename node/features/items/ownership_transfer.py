@@ -69,10 +69,12 @@ class OwnershipTransfers:
                     if await self._settle(trade) and self._waiting.get(trade.id) is trade:
                         del self._waiting[trade.id]
                 except LocalError as error:
-                    log.warning("a hand-over is not written down yet: %s", error)
+                    log.warning("could not record a handover yet: %s", error)
                 except Exception:
                     # Entries and histories are untrusted, so one bad trade must not block the rest.
-                    log.exception("a bug in what trade %s has brought", trade.id.hex())
+                    log.exception(
+                        "recording the items from trade %s failed because of a bug", trade.id.hex()
+                    )
                     self._waiting.pop(trade.id, None)
             with trio.move_on_after(HISTORY_ASKED_AGAIN_S if self._waiting else float("inf")):
                 await self._wakeup.wait()
@@ -154,7 +156,7 @@ class OwnershipTransfers:
         try:
             result = await self._histories.get(offer.body.refs[0], offer.author)
         except RemoteError as error:
-            log.warning("a thing came with a false history, which is not kept: %s", error)
+            log.warning("discarded the invalid history of a received item: %s", error)
             return True
         if result is None:
             return False

@@ -61,7 +61,7 @@ class PersistentMaps:
             try:
                 values[key] = decode(value)
             except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-                log.warning("something among %s cannot be read: %s", name, error)
+                log.warning("could not read a record in %s: %s", name, error)
                 undecodable[name, key] = None
         if undecodable and self._path is not None and is_run_here(self._path):
             self._discard_undecodable(self._path, undecodable)
@@ -107,7 +107,7 @@ class PersistentMaps:
         try:
             await self.save()
         except LocalError as error:
-            log.warning("a change is not on disk yet: %s %s", error.message, error.hint)
+            log.warning("could not save a change yet: %s %s", error.message, error.hint)
 
 
 def _open_and_load(path: Path) -> tuple[ValueStore, dict[str, dict[bytes, bytes]]]:

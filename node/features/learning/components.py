@@ -264,7 +264,7 @@ class Learner:
                 try:
                     await self.learn()
                 except LocalError as error:
-                    log.warning("nothing new is learnt: %s", error)
+                    log.warning("could not update the models: %s", error)
             await trio.sleep(LEARN_EVERY_S / 12)
 
     async def learn(self) -> None:
@@ -318,7 +318,7 @@ class Learner:
         except FileNotFoundError:
             return
         except (*DAMAGED_ZIP, KeyError, msgspec.MsgspecError) as error:
-            log.warning("what was learnt cannot be read, and is learnt anew: %r", error)
+            log.warning("could not read the saved models; retraining: %r", error)
             return
         numbers = {name: number for number, name in enumerate(names)}
         habits = HomeHabits()

@@ -380,7 +380,7 @@ def check_no_lookahead(forecaster: Forecaster, counts: Counts) -> Counts:
     for cut in range(1, _LEAK_CHECKS + 1):
         day = len(counts) * cut // (_LEAK_CHECKS + 1)
         if not np.allclose(forecaster(counts[:day])[day], forecasts[day]):
-            raise LeakError(f"the forecast of day {day} changes with what came later")
+            raise LeakError(f"the forecast for day {day} depends on later data")
     return forecasts
 
 

@@ -158,7 +158,7 @@ class DepletionForecaster:
             try:
                 await self.look()
             except LocalError as error:
-                log.warning("nobody can say when things run out: %s", error)
+                log.warning("could not forecast when supplies run out: %s", error)
             await trio.sleep(SUPPLIES_EVERY_S)
 
     async def look(self) -> None:

@@ -160,7 +160,7 @@ class NextPlaces:
             try:
                 await self.learn()
             except LocalError as error:
-                log.warning("nobody can say where you will be: %s", error)
+                log.warning("could not predict your location: %s", error)
             await trio.sleep(PLACES_EVERY_S)
 
     async def learn(self) -> None:

@@ -87,7 +87,7 @@ def parse_searches(data: bytes) -> SearchReport:
     """
     signed = data[SIGNATURE_BYTES:]
     if len(data) > SEARCHES_MAX or not signed.startswith(PREFIX):
-        raise RemoteError(Code.MALFORMED, "no searches of a season")
+        raise RemoteError(Code.MALFORMED, "invalid period in search counts")
     match decode(signed[len(PREFIX) :], SEARCHES_MAX):
         case [bytes(author), int(season), list(pairs)] if (
             len(author) == KEY_BYTES
@@ -97,11 +97,11 @@ def parse_searches(data: bytes) -> SearchReport:
         ):
             counts = dict(map(_parse_count, pairs))
         case _:
-            raise RemoteError(Code.BAD_FIELD, "searches that are none")
+            raise RemoteError(Code.BAD_FIELD, "invalid search counts")
     if list(counts) != sorted(counts) or len(counts) != len(pairs):
         raise RemoteError(Code.BAD_FIELD, "categories out of order")
     if not verify(author, data):
-        raise RemoteError(Code.BAD_SIGNATURE, "searches that nobody has signed")
+        raise RemoteError(Code.BAD_SIGNATURE, "search counts are not signed")
     return SearchReport(author, season, counts)
 
 
@@ -114,7 +114,7 @@ def _parse_count(pair: Value) -> tuple[str, int]:
         ):
             return category, count
         case _:
-            raise RemoteError(Code.BAD_FIELD, "a category that is none")
+            raise RemoteError(Code.BAD_FIELD, "invalid category")
 
 
 log = logging.getLogger(__name__)
@@ -273,7 +273,7 @@ class OwnSearches:
         try:
             self._file.write(state)
         except LocalError as error:
-            log.warning("a search is not counted: %s", error)
+            log.warning("could not count a search: %s", error)
 
 
 SEARCHES_PROTOCOL: Final = "/passby/searches/1"
@@ -332,7 +332,7 @@ class SearchPool:
                     continue
                 report = parse_searches(response)
             except RemoteError as error:
-                log.debug("%s does not say what was looked for there: %s", peer, error)
+                log.debug("could not fetch search counts from %s: %s", peer, error)
                 if error.penalty:
                     self._network.penalise(peer, error.penalty)
                 continue
@@ -347,7 +347,7 @@ class SearchPool:
         try:
             self._file.write(_StoredReports(season, merged))
         except LocalError as error:
-            log.warning("what neighbours look for is not kept: %s", error)
+            log.warning("could not save the neighbours' search counts: %s", error)
 
     def _of(self, season: int) -> dict[str, dict[str, int]]:
         stored = self._file.read()

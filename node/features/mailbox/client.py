@@ -207,9 +207,7 @@ class MailboxClient(NamedMailboxes):
                     break
                 except LocalError as error:
                     log.debug("%s is no mailbox: %s", peer, error)
-        log.info(
-            "the mailbox at %s holds nothing any more; now it is %s", mailbox.peer, replacement
-        )
+        log.info("the mailbox at %s is no longer in use; switched to %s", mailbox.peer, replacement)
         for callback in self.on_moved:
             callback(mailbox.peer, replacement)
 
@@ -285,7 +283,7 @@ class MailboxClient(NamedMailboxes):
                     return stream, [address for address in addresses if isinstance(address, str)]
                 case _:
                     await stream.reset()
-                    raise _NotServedError(Code.GONE, "nothing is held there for you", penalty=0)
+                    raise _NotServedError(Code.GONE, "that node has no mailbox for you", penalty=0)
         raise RemoteError(Code.GONE, "no answer", penalty=0)
 
     async def _fetch(self, stream: Stream) -> None:
@@ -296,13 +294,13 @@ class MailboxClient(NamedMailboxes):
             try:
                 status, receipt = await self._receive(sealed)
             except RemoteError as error:
-                log.info("mail that is no message: %s", error)
+                log.info("invalid message in the mailbox: %s", error)
                 status, receipt = Status.NOT_MINE, b""
             self.fetched.messages += status is Status.TAKEN
             rejected_in_a_row = 0 if status is Status.TAKEN else rejected_in_a_row + 1
             await stream.send_all(encode_status(status, receipt))
         # A whole mailbox's worth of items arrived without one acceptable message, so stop for now.
-        raise RemoteError(Code.FLOOD, "a mailbox full of what is no mail", penalty=0)
+        raise RemoteError(Code.FLOOD, "too many invalid messages in the mailbox", penalty=0)
 
     # --- depositing messages for others ----------------------------------------------
 

@@ -190,7 +190,7 @@ class MailboxServer:
                 put.owner, put.sealed, peer, put.author if is_vouched else None
             )
         except LocalError as error:
-            log.warning("mail cannot be held: %s", error)
+            log.warning("could not store mail: %s", error)
             return MailStatus.NOT_NOW, b""
         if (new_mail := self._new_mail.get(put.owner)) is not None:
             new_mail.set()
@@ -200,7 +200,7 @@ class MailboxServer:
         try:
             return await self.room.take_back(request.owner, request.id)
         except LocalError as error:
-            log.warning("mail cannot be erased: %s", error)
+            log.warning("could not delete mail: %s", error)
             return MailStatus.NOT_NOW, b""
 
     async def _authenticate(self, stream: Stream, owner: bytes) -> bool:
@@ -256,7 +256,7 @@ class MailboxServer:
         if sealed is None:
             if self.room.answer(mail.owner, mail.id)[0] is not MailStatus.HELD:
                 return True  # just withdrawn by its sender
-            log.warning("a held message was damaged on disk, and is dropped")
+            log.warning("dropped a stored message that was damaged on disk")
             return await self._record_result(
                 mail, bytes([MailStatus.REFUSED]) + bytes(ANSWER_MAX - 1)
             )
@@ -280,14 +280,14 @@ class MailboxServer:
             await self.room.settle(mail, response)
         except LocalError as error:
             # The message will be delivered again, and the recipient detects the duplicate.
-            log.warning("a message was fetched, but that cannot be noted: %s", error)
+            log.warning("could not record the delivery of a message: %s", error)
             return False
         return True
 
     async def _read(self, stream: Stream, max_bytes: int) -> bytes:
         with trio.move_on_after(ASK_WITHIN_S):
             return await read_framed(stream, max_bytes)
-        raise RemoteError(Code.GONE, "an owner that does not answer", penalty=0)
+        raise RemoteError(Code.GONE, "the mailbox owner did not respond", penalty=0)
 
 
 async def _wait_for_mail(stream: Stream, new_mail: trio.Event) -> bool:

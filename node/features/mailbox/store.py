@@ -280,7 +280,7 @@ class MailboxStore:
         try:
             await self._erase(expired)
         except OSError as error:
-            log.warning("mail that is too old cannot be erased: %s", error)
+            log.warning("could not delete expired mail: %s", error)
 
     async def _erase(self, messages: Collection[HeldMail]) -> None:
         if self._path is not None and messages:
@@ -292,7 +292,7 @@ class MailboxStore:
 
     def _disk_error(self, error: OSError) -> LocalError:
         assert self._path is not None
-        return unwritable(self._path, error, "Make room on the disk.")
+        return unwritable(self._path, error, "Free up some disk space.")
 
     # --- files -----------------------------------------------------------------------
 
@@ -363,7 +363,7 @@ class MailboxStore:
                         size = len(data) - _mail_header.size
                         loaded.append(HeldMail(message_id, owner, author, at_ms, size))
             except OSError as error:
-                log.warning("held mail cannot be read, and is passed over: %s", error)
+                log.warning("skipped unreadable mail: %s", error)
         for mail in sorted(loaded, key=lambda mail: (mail.at_ms, mail.id)):
             # A crash came after the response was recorded but before the message was deleted.
             if mail.id in self._results.get(mail.owner, {}):

@@ -184,7 +184,7 @@ class AnswerRouter:
             try:
                 status = await spreading.send(peer, mail)
             except RemoteError as error:
-                log.debug("%s does not take an answer: %s", peer, error)
+                log.debug("could not deliver a reply to %s: %s", peer, error)
                 status = NoticeStatus.NOT_NOW
             match status:
                 case NoticeStatus.TAKEN:

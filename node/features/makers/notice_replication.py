@@ -304,7 +304,7 @@ class NoticeReplicator:
             except Exception:  # logged with its traceback
                 # A bug in passby or a library. The node keeps running, and the peer can still fetch
                 # notices from us.
-                log.exception("a bug in telling %s of notices", peer)
+                log.exception("sending maker notices to %s failed because of a bug", peer)
 
     async def _sync_peer(self, peer: PeerId) -> None:
         """Push new notices to a peer and periodically fetch its notices, until cancelled.
@@ -328,7 +328,7 @@ class NoticeReplicator:
                     self._network.penalise(peer, error.penalty)
                 wait_s = NOTICES_RETRY_S
             except LocalError as error:
-                log.warning("notices of makers are not kept: %s", error)
+                log.warning("could not save maker notices: %s", error)
                 wait_s = NOTICES_RETRY_S
             with trio.move_on_after(wait_s):
                 await wakeup.wait()
@@ -377,7 +377,7 @@ class NoticeReplicator:
         try:
             return NoticeStatus(response[0])
         except (IndexError, ValueError):
-            raise RemoteError(Code.MALFORMED, "no answer about notices") from None
+            raise RemoteError(Code.MALFORMED, "no response to the request for notices") from None
 
     def _mark_known_to_peer(self, peer: PeerId, notices: Iterable[SignedNotice]) -> None:
         if (peer_has := self._has.get(peer)) is not None:
@@ -410,7 +410,7 @@ class NoticeReplicator:
             self._mark_known_to_peer(peer, message.notices)
             await self.add(message.notices, peer)
         except LocalError as error:
-            log.warning("what came about notices is not kept: %s", error)
+            log.warning("could not save the received notices: %s", error)
             return NoticeStatus.NOT_NOW
         return NoticeStatus.TAKEN
 

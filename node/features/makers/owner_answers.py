@@ -218,7 +218,7 @@ class Answers:
             or not content.key
             or not content.box
         ):
-            log.info("an answer that is not from whom it names is not kept")
+            log.info("discarded a reply that is not from its stated sender")
             return NoticeStatus.TAKEN
         # Store one answer per item. Only a modified node sends more under the same pseudonym.
         if mail.notice + content.key not in self._pseudonyms:
@@ -265,7 +265,7 @@ class Answers:
         try:
             return unseal_words(sealed, [self._box_key(thing)])
         except RemoteError as error:
-            log.info("something came that cannot be read: %s", error)
+            log.info("received an unreadable reply: %s", error)
             return None
 
 

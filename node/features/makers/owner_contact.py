@@ -142,7 +142,7 @@ class MakerContact:
         try:
             await self._maker_notices.spreading.add(map(signed_notice, notice_records), OWN)
         except LocalError as error:
-            log.warning("a notice of yours waits for the next start: %s", error)
+            log.warning("your notice is postponed until the next start: %s", error)
 
     # --- muting and counting -----------------------------------------------------------------
 

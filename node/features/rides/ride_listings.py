@@ -144,4 +144,4 @@ class RideListings:
         try:
             await self.take_back(ride)
         except LocalError as error:
-            log.warning("what was published for ride %s stays on offer: %s", ride.id, error)
+            log.warning("could not withdraw the listings of ride %s: %s", ride.id, error)

@@ -59,10 +59,10 @@ def trips_in(path: Path) -> Trips:
     elif start[:1] in {b"{", b"[", b"\x1e"} or b"\t{" in start.partition(b"\n")[0]:
         trips = json_trips(data)
         if trips is None and b'"coordinates"' in data:
-            raise no_track(path, "its lines tell no times")
+            raise no_track(path, "its lines have no timestamps")
     parsed = _csv_trips(path, data) if trips is None else trips
     if not parsed:
-        raise no_track(path, "it holds no trip")
+        raise no_track(path, "it contains no trip")
     # Sort by time only, so that points with the same time keep their order from the file.
     return {name: sorted(fixes, key=lambda fix: fix[2]) for name, fixes in parsed.items()}
 
@@ -74,7 +74,7 @@ def _csv_trips(path: Path, data: bytes) -> Trips:
     try:
         return table_trips(data.decode())
     except UnicodeDecodeError:
-        raise no_track(path, "it is no text") from None
+        raise no_track(path, "it is not a text file") from None
     except InvalidTrackTableError as error:
         raise no_track(path, error.reason) from None
 
@@ -104,7 +104,9 @@ def _read_decompressed(path: Path) -> bytes:
     except zlib.error:
         raise no_track(path, "it cannot be unpacked") from None
     if len(data) > TRACK_FILE_MAX:
-        raise no_track(path, f"it has more than {TRACK_FILE_MAX >> 20} MiB, so part it")
+        raise no_track(
+            path, f"it is larger than {TRACK_FILE_MAX >> 20} MiB; split it into several files"
+        )
     return data
 
 
@@ -151,9 +153,9 @@ def _xml_trips(path: Path, data: bytes) -> Trips:
     except BadXml as error:
         raise no_track(path, f"line {error.line} is no XML: {error.reason}") from None
     except _PARSE_ERRORS:
-        raise no_track(path, f"line {line} tells no place and time") from None
+        raise no_track(path, f"line {line} has no position and time") from None
     if untimed_points and not (tracks or routes):
-        raise no_track(path, "its points tell no time")
+        raise no_track(path, "its points have no timestamps")
     return tracks or routes
 
 
@@ -251,7 +253,7 @@ def table_trips(text: str) -> dict[str, list[TrackPoint]]:
     except csv.Error:
         raise InvalidTrackTableError("it is no CSV") from None
     except (ValueError, TypeError, OverflowError, IndexError):
-        raise InvalidTrackTableError(f"line {line} tells no place and time") from None
+        raise InvalidTrackTableError(f"line {line} has no position and time") from None
     return trips
 
 

@@ -134,7 +134,7 @@ class Auctions:
                 return None
             rule = self._rules.collects(offer, author)
         except LocalError as error:
-            log.warning("no bids are taken: %s", error)
+            log.warning("could not accept bids: %s", error)
             return None
         return None if rule is None else (offer, rule.minutes)
 
@@ -212,7 +212,7 @@ class Auctions:
             try:
                 self._send_response(queued, answer)
             except LocalError as error:
-                log.info("a bidder is not answered: %s", error)
+                log.info("could not reply to a bidder: %s", error)
 
     def _send_response(self, queued: _Auction, answer: QueueAnswer) -> None:
         lot = queued.record.entry.id

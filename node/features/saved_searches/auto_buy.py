@@ -116,7 +116,7 @@ class AutoBuy:
             try:
                 await self._seek_all()
             except LocalError as error:
-                log.warning("saved wishes buy nothing now: %s", error)
+                log.warning("automatic buying is suspended: %s", error)
             with trio.move_on_after(BID_EVERY_S):
                 await self._wakeup.wait()
                 # Debounce, so that a burst of changes is handled in one pass.
@@ -267,7 +267,7 @@ class AutoBuy:
         try:
             self._messenger.send(seller, MessageKind.SEEK, lot, seek)
         except LocalError as error:
-            log.info("a bid cannot be made: %s", error)
+            log.info("could not place a bid: %s", error)
 
     # --- proposing -------------------------------------------------------------------
 
@@ -321,7 +321,7 @@ class AutoBuy:
                 check=as_seen([DisplayedTerms(amount=amount, total_minor=total)]),
             )
         except RefusedError as error:
-            log.info("a saved wish cannot buy this: %s", error)
+            log.info("could not buy a listing automatically: %s", error)
             buying.seeker.beaten(lot, {})
             finish(None)
             return

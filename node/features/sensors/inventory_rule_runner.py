@@ -449,7 +449,7 @@ class RuleDrafts:
             try:
                 draft = await self._publish(draft, alone=True)
             except LocalError as error:
-                log.warning("what a rule wants cannot be done alone: %s", error)
+                log.warning("could not run a rule's action automatically: %s", error)
         for callback in self.on_draft:
             callback(draft)
         return draft

@@ -251,7 +251,7 @@ def senml(topic: str, said: Any, now_ms: int) -> Iterator[SensorReading | NoRead
         yield NoReading(topic, "no SenML")
         return
     if any(str(name).endswith("_") for record in records for name in record):
-        yield NoReading(topic, "a SenML field that must be understood, and is unknown")
+        yield NoReading(topic, "unknown mandatory SenML field")
         return
     yield from _resolve_senml_records(topic, records, now_ms)
 

@@ -230,13 +230,13 @@ class CarLog:
         titles = self._layout
         row = _split_row(line, titles.separator)
         if row is None:
-            yield NoReading(self._source, "no row of a table")
+            yield NoReading(self._source, "not a valid table row")
             return
         if row and row[0].strip() == titles.first:
             self._layout = log_titles(line) or titles
             return
         if len(row) != titles.width:
-            yield NoReading(self._source, "a value is missing, and nobody knows which")
+            yield NoReading(self._source, "a value is missing, so the columns are ambiguous")
             return
         at_ms = self._row_time_ms(row)
         yield from self._position(row, at_ms)

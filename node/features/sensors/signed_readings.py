@@ -94,7 +94,7 @@ def read_signed(sensor: str, payload: bytes, now_ms: int) -> SensorReading:
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise RemoteError(Code.MALFORMED, f"no signed reading: {error}") from None
     if _encode(signed_value) != encoded:
-        raise RemoteError(Code.NOT_CANONICAL, "a reading with a second encoding")
+        raise RemoteError(Code.NOT_CANONICAL, "reading is not canonically encoded")
     if not is_point(signed_value.device) or not verify(signed_value.device, payload):
         raise RemoteError(Code.BAD_SIGNATURE, "a reading that its device has not signed")
     return SensorReading(

@@ -131,7 +131,7 @@ class Absence:
                 next_ms = await self.look()
                 wait_s = min(wait_s, (next_ms - self._node.clock()) / 1000) if next_ms else inf
             except LocalError as error:
-                log.warning("offers wait to be paused or brought back: %s", error)
+                log.warning("could not pause or resume offers; will retry: %s", error)
             with trio.move_on_after(max(wait_s, 1)):
                 await self._changed.wait()
 
@@ -251,5 +251,5 @@ class Absence:
                 # it is online.
                 if error.exit_code not in (Exit.DONE, Exit.REFUSED, Exit.USAGE):
                     raise
-                log.info("%s stays as it is for now: %s", lot[:12], error)
+                log.info("left listing %s unchanged: %s", lot[:12], error)
         return [result for result in results if result]

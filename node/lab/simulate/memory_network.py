@@ -356,7 +356,7 @@ class MemoryNetwork:
                 disconnected or the peer has too many open streams.
         """
         if self._has_run and self._nursery is None:
-            raise RemoteError(Code.GONE, "this node leaves the network", penalty=0)
+            raise RemoteError(Code.GONE, "this node is shutting down", penalty=0)
         self._running()
         link = self.links.get(peer)
         if link is not None:

@@ -154,9 +154,9 @@ def test_a_keeper_cannot_make_a_backup_up() -> None:
     with pytest.raises(RemoteError, match="not signed") as caught:
         parse_fetched(forged.encode(), DATA, root.public)
     assert caught.value.code is Code.BAD_SIGNATURE
-    with pytest.raises(RemoteError, match="somebody else"):
+    with pytest.raises(RemoteError, match="someone else"):
         parse_fetched(good.encode(), DATA, other.public)
-    with pytest.raises(RemoteError, match="another backup"):
+    with pytest.raises(RemoteError, match="does not match"):
         parse_fetched(good.encode(), DATA + b"!", root.public)
 
 

@@ -277,7 +277,7 @@ async def test_a_banned_peer_is_cut_off_refused_and_let_in_when_that_is_lifted()
         await eventually(lambda: attacker.peer_id not in victim.peers())
         victim.penalise(attacker.peer_id, 100)
         assert victim.gate.refuses(attacker.peer_id, None) is GateRefusal.BANNED
-        with pytest.raises(LocalError, match="kept out"):
+        with pytest.raises(LocalError, match="is banned"):
             await victim.connect(attacker.addresses()[0])
         with suppress(LocalError):  # it may be hung up on before it has connected
             await attacker.connect(address, keep=False)

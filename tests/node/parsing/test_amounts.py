@@ -243,7 +243,7 @@ def test_a_bare_price_is_for_each_piece_and_for_all_of_what_is_measured() -> Non
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("4", "names no currency"),
+        ("4", "has no currency"),
         ("4.5051 EUR", "EUR has 2 decimals"),
         ("4.5 JPY", "JPY has no decimals"),
         ("1.2345 KWD", "KWD has 3 decimals"),

@@ -57,7 +57,7 @@ async def test_one_lying_neighbour_among_three_changes_nothing(mock_clock: MockC
 async def test_a_clock_behind_the_newest_own_entry_signs_nothing(mock_clock: MockClock) -> None:
     hands = Hands()
     guard = ClockGuard(hands)
-    with pytest.raises(RefusedError, match="2 h behind the newest own entry"):
+    with pytest.raises(RefusedError, match="2 h behind this device's newest entry"):
         guard.check(hands() + 2 * HOUR_MS)
 
 

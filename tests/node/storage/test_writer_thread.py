@@ -348,7 +348,7 @@ async def test_a_copy_in_use_is_found_out_by_what_it_signs(home: Path) -> None:
     async with open_storage(home, OWN, machine="m") as storage:
         assert storage.refusal is None
         await storage.admit(chain, SignatureCheck.RUNS)
-        with pytest.raises(RefusedError, match="A copy of this home is in use"):
+        with pytest.raises(RefusedError, match="A copy of this data directory is in use"):
             await storage.append(OWN, note)
     assert "is gone" in str(await append(home))
 
@@ -362,7 +362,7 @@ def test_a_clock_that_is_set_after_the_start_makes_no_copy_of_a_home(
     guard = RollbackGuard(home.parent / "head.guard", "m")
     monkeypatch.setattr(clock, lambda: NOW_MS)
     guard.came(Head(5, named("given back"), NOW_MS - 600_000))
-    with pytest.raises(RefusedError, match="A copy of this home is in use"):
+    with pytest.raises(RefusedError, match="A copy of this data directory is in use"):
         guard.came(Head(6, named("signed elsewhere"), NOW_MS + 600_000))
 
 
@@ -475,7 +475,7 @@ def test_another_entry_at_the_guarded_seq_refuses(home: Path) -> None:
     guard = RollbackGuard(path, "m")
     guard.write(Head(4, named("written"), NOW_MS))
     guard.close()
-    with pytest.raises(RefusedError, match="is another than the one written"):
+    with pytest.raises(RefusedError, match="differs from the one that was written"):
         RollbackGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("found"))
     RollbackGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("written"))
 

@@ -57,7 +57,7 @@ def read_file(
             return read_csv(path, reading, columns or Columns())
         case _:
             raise UsageError(
-                f"{path.name} is of a kind that passby does not read",
+                f"{path.name} is not in a supported format",
                 "use a spreadsheet (.csv, .xlsx, .ods), schema.org JSON-LD (.jsonld) or a"
                 " product feed (.xml)",
             )

@@ -182,7 +182,7 @@ def _parse_rows(lines: Iterator[str], separator: str) -> Iterator[GridRow | BadR
         try:
             row = next(reader, None)
         except csv.Error as error:
-            yield BadRow(line, f"not a row of a table: {error}", "look for an unclosed quote")
+            yield BadRow(line, f"not a valid table row: {error}", "look for an unclosed quote")
             continue
         if row is None:
             return

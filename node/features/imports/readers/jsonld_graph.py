@@ -121,7 +121,7 @@ def number_in(text: str) -> Fraction:
         raise UsageError(f'"{shown(text)}" is not a number', 'use a format like "value": 0.5')
     number = Fraction(digits)
     if number > AMOUNT_MAX:
-        raise UsageError(f'"{shown(text)}" is more than passby can count', "use a smaller amount")
+        raise UsageError(f'"{shown(text)}" is too large a number', "use a smaller amount")
     return number
 
 
@@ -395,7 +395,7 @@ _PREFIXED: Final = re.compile(r'"(?:schema:|https?://(?:www\.)?schema\.org/)[A-Z
 See https://www.w3.org/TR/json-ld11/#compact-iris.
 """
 _SPACE: Final = re.compile(r"[ \t\r\n]*")
-_REST_UNREAD: Final = "correct it there; nothing after it was read"
+_REST_UNREAD: Final = "fix it in the file; nothing after it was read"
 
 
 class JsonNumber(str):
@@ -421,7 +421,7 @@ def json_entries(text: str) -> Iterator[JsonEntry | BadRow]:
             error.lineno, f"not JSON from column {error.colno} on: {error.msg}", _REST_UNREAD
         )
     except (ValueError, RecursionError) as error:
-        yield BadRow(scan.line_at(scan.at), f"not JSON that can be read: {error}", _REST_UNREAD)
+        yield BadRow(scan.line_at(scan.at), f"invalid JSON: {error}", _REST_UNREAD)
 
 
 class _Scanner:
@@ -453,7 +453,7 @@ class _Scanner:
         else:
             raise json.JSONDecodeError("an object or array must come first", self.text, self.at)
         if self._peek():
-            raise json.JSONDecodeError("more after the end", self.text, self.at)
+            raise json.JSONDecodeError("unexpected data after the end", self.text, self.at)
 
     def _peek(self) -> str:
         whitespace = _SPACE.match(self.text, self.at)

@@ -46,7 +46,7 @@ def check_size(path: Path) -> None:
     size = path.stat().st_size
     if path.is_file() and size > IMPORT_FILE_MAX:
         raise UsageError(
-            f"{path} has {size} bytes, where {IMPORT_FILE_MAX} are read at most",
+            f"{path} has {size} bytes; the limit is {IMPORT_FILE_MAX}",
             "split it into smaller files",
         )
 
@@ -151,7 +151,7 @@ def draft_lot(
     for field in ("minimum", "step"):
         if (value_min := fields.get(field) or 1) > amount.value:
             raise UsageError(
-                f"the {field} is {value_min}, but the whole amount only {amount.value}",
+                f"the {field} is {value_min}, but the total amount is only {amount.value}",
                 f"make the {field} smaller",
             )
     try:
@@ -163,7 +163,9 @@ def draft_lot(
     if (len(payload.text or "") > _SAFE_TEXT_CHARS or fields.get("fits")) and len(
         encode_payload(payload)
     ) > PAYLOAD_MAX - _CELL_BYTES:
-        raise UsageError(f"the text takes it over {PAYLOAD_MAX} bytes", "shorten the text")
+        raise UsageError(
+            f"the description makes the listing exceed {PAYLOAD_MAX} bytes", "shorten the text"
+        )
     end_times = [until_ms]
     if payload.window is not None:
         end_times.append(payload.window.until_ms)
@@ -299,7 +301,7 @@ def way_of(text: str) -> str:
     """Return a payment method as a slug: "http://purl.org/goodrelations/v1#Cash" is "cash"."""
     word = _slug(re.split("[/#:]", clean(text, NAME_MAX))[-1])[:WORD_MAX].strip("-")
     if not word:
-        raise UsageError(f'"{shown(text)}" is not a way of paying', "use a word, such as cash")
+        raise UsageError(f'"{shown(text)}" is not a payment method', "use a word, such as cash")
     return word
 
 
@@ -391,7 +393,7 @@ def swap_of(text: str, measure: Measure | None) -> tuple[Swapped, ...]:
         amount_text, separator, category = part.partition(" of ")
         if not separator:
             raise UsageError(
-                f'"{shown(part)}" names no amount of something',
+                f'"{shown(part)}" must give a quantity and an item',
                 'use a format like "6 pieces of food/eggs"',
             )
         amount = parse_amount(amount_text, measure)

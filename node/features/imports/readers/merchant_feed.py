@@ -51,8 +51,8 @@ _NAMESPACES: Final = frozenset({"http://base.google.com/ns/1.0", "http://base.go
 _ITEM_TAGS: Final = frozenset({"item", "entry"})
 _VARIANT_ATTRIBUTES: Final = ("color", "size", "material", "pattern")
 _CHUNK: Final = 1 << 16
-_NO_PRODUCTS: Final = "it holds no products"
-_NO_PRODUCTS_HINT: Final = "give a feed with an <item> or <entry> for each product"
+_NO_PRODUCTS: Final = "it contains no products"
+_NO_PRODUCTS_HINT: Final = "use a feed with an <item> or <entry> for each product"
 
 
 def read_merchant_feed(path: Path, reading: ReadOptions) -> Iterator[LotDraft | BadRow]:
@@ -73,7 +73,7 @@ def read_merchant_feed(path: Path, reading: ReadOptions) -> Iterator[LotDraft | 
                 raise too_many_rows(path, reading.rows_max)
             title_counts[_title(record.fields)] += 1
     except BadXml as error:
-        reason = f"not XML that can be read: {error.reason}"
+        reason = f"invalid XML: {error.reason}"
         return iter([BadRow(error.line, reason, error.hint)])
     return (
         _drafts(path, reading, title_counts)
@@ -131,7 +131,7 @@ def _draft(
         if expiry and parse_moment(expiry, reading.now_ms, reading.tz) <= reading.now_ms:
             gone_reason, hint = (
                 f"its expiration_date {shown(expiry)} is over",
-                "change it if it is on offer",
+                "change it if the product is available",
             )
     if not number:
         gone_reason = "nothing is left of it"

@@ -577,7 +577,7 @@ def _total_row(line: int, name: str) -> BadRow:
     return UnreadRow.of(
         line,
         _('"{name}" is the total of the table, not an offer', name=shown(name)),
-        "give it another name if you do offer it",
+        "rename it if it is something that you offer",
     )
 
 

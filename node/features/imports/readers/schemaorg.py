@@ -182,7 +182,7 @@ def _drafts(text: str, reading: ReadOptions) -> Iterator[LotDraft | BadRow]:
         yield no_offer_error
 
 
-_EXPECTED_TYPES_HINT: Final = "give schema.org's Offer or Demand, or a Product with its offers"
+_EXPECTED_TYPES_HINT: Final = "use a schema.org Offer or Demand, or a Product with offers"
 
 
 def _offers_in(value: Any, graph: JsonGraph) -> Iterator[Offered]:
@@ -395,7 +395,7 @@ def _sold_out_reason(offer: Mapping[str, Any], item: Mapping[str, Any]) -> str |
     stock = text_in(_stock(offer, item).get("value"))
     if not stock or stock.strip("0."):
         return None
-    return f"nothing is left of it: 0 {SYMBOL[_unit(offer, item)]}"
+    return f"it is out of stock: 0 {SYMBOL[_unit(offer, item)]}"
 
 
 def _out_of_period_reason(offer: Mapping[str, Any], reading: ReadOptions) -> str | None:

@@ -37,8 +37,8 @@ _UNAVAILABLE: Final = {
     "outofstock": "it is out of stock",
     "discontinued": "it is no longer sold",
     "reserved": "it is reserved for somebody",
-    "backorder": "it has to be ordered first: there is none now",
-    "preorder": "it is not there yet",
+    "backorder": "it is on back order",
+    "preorder": "it is not available yet",
 }
 """Maps the availability values that rule out a pickup now to an explanation for the user."""
 _LIST_PRICES: Final = frozenset(

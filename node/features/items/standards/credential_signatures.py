@@ -110,7 +110,7 @@ def canonical_json(value: Any) -> str:
             return _js_number(value)
         case Mapping():
             if not all(isinstance(name, str) for name in value):
-                raise ValueError("a name that is no text")
+                raise ValueError("object key is not a string")
             # Sort by UTF-16 code units, in which astral characters precede some in the BMP.
             names = sorted(value, key=lambda name: name.encode("utf-16-be"))
             members = (f"{canonical_json(name)}:{canonical_json(value[name])}" for name in names)
@@ -118,14 +118,14 @@ def canonical_json(value: Any) -> str:
         case list() | tuple():
             return "[" + ",".join(map(canonical_json, value)) + "]"
         case _:
-            raise ValueError(f"{type(value).__name__} is no value of JSON")
+            raise ValueError(f"{type(value).__name__} is not a JSON type")
 
 
 def _js_number(value: float) -> str:
     """Format a number as JavaScript does (ECMA-262, Number::toString)."""
     number = float(value)
     if not math.isfinite(number) or number != value:
-        raise ValueError("a number that JavaScript does not have")
+        raise ValueError("number cannot be represented in JavaScript")
     if number == 0:
         return "0"
     sign, digits, exponent = Decimal(repr(number)).normalize().as_tuple()

@@ -165,7 +165,7 @@ def _in_link_order(steps: Iterable[LifeStep]) -> list[LifeStep]:
         ordered.append(step)
         prev = step.id
     if by_prev:
-        raise ValueError("steps of another life")
+        raise ValueError("the events belong to a different item history")
     return ordered
 
 

@@ -431,5 +431,5 @@ def _read_proof(proof: bytes) -> tuple[Product, bytes]:
         minted_product(mint), serial=serial.decode(), minted=Minted(mint.entry.id, index, path)
     )
     if end != len(proof) or not is_minted(product, mint.entry):
-        raise RemoteError(Code.BAD_SIGNATURE, "a serial number that was not given out")
+        raise RemoteError(Code.BAD_SIGNATURE, "a serial number that was never issued")
     return product, mint.entry.raw

@@ -55,12 +55,12 @@ _GS1_SCHEME: Final = {"type": ["IdentifierScheme"], "id": HOST, "name": "GS1 Dig
 _HASH_SCHEME: Final = {
     "type": ["IdentifierScheme"],
     "id": "https://www.rfc-editor.org/rfc/rfc6920",
-    "name": "Hash of how its life began (RFC 6920)",
+    "name": "Hash of the first event in its history (RFC 6920)",
 }
 _CATEGORY_SCHEME: Final = {"schemeId": OWN_FIELDS + "category", "schemeName": "passby categories"}
 _MATERIAL_SCHEME: Final = {
     "schemeId": OWN_FIELDS + "material",
-    "schemeName": "As its maker calls it",
+    "schemeName": "The manufacturer's name for the product",
 }
 _LAST_MS: Final = 253_402_300_799_999
 """The end of the year 9999, to which later dates are clamped because they cannot be formatted."""

@@ -68,7 +68,7 @@ def test_a_home_on_another_machine_goes_on_once_a_neighbour_knows_nothing_newer(
         for one in (anna, bo):
             assert one.up()[0] == 0
         assert "another machine" in anna.says(capsys, "status")["read_only"]
-        assert "if none knows a newer entry" in anna.refuses(capsys, 4, *SAW)
+        assert "If none has a newer entry" in anna.refuses(capsys, 4, *SAW)
         anna.says(capsys, "join", bo.says(capsys, "status")["addresses"][0])
         until(lambda: anna.says(capsys, "status")["read_only"] is None)
         assert anna.says(capsys, *SAW)["seq"] > head.seq

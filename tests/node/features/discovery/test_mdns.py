@@ -115,7 +115,7 @@ async def test_a_network_without_multicast_leaves_the_node_running(
     nowhere = MdnsDiscovery(ANN, [f"/ip4/192.0.2.7/tcp/4710/p2p/{ANN}"], TOPIC, ["192.0.2.7"])
     async with nowhere.run():
         pass
-    assert "no neighbours by mDNS" in caplog.text
+    assert "mDNS discovery is unavailable" in caplog.text
 
 
 async def test_a_neighbour_that_is_found_before_it_listens_is_connected_when_it_does(

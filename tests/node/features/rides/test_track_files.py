@@ -106,10 +106,10 @@ def test_a_title_tells_that_times_are_utc(tmp_path: Path, monkeypatch: pytest.Mo
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ('<gpx><trk><trkpt lat="1" lon="2"/></trk></gpx>', "its points tell no time"),
+        ('<gpx><trk><trkpt lat="1" lon="2"/></trk></gpx>', "its points have no timestamps"),
         ("<gpx><trk>", "line 1 is no XML"),
         ('<!DOCTYPE gpx [<!ENTITY a "b">]><gpx/>', "line 1 is no XML: it defines entities"),
-        ("<html></html>", "it holds no trip"),
+        ("<html></html>", "it contains no trip"),
         ('{"type": "FeatureCollection", "features": []}', "the column 'lat' is missing"),
     ],
 )

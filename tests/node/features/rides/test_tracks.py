@@ -43,13 +43,13 @@ def test_trips_are_told_apart_and_may_be_gzipped(tmp_path: Path) -> None:
         (b"lat,lon\n1,2\n", "the column 'time' is missing"),
         (b'{"lat": 1, "lon": 2}\n', "the column 'time' is missing"),
         (b"", "the column 'lat' is missing"),
-        (b"lat,lon,time\n", "it holds no trip"),
+        (b"lat,lon,time\n", "it contains no trip"),
         (b"lat,lon,time\n1,2,2026-01-01T00:00Z\n1,x,2026-01-01T00:00Z\n", "line 3 tells no"),
-        (b"lat,lon,time\n1,2,yesterday\n", "line 2 tells no place and time"),
-        (b"lat,lon,time\n1,2\n", "line 2 tells no place and time"),
-        (b"lat,lon,time\n1,nan,2026-01-01T00:00Z\n", "line 2 tells no place and time"),
+        (b"lat,lon,time\n1,2,yesterday\n", "line 2 has no position and time"),
+        (b"lat,lon,time\n1,2\n", "line 2 has no position and time"),
+        (b"lat,lon,time\n1,nan,2026-01-01T00:00Z\n", "line 2 has no position and time"),
         (b"lat,lon,time\n1," + b"2" * 200_000, "it is no CSV"),
-        (b"\x89PNG\r\n\x1a\n", "it is no text"),
+        (b"\x89PNG\r\n\x1a\n", "it is not a text file"),
     ],
 )
 def test_what_is_no_track_is_said_to_be_none(tmp_path: Path, data: bytes, reason: str) -> None:

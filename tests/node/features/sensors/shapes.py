@@ -116,7 +116,7 @@ SHAPES: Final = [
           [("senml#lid", 1, "", NOW_MS - 10_000)]),
     Shape("a time that is none", "senml", [{"bt": "soon", "n": "a", "v": 1, "t": 1e300}],
           [("senml#a", 1, "", NOW_MS)]),
-    Shape("must be understood", "senml", [{"n": "x", "v": 1, "scale_": 3}], [("senml", None)]),
+    Shape("mandatory SenML field", "senml", [{"n": "x", "v": 1, "scale_": 3}], [("senml", None)]),
     # --- anything else
     Shape("fields with plain names", "shelf", {"level": "18", "note": "fill me"},
           [("shelf#level", 18, "%", NOW_MS)]),

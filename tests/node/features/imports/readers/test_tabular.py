@@ -165,7 +165,7 @@ def test_prices_move_and_fits_and_swaps_are_read_as_on_the_command_line(tmp_path
     assert isinstance(belt.payload, Offer)
     assert belt.payload.fits == ("VW Golf 2003-2009", "Saab 9-3")
     assert isinstance(jam, BadRow)
-    assert "names no amount" in jam.reason
+    assert "must give a quantity" in jam.reason
 
 
 def test_a_column_is_known_with_capitals_hyphens_and_blanks_too(tmp_path: Path) -> None:
