@@ -360,7 +360,7 @@ def title_lies(
             if thing is not None and not evidence.is_same(thing.author, entry.author):
                 violation = FalseOwnershipClaim(
                     (entry.author,),
-                    "offers an item that belongs to someone else",
+                    "offers what is another's",
                     (thing.id, entry.id),
                 )
                 violations.append(violation)
@@ -377,15 +377,13 @@ def _false_origin(thing: Entry, index: EvidenceIndex) -> Iterator[FalseOwnership
     accused = (thing.author,)
     if origin.body.type == EntryType.MINT:
         if not index.is_same(origin.author, thing.author):
-            yield FalseOwnershipClaim(
-                accused, "claims that someone else made it", (origin.id, thing.id)
-            )
+            yield FalseOwnershipClaim(accused, "says it was made by another", (origin.id, thing.id))
     elif origin.body.type != EntryType.HANDOVER:
-        yield FalseOwnershipClaim(accused, "cites no handover", (origin.id, thing.id))
+        yield FalseOwnershipClaim(accused, "names no hand-over", (origin.id, thing.id))
     elif (commitment_entry := index.by_id.get(origin.body.refs[2])) is not None:
         evidence = (commitment_entry.id, origin.id, thing.id)
         if not _was_received_by(origin, thing.author, index):
-            yield FalseOwnershipClaim(accused, "received nothing in that handover", evidence)
+            yield FalseOwnershipClaim(accused, "was handed nothing", evidence)
         elif thing_amount(thing) > uint_fact(origin, 1):
             yield FalseOwnershipClaim(accused, "has more than was handed over", evidence)
 
@@ -419,9 +417,7 @@ def _oversold_items(index: EvidenceIndex) -> Iterator[FalseOwnershipClaim]:
                 accused = tuple(
                     dict.fromkeys(handover.author for _, _, handover in transfers[:number])
                 )
-                yield FalseOwnershipClaim(
-                    accused, "handed over more than they owned", tuple(evidence)
-                )
+                yield FalseOwnershipClaim(accused, "handed on more than there was", tuple(evidence))
                 break
 
 

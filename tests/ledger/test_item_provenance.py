@@ -106,14 +106,14 @@ def test_a_thing_sold_twice_is_proven_by_both_hand_overs(people: list[Owner]) ->
     hand_over(ann, ben, thing, 946)
     assert not title_lies(everything(people))
     hand_over(ann, cem, thing, 1)
-    assert lies_of(people, 5) == {"handed over more than they owned": 1}
+    assert lies_of(people, 5) == {"handed on more than there was": 1}
 
 
 def test_somebody_else_s_thing_cannot_be_offered(people: list[Owner]) -> None:
     ann, ben, *_ = people
     thing = ann.publish(ann.register(1))
     ben.party.offer(1, thing.id)
-    assert lies_of(people, 2) == {"offers an item that belongs to someone else": 1}
+    assert lies_of(people, 2) == {"offers what is another's": 1}
 
 
 def test_who_was_handed_nothing_has_no_title(people: list[Owner]) -> None:
@@ -124,10 +124,7 @@ def test_who_was_handed_nothing_has_no_title(people: list[Owner]) -> None:
     cem.party.write(EntryType.THING, (handover.id,), facts=facts)
     ben.party.write(EntryType.THING, (handover.id,), facts=(*facts[:2], 474))
     dot.party.write(EntryType.THING, (bottle.life.thing,), facts=facts)
-    assert lies_of(people, 3) == {
-        "received nothing in that handover": 1,
-        "has more than was handed over": 1,
-    }
+    assert lies_of(people, 3) == {"was handed nothing": 1, "has more than was handed over": 1}
 
 
 def test_things_that_a_carrier_brings_together_keep_their_own_histories(
@@ -163,7 +160,7 @@ def test_a_promise_that_is_none_gives_no_title(people: list[Owner]) -> None:
     history = read_history(ben.shows(got, ben.publish(got)))
     with pytest.raises(RemoteError):
         check(history)
-    assert lies_of(people, 3) == {"received nothing in that handover": 1}
+    assert lies_of(people, 3) == {"was handed nothing": 1}
 
 
 def test_who_copies_a_thing_is_one_of_two(people: list[Owner]) -> None:
@@ -238,7 +235,7 @@ def test_an_audit_names_who_sold_a_thing_twice(people: list[Owner]) -> None:
     assert report() == []
     hand_over(ann, cem, thing, 946)
     assert report(ItemScope(thing_id(thing))) == [
-        "false ownership claim: handed over more than they owned"
+        "false ownership claim: handed on more than there was"
     ]
 
 

@@ -306,7 +306,7 @@ async def test_a_backup_restored_to_an_empty_home_refuses_to_append(home: Path) 
     backup(home, "other")
     refusal = await append(home.parent.parent / "other" / "ledger.db")
     assert refusal is not None
-    assert "is gone" in refusal.message
+    assert "is missing" in refusal.message
 
 
 async def test_a_copied_home_refuses_to_append(home: Path) -> None:
@@ -350,7 +350,7 @@ async def test_a_copy_in_use_is_found_out_by_what_it_signs(home: Path) -> None:
         await storage.admit(chain, SignatureCheck.RUNS)
         with pytest.raises(RefusedError, match="A copy of this data directory is in use"):
             await storage.append(OWN, note)
-    assert "is gone" in str(await append(home))
+    assert "is missing" in str(await append(home))
 
 
 def test_a_clock_that_is_set_after_the_start_makes_no_copy_of_a_home(
@@ -371,7 +371,7 @@ async def test_keys_without_guard_and_ledger_do_not_begin_a_second_chain(home: P
     for _ in range(2):
         refusal = await append(home)
         assert refusal is not None
-        assert "is gone" in refusal.message
+        assert "is missing" in refusal.message
 
 
 async def test_a_ledger_put_back_beside_its_guard_catches_up_and_goes_on(home: Path) -> None:

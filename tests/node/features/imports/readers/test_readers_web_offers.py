@@ -101,7 +101,7 @@ def test_where_a_feed_breaks_off_is_named(tmp_path: Path) -> None:
     path.write_bytes((FILES / "feed.xml").read_bytes()[:-40])
     *_, last = read_file(path, READING)
     assert isinstance(last, BadRow)
-    assert "not XML" in last.reason
+    assert "invalid XML" in last.reason
 
 
 def test_a_saved_page_is_read_like_its_data(tmp_path: Path) -> None:
