@@ -258,10 +258,12 @@ async def test_neighbours_give_the_lost_entries_back_and_the_chain_goes_on(
         after = [await anna.list(name=f"After {number}") for number in range(3)]
         await eventually(lambda: all(bo.has_lot(lot) for lot in after))
         await anna.stop()
+        await bo.stop()  # or Anna would reconnect and fetch the entries before her first attempt
         put_back(database, tmp_path / ("old" if lost == "some" else "nothing"))
         await anna.start()
         with pytest.raises(RefusedError, match="but 5 entries were written"):
             await anna.list(name="Too early")
+        await bo.start()
         await anna.join(bo)
         await eventually(lambda: seq(anna) == 5)
         last = await anna.list(name="And on")
