@@ -82,7 +82,21 @@ def _logged_exceptions(caller: Caller) -> Counter[str]:
 
 
 def fuzz(tools: Path, scratch: Path, options: list[str]) -> bool:
-    """Return whether schemathesis finds no failure and the nodes log no exception."""
+    """Return whether schemathesis finds no failure and the nodes log no exception.
+
+    Each phase gets new nodes, because the coverage phase leaves thousands of offers behind, and
+    vacation mode would pause all of them in each of its requests.
+    """
+    if any(option.startswith("--phases") for option in options):
+        return _fuzz_new_nodes(tools, scratch, options)
+    results = []
+    for phase in ("coverage", "fuzzing"):
+        (scratch / phase).mkdir()
+        results.append(_fuzz_new_nodes(tools, scratch / phase, [f"--phases={phase}", *options]))
+    return all(results)
+
+
+def _fuzz_new_nodes(tools: Path, scratch: Path, options: list[str]) -> bool:
     (scratch / "schemathesis.toml").write_text(_CONFIG)
     environment = os.environ | {"PYTHONPATH": str(Path(__file__).parent)}
 
