@@ -85,7 +85,7 @@ def show_money(minor: int, currency: str) -> str:
 
 
 def money_with_sign(minor: int, currency: str) -> str:
-    """Format minor units as the web app does: "$3", "₹1,50,000", "€ 3.50" or "3,50 €"."""
+    """Format minor units as the web app does: "$3", "₹1,50,000", "€3.50" or "3,50 €"."""
     style, digits, sign = conventions(), _currency_digits(currency), currency_sign(currency)
     if minor % 10**digits == 0:
         minor, digits = minor // 10**digits, 0

@@ -117,7 +117,7 @@ class Conventions(NamedTuple):
     date_order: str = "ymd"
     date_separator: str = "-"
     is_12_hour: bool = False
-    money_pattern: str = "¤\N{NO-BREAK SPACE}#"
+    money_pattern: str = "¤#"
     is_neutral: bool = True
 
     def grouped(self, value: int) -> str:

@@ -1,6 +1,6 @@
 """Localised formatting of money, amounts, times and distances for the web app.
 
-Examples: "€ 3", "tomorrow at 17:30", "3 minutes' walk". Parameters that end in `_ms` are Unix times
+Examples: "€3", "tomorrow at 17:30", "3 minutes' walk". Parameters that end in `_ms` are Unix times
 in milliseconds, and are displayed in the time zone `zone`.
 """
 
@@ -41,7 +41,7 @@ _CONDITIONS: Final = lines_of(_TABLES["conditions"])
 
 
 def money(minor: int, currency: str) -> str:
-    """Format minor units with a currency symbol: "€ 3", "$3.50", or in German "3,50 €"."""
+    """Format minor units with a currency symbol: "€3", "$3.50", or in German "3,50 €"."""
     return formats.money_with_sign(minor, currency)
 
 
@@ -99,31 +99,51 @@ def number(value: float, digits: int = 1) -> str:
     return formats.number(value, digits)
 
 
-def price_tag(lot: LotJson, now_ms: int) -> str:
-    """Return the current price label of an offer: "free", "€ 4", "€ 2 each" or "€ 4 ↓".
+def quantity(value: int, unit: str) -> str:
+    """Format a quantity that stands on its own, so pieces are named too: "6 pieces", "200 ml"."""
+    if unit == Unit.PIECE.value:
+        return gettext_plural(value, "{number} piece", "{number} pieces")
+    return amount(value, unit)
 
-    The arrow means that the price will fall. Returns "" if the listing accepts any price.
+
+def joined(*parts: str | None) -> str:
+    """Join the non-empty parts of a summary line: "6 pieces · €1.80"."""
+    return " · ".join(part for part in parts if part)
+
+
+def price_tag(lot: LotJson, now_ms: int) -> str:
+    """Return the current price label of an offer, or "" if the listing accepts any price.
+
+    The label says what the price is for, unless the offer is a single item: "€4", "€2 each",
+    "€2 / kg", "€5 for 3", "€2 for 10 kg". Other labels are "Free", "Swap", "Free to borrow" and
+    "€3 to borrow". A trailing "↓" means that the price will fall.
     """
-    terms, unit = lot["price"], lot["unit"]
-    curve = price_from(terms)
+    curve = price_from(lot["price"])
     minor = curve.minor_at(now_ms)
-    will_fall = any(at_ms > now_ms and later_minor < minor for at_ms, later_minor in curve.knots)
     if minor >= ANY_PRICE_MINOR:
         return ""
+    is_loan = bool(lot.get("lent_s"))
     if not minor:
-        return _("swap") if lot.get("swap") else _("free")
-    label = money(minor, terms["currency"])
-    if lot["remaining"] != terms["per_amount"]:
-        per_amount = terms["per_amount"]
-        if unit in {Unit.PIECE.value, Unit.SEAT.value} and per_amount == 1:
-            label = _("{price} each", price=label)
-        elif unit != Unit.PIECE.value or per_amount != 1:
-            priced = amount(per_amount, unit)
-            if unit in set(Unit) - {Unit.PIECE}:
-                sold_in = terms.get("sold_in")
-                priced = formats.priced_amount(TypedAmount(per_amount, Unit(unit)), sold_in)
-            label = _("{price} for {amount}", price=label, amount=priced)
+        return _("Swap") if lot.get("swap") else _("Free to borrow") if is_loan else _("Free")
+    label = _with_priced_amount(money(minor, curve.currency), lot)
+    if is_loan:
+        label = _("{price} to borrow", price=label)
+    will_fall = any(at_ms > now_ms and later_minor < minor for at_ms, later_minor in curve.knots)
     return label + (" ↓" if will_fall else "")
+
+
+def _with_priced_amount(price: str, lot: LotJson) -> str:
+    per_amount, unit = lot["price"]["per_amount"], lot["unit"]
+    if unit in {Unit.PIECE.value, Unit.SEAT.value} and per_amount == 1:
+        return price if lot["remaining"] == 1 else _("{price} each", price=price)
+    priced = amount(per_amount, unit)
+    if unit in set(Unit) - {Unit.PIECE}:
+        sold_in = lot["price"].get("sold_in")
+        priced = formats.priced_amount(TypedAmount(per_amount, Unit(unit)), sold_in)
+    count, _space, symbol = priced.partition(" ")
+    if count == "1" and symbol and lot["remaining"] != per_amount:
+        return f"{price} / {symbol}"
+    return _("{price} for {amount}", price=price, amount=priced)
 
 
 def clock(at: datetime) -> str:
@@ -189,10 +209,10 @@ def last_day(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 
 
 def back(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Format the return deadline of a loan: "until Saturday", or "late since ..." if past."""
+    """Format the return deadline of a loan: "until Saturday", or "overdue since ..." if past."""
     if at_ms >= now_ms:
         return until(at_ms, now_ms, zone)
-    return _("late since {time}", time=ago(at_ms, now_ms, zone))
+    return _("overdue since {time}", time=ago(at_ms, now_ms, zone))
 
 
 def names_hour(at_ms: int, zone: tzinfo) -> bool:
