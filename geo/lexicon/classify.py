@@ -28,6 +28,7 @@ from passby.geo.lexicon.name_index import (
 )
 from passby.geo.lexicon.stemming import edit_distance, stem, words
 from passby.geo.lexicon.title_matcher import Found, TitleMatcher
+from passby.geo.lexicon.typo_correction import corrections
 
 NAME_LETTERS_READ: Final = 200
 """Maximum number of characters of a name that are classified.
@@ -115,6 +116,7 @@ class Lexicon:
             partial(core_name, fillers=readers[-1].beside, vocabulary=readers[-1].vocabulary)
         )
         self._compounds = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(self.compounds)
+        self._narrower = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(readers[-1].index.narrower)
 
     def meaning(self, name: str) -> Meaning:
         """Classify `name` into a product and a category.
@@ -138,6 +140,19 @@ class Lexicon:
     def whole_category(self, name: str) -> str | None:
         """Return the category that `name` denotes as a whole, such as "tools", or None."""
         return self._category_by_phrase.get(_category_phrase_key(name[:NAME_LETTERS_READ]))
+
+    def narrower(self, name: str) -> frozenset[str]:
+        """Return the products that are a kind of what `name` denotes.
+
+        "Fahrrad" covers children's bikes and racing bikes, and "fruit" covers apples.
+        """
+        product = self.meaning(name).thing
+        return frozenset() if product is None else self._narrower(product)
+
+    def corrections(self, text: str) -> list[str]:
+        """Return the likeliest readings of `text` without its typos, or [] if it has none."""
+        reader = self._readers[-1]
+        return corrections(text[:NAME_LETTERS_READ], reader.index, reader.beside)
 
     def core_name(self, name: str) -> CoreName:
         """Return the words of the title `name` that identify its product."""
@@ -364,7 +379,7 @@ def shipped_names() -> Lexicon:
             _category_phrase_key(way): category for ways in line.ways for way in ways
         }
     filler_words = frozenset(word for line in _read_table("adverts") for word in line)
-    listed = NameIndex(things, "\n".join(texts), alike_things())
+    listed = NameIndex(things, "\n".join(texts), alike_things(), _read_table("groups"))
     return Lexicon((TitleMatcher(listed, filler_words, _read_table("makers")),), category_by_phrase)
 
 

@@ -141,6 +141,8 @@ _KIND_LANGUAGES: Final = 3
 In each of them, the other product's name must be the head of this product's name, as "bed" is of
 "sofa bed".
 """
+_SUBTYPE_LANGUAGES: Final = 2
+"""Like `_KIND_LANGUAGES`, for search results, which a person looks through before any trade."""
 
 
 class Owner(NamedTuple):
@@ -161,13 +163,20 @@ class NameIndex:
         things: the product IDs, such as "tools/ladder", one for each line of `text`.
         text: the products' names, with "|" between languages and "," between names.
         alike: groups of products that can substitute for one another.
+        groups: the rows of `data/groups.txt`, each a collective product and its members.
     """
 
     def __init__(
-        self, things: Sequence[str], text: str, alike: Iterable[Collection[str]] = ()
+        self,
+        things: Sequence[str],
+        text: str,
+        alike: Iterable[Collection[str]] = (),
+        groups: Iterable[Sequence[str]] = (),
     ) -> None:
         self.things = things
         number_of = {thing: index for index, thing in enumerate(things)}
+        self._members = {number_of[row[0]]: _group_members(row, number_of) for row in groups}
+        self._subtypes_by_category: dict[int, dict[int, list[int]]] = {}
         self._substitutes: dict[int, set[int]] = {}
         for group in alike:
             members = {number_of[thing] for thing in group if thing in number_of}
@@ -297,12 +306,43 @@ class NameIndex:
             if stems := self._names[start : self._name_ends[name_index]].split():
                 yield int(self._language[name_index]), stems
 
+    def narrower(self, product: str) -> frozenset[str]:
+        """Return the IDs of all subtypes and members of a product, such as the kinds of bicycle.
+
+        The result is empty for an ID that is not in this index.
+        """
+        try:
+            start = self.things.index(product)
+        except ValueError:
+            return frozenset()
+        subtypes = self._subtypes_in(self.category_of[start])
+        reached, pending = {start}, [start]
+        while pending:
+            thing = pending.pop()
+            new = {*subtypes.get(thing, ()), *self._members.get(thing, ())} - reached
+            reached |= new
+            pending += new
+        return frozenset(self.things[thing] for thing in reached - {start})
+
+    def _subtypes_in(self, category: int) -> dict[int, list[int]]:
+        """Map each product of a category to its direct subtypes. Computed on first use."""
+        if category not in self._subtypes_by_category:
+            subtypes: dict[int, list[int]] = {}
+            for thing, its_category in enumerate(self.category_of):
+                if its_category == category:
+                    for general in self._general_products(thing, _SUBTYPE_LANGUAGES):
+                        subtypes.setdefault(general, []).append(thing)
+            self._subtypes_by_category[category] = subtypes
+        return self._subtypes_by_category[category]
+
     def _serving(self, thing: int) -> dict[int, float]:
         """Return the substitutes and more general products for `thing`, with a confidence each."""
         confidences = dict.fromkeys(self._general_products(thing), KIND)
         return confidences | dict.fromkeys(self._substitutes.get(thing, ()), ALIKE)
 
-    def _general_products(self, thing: int) -> tuple[int, ...]:
+    def _general_products(
+        self, thing: int, languages_min: int = _KIND_LANGUAGES
+    ) -> tuple[int, ...]:
         """Return the more general products implied by the names of the product `thing`.
 
         For example, the name "sofa bed" implies that the product is also a bed.
@@ -321,7 +361,21 @@ class NameIndex:
                             and self.category_of[kind] == self.category_of[thing]
                         ):
                             votes.setdefault(kind, set()).add(language)
-        return tuple(kind for kind, languages in votes.items() if len(languages) >= _KIND_LANGUAGES)
+        return tuple(kind for kind, languages in votes.items() if len(languages) >= languages_min)
+
+
+def _group_members(row: Sequence[str], number_of: dict[str, int]) -> list[int]:
+    """Return the indexes of the members in a row of `data/groups.txt`."""
+    category = row[0].partition("/")[0]
+    members: list[int] = []
+    for run in row[1:]:
+        first, _, last = run.partition("..")
+        start, end = (
+            number_of[name if "/" in name else f"{category}/{name}"]
+            for name in (first, last or first)
+        )
+        members += range(start, end + 1)
+    return members
 
 
 def _name_ends(words: list[str], language: int) -> Iterator[str]:

@@ -282,6 +282,7 @@ class TitleMatcher:
     ) -> None:
         self._listed = listed
         self._makers = Makers(makes, listed)
+        self.index = listed
         self.vocabulary = listed.vocabulary
         self.beside = beside | {maker for maker in self._makers.names if stem(maker) not in listed}
 

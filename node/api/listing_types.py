@@ -278,6 +278,10 @@ class SearchFilters(TypedDict, total=False):
     own: bool | None
     radius_m: int | None
     limit: int
+    sort: Literal["relevance", "newest", "price", "price_desc", "distance"] | None
+    min_price_minor: int | None
+    max_price_minor: int | None
+    deal: Literal["free", "sale", "loan"] | None
 
 
 class SearchResults(TypedDict):
@@ -288,12 +292,14 @@ class SearchResults(TypedDict):
         paused: Your paused offers. Present only in a search for your own offers.
         paused_ahead: Your offers with a pause scheduled for later. Present with `paused`.
         resting: Up to 20 matching paused offers. Present if the search found no open offer.
+        corrected: The search text without its typos. Present if `lots` are the results for it.
     """
 
     lots: list[LotJson]
     paused: NotRequired[list[OwnLotStatus]]
     paused_ahead: NotRequired[list[OwnLotStatus]]
     resting: NotRequired[list[RestingOffer]]
+    corrected: NotRequired[str]
 
 
 class CellCount(TypedDict):

@@ -78,6 +78,7 @@ from passby.node.market.listing import (
 from passby.node.market.listing_edit_entries import thing_named
 from passby.node.market.market import best_matches, shared_out
 from passby.node.market.passing_requests import copy_key, other_copies
+from passby.node.market.search_refinement import Deal, Refinement, SortOrder
 from passby.node.parsing.json_value import SchemaOf
 from passby.node.parsing.listing_types import ListingChanges, ListingJson, SideName, WindowJson
 from passby.node.participant import Participant
@@ -415,6 +416,10 @@ class LotsApi(ApiComponent):
         limit: int = 50,
         newest: bool = False,
         looks: bool = False,
+        sort: SortOrder | None = None,
+        min_price_minor: int | None = None,
+        max_price_minor: int | None = None,
+        deal: Deal | None = None,
     ) -> SearchResults:
         """Search the open listings, nearest first, or best match first if `text` is given.
 
@@ -426,7 +431,8 @@ class LotsApi(ApiComponent):
             side: Whether to search offers or requests.
             category: Return only listings in this category.
             text: The words to search for. Listings with all the words come first, followed by
-                those that use another name for the same product.
+                those that use another name for the same product or for a kind of it. If nothing
+                matches, typos are corrected.
             gtin: Return only listings of the product with this barcode number.
             own: True returns only your listings, and false only other people's.
             radius_m: Return only listings within this distance.
@@ -436,6 +442,10 @@ class LotsApi(ApiComponent):
             newest: Put the newest listings first. Ignored with `text`.
             looks: Set this if a person, not a program, is searching. The node then counts a search
                 with `text` in its search statistics.
+            sort: The order of the results. `price` is lowest first. Overrides `newest`.
+            min_price_minor: Return only listings whose unit price is at least this.
+            max_price_minor: Return only listings whose unit price is at most this.
+            deal: Return only offers that are gifts (`free`), for sale (`sale`) or loans (`loan`).
         """
         if looks and text:
             for callback in self._on_search:
@@ -448,17 +458,22 @@ class LotsApi(ApiComponent):
                 2 * reach_of_cell_m(resolution_of(centre))
             )
         filters |= {"limit": skip + limit, "radius_m": radius, "within_m": radius_m}
+        refinement = Refinement(sort or "relevance", min_price_minor, max_price_minor)
+        filters["refinement"] = refinement.only(deal, self._node.chains) if deal else refinement
         book_side = Side.REQUEST if side == "request" else Side.OFFER
+        corrected = None
         if text or category:
             await market.know_names()
         if not text:
             matches = await run_when_idle(partial(market.near, book_side, newest=newest, **filters))
         else:
-            matches = await market.search(book_side, text, **filters)
+            matches, corrected = await market.find(book_side, text, **filters)
         lots = await collect_when_idle(
             self._lots_json.lot(lot) for lot, _distance_m in matches[skip:]
         )
         response: SearchResults = {"lots": lots}
+        if corrected:
+            response["corrected"] = corrected
         if own and book_side is Side.OFFER:
             own_offers = self._node.own_offers
             response["paused"] = [self._own_lot_json(lot) for lot in own_offers.paused()]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 import click
 
@@ -14,7 +14,7 @@ from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.empty_market import why_empty
 from passby.node.cli.framework import Session, clean, command, command_hooks
-from passby.node.cli.option_parsers import limit_option, radius_option, typed_gtin
+from passby.node.cli.option_parsers import limit_option, price_option, radius_option, typed_gtin
 from passby.node.cli.render_lots import (
     listed_by,
     match_lines,
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
         SearchFilters,
         SwapJson,
     )
+    from passby.node.market.search_refinement import Deal, SortOrder
 
 _PAGE_MAX: Final = 1000
 """Maximum number of listings that `book` requests, which is the API's limit."""
@@ -74,6 +75,18 @@ _PAGE_MAX: Final = 1000
     metavar="DISTANCE",
     help='Show only listings within this distance, such as "800 m" or "5km".',
 )
+@click.option("--min-price", metavar="PRICE", help="Show only listings that cost at least this.")
+@click.option("--max-price", metavar="PRICE", help="Show only listings that cost at most this.")
+@click.option(
+    "--only",
+    type=click.Choice(["free", "sale", "loan"]),
+    help="Show only gifts, items for sale or items to borrow.",
+)
+@click.option(
+    "--sort",
+    type=click.Choice(["relevance", "newest", "price", "price-desc", "distance"]),
+    help="Sort the results. The default is by relevance, or by distance without search words.",
+)
 @click.option("--of", metavar="NAME", hidden=True, help="Show only this neighbour's listings.")
 @limit_option(50)
 def book_command(
@@ -89,15 +102,20 @@ def book_command(
     fits: bool,
     limit: int,
     of: str | None = None,
+    min_price: str | None = None,
+    max_price: str | None = None,
+    only: Deal | None = None,
+    sort: str | None = None,
 ) -> None:
     """Browse or search the listings near you.
 
     WORDS are matched against the title, brand and description. Pass an ID to see all details of
     an offer or request.
     """
-    is_search = any((words, category, text, gtin, own, radius, fits, of))
+    has_filters = any((category, text, gtin, own, radius, fits, min_price, max_price, only))
+    is_search = bool(words or of) or has_filters
     if words and is_id(words[0]):
-        if words[1:] or wanted or any((category, text, gtin, own, radius, fits)):
+        if words[1:] or wanted or has_filters:
             raise click.UsageError("Give either an id or search terms and options, not both.")
         listing = api.get_lot(session, session.identity(words[0]))
         session.out(listing, lambda: _lot_lines(session, listing))
@@ -115,6 +133,10 @@ def book_command(
         "gtin": gtin,
         "own": True if own else None,
         "radius_m": radius_option(radius) if radius else None,
+        "sort": cast("SortOrder", sort.replace("-", "_")) if sort else None,
+        "min_price_minor": price_option(session, min_price).minor if min_price else None,
+        "max_price_minor": price_option(session, max_price).minor if max_price else None,
+        "deal": only,
         # One more than is shown reveals whether the list is cut off.
         "limit": _PAGE_MAX if fits or of else min(limit + 1, _PAGE_MAX),
     }
@@ -156,6 +178,8 @@ def book_command(
             *_scheduled_pause_lines(session, scheduled_pauses),
         ]
 
+    if (corrected := response.get("corrected")) and not session.as_json:
+        session.note(_("Showing results for “{text}”.", text=clean(corrected)))
     session.out(response, lines)
     if is_cut_off:
         session.note(_limit_note(limit))

@@ -3,6 +3,7 @@
 All searches apply the same filter, `LotQuery.fits`, and differ in how they find candidates.
 `lots_near` walks the order book outwards from the user's cell, `lots_by_words` queries the
 full-text index, and `lots_by_meaning` looks up the product type of the search text.
+`lots_by_text` combines the last two, and falls back on correcting typos.
 """
 
 from __future__ import annotations
@@ -15,20 +16,22 @@ import numpy as np
 from numpy.typing import NDArray
 
 from passby.geo.book_columns import Slots
-from passby.geo.book_index import EVERYTHING
+from passby.geo.book_index import EVERYTHING, kind_label
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import distance_m, resolution_of, spread_m, unit_vector
 from passby.geo.kind_filter import in_category, labels_for
+from passby.geo.lexicon.name_index import UNWRITTEN
 from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.geo.map_cells import map_cell, slots_in
 from passby.geo.match import Match
 from passby.geo.match_score import DISTANCE_HALF_M
 from passby.geo.order_book import Book
-from passby.geo.product_kinds import CategoryFilter, name_of, triples
+from passby.geo.product_kinds import CategoryFilter, is_unknown, name_of, triples
 from passby.ledger.open_lots import said_in
 from passby.node.market.fulltext import WordSearch
 from passby.node.market.name_classifier import OTHER, NameClassifier
 from passby.node.market.passing_requests import nearest_copy_filter
+from passby.node.market.search_refinement import NO_REFINEMENT, Refinement
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
 from passby.protocol.payloads import Offer, Request, Swapped
@@ -39,8 +42,17 @@ from passby.protocol.units import Unit
 SHOWN_SCAN_MAX: Final = 20_000
 """Maximum number of listings examined for one search, which takes under half a second."""
 
+TERMS_SCAN_MAX: Final = 3_000
+"""Maximum number of listings examined when each one's terms must be read from the ledger."""
+
+SORTED_MATCHES_MAX: Final = 2_000
+"""Number of best matches of a text search that are sorted by price, age or distance."""
+
 SORTED_FIRST: Final = 1_000
 """Number of top candidates that a search sorts first. Most searches never need the rest sorted."""
+
+_POLAR_RADIUS_M: Final = 6_356_752
+_ROUNDING_M: Final = 10
 
 FoundLot = tuple[BookLot, int]
 """A search result: an open listing and its distance from the user's location, in metres."""
@@ -68,6 +80,7 @@ class LotQuery(NamedTuple):
         cell: the map cell in which the listing must be shown.
         newest: whether to sort newest first instead of nearest first.
         author: the device whose listings to return, at any distance.
+        refinement: the sort order, and the filters on price and terms.
     """
 
     category: CategoryFilter | None
@@ -79,6 +92,7 @@ class LotQuery(NamedTuple):
     cell: int | None = None
     newest: bool = False
     author: bytes | None = None
+    refinement: Refinement = NO_REFINEMENT
 
     def fits(self, lot: BookLot, seen: Viewpoint) -> bool:
         """Return whether a listing is open and passes all filters except those on distance."""
@@ -90,11 +104,12 @@ class LotQuery(NamedTuple):
             and (self.cell is None or map_cell(lot.cell, resolution_of(self.cell)) == self.cell)
             and lot.remaining > 0
             and lot.until_ms >= seen.now_ms
+            and self.refinement.takes(lot, seen.now_ms)
         )
 
 
 def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
-    """Return the listings that match `query`, nearest or newest first. See `Market.near`."""
+    """Return the listings that match `query`, by default nearest first. See `Market.near`."""
     if query.author is not None:
         slots = book.slots_by(query.author)
     elif query.own:
@@ -108,12 +123,26 @@ def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
     if query.category is not None:
         rows = book.other_rows(slots)
         slots = slots[in_category(rows, query.category, book.categories, book.kinds)]
-    ordered = _by_age(book, slots) if query.newest else _by_distance(book, slots, seen.home)
-    examined = filter(_copy_filter(book, query, seen), islice(ordered, SHOWN_SCAN_MAX))
+    refinement = query.refinement
+    if refinement.limits_price:
+        slots = slots[refinement.price_mask(book.rows_at(slots, seen.now_ms)["minor"])]
+    order = "newest" if query.newest and refinement.order == "relevance" else refinement.order
+    is_by_distance = order in {"relevance", "distance"}
+    if is_by_distance:
+        ordered = _by_distance(book, slots, seen.home)
+    else:
+        slots = slots if query.within_m is None else _within(book, slots, seen.home, query.within_m)
+        if order == "newest":
+            ordered = _by_age(book, slots)
+        else:
+            keys = refinement.price_keys(book.rows_at(slots, seen.now_ms)["minor"])
+            ordered = map(book.lot_at, _ascending(slots, keys))
+    scan_max = SHOWN_SCAN_MAX if refinement.has_terms is None else TERMS_SCAN_MAX
+    examined = filter(_copy_filter(book, query, seen), islice(ordered, scan_max))
     results: Iterator[FoundLot]
     results = ((lot, distance_m(seen.home, lot.cell)) for lot in examined if query.fits(lot, seen))
     if query.within_m is not None:
-        within_m, take = query.within_m, filter if query.newest else takewhile
+        within_m, take = query.within_m, takewhile if is_by_distance else filter
         results = take(lambda result: result[1] <= within_m, results)
     return list(islice(results, query.limit))
 
@@ -124,10 +153,20 @@ def _copy_filter(book: Book, query: LotQuery, seen: Viewpoint) -> Callable[[Book
 
 
 def _by_distance(book: Book, slots: Slots, home: int) -> Iterator[BookLot]:
+    return map(book.lot_at, _ascending(slots, _squared_chords(book, slots, home)))
+
+
+def _within(book: Book, slots: Slots, home: int, within_m: int) -> Slots:
+    """Drop the slots that are clearly beyond `within_m`, so that they don't use up the scan."""
+    chord = (within_m + _ROUNDING_M) / _POLAR_RADIUS_M
+    return slots[_squared_chords(book, slots, home) <= chord**2]
+
+
+def _squared_chords(book: Book, slots: Slots, home: int) -> NDArray[np.float64]:
     rows, (x, y, z) = book.rows(slots), unit_vector(home)
-    # Sort by chord length, because in single precision the cosine is 1 for distances up to 2 km.
-    squared_chords = (rows["x"] - x) ** 2 + (rows["y"] - y) ** 2 + (rows["z"] - z) ** 2
-    return map(book.lot_at, _ascending(slots, squared_chords))
+    # Use the chord length, because in single precision the cosine is 1 for distances up to 2 km.
+    chords: NDArray[np.float64] = (rows["x"] - x) ** 2 + (rows["y"] - y) ** 2 + (rows["z"] - z) ** 2
+    return chords
 
 
 def _by_age(book: Book, slots: Slots) -> Iterator[BookLot]:
@@ -207,10 +246,9 @@ def lots_by_meaning(
     seen: Viewpoint,
     known: Collection[bytes],
 ) -> list[FoundLot]:
-    """Return the listings whose name means the same product as `text`, nearest first.
+    """Return the listings whose name means the product in `text`, nearest first.
 
-    If there are none and `known` is empty, returns listings with similarly spelt names instead,
-    ranked by similarity and distance.
+    Listings of a subtype of that product follow, such as racing bikes for "bicycle".
 
     Args:
         meanings: the classifier for `text`.
@@ -223,25 +261,47 @@ def lots_by_meaning(
     probe = _probe_lot(meanings, book, text, seen)
     slots = book.near(labels_for(probe, has_unnamed=False), seen.home, query.radius_m)
     slots = slots[book.same_kind(book.other_rows(slots), probe)]
-    is_shown = _copy_filter(book, query, seen)
+    results = _nearest_eligible(book, slots, query, seen, known)
+    if len(results) < query.limit and (subtypes := meanings.names.narrower(text)):
+        slots = book.near([*map(kind_label, sorted(subtypes))], seen.home, query.radius_m)
+        known = {*known, *(lot.id for lot, _ in results)}
+        query = query._replace(limit=query.limit - len(results))
+        results += _nearest_eligible(book, slots, query, seen, known)
+    return results
 
-    def eligible(lots: Iterator[BookLot]) -> Iterator[FoundLot]:
-        for lot in filter(is_shown, lots):
-            away_m = distance_m(seen.home, lot.cell)
-            is_new = lot.id not in known and lot.kind is not None and query.fits(lot, seen)
-            if is_new and is_in_reach(lot, away_m, query, seen.home):
-                yield lot, away_m
 
-    same_product = eligible(book.lot_at(slot) for slot in slots[:SHOWN_SCAN_MAX].tolist())
-    results = sorted(same_product, key=lambda result: (result[1], result[0].id))[: query.limit]
-    if results or known or not text.strip():
-        return results
-    similarities = _similar_kinds(book, text, query, seen)
-    if not similarities:
-        return []
+def _nearest_eligible(
+    book: Book, slots: Slots, query: LotQuery, seen: Viewpoint, known: Collection[bytes]
+) -> list[FoundLot]:
+    eligible = _eligible(book, _by_distance(book, slots, seen.home), query, seen, known)
+    return sorted(islice(eligible, query.limit), key=lambda result: (result[1], result[0].id))
+
+
+def _eligible(
+    book: Book, lots: Iterator[BookLot], query: LotQuery, seen: Viewpoint, known: Collection[bytes]
+) -> Iterator[FoundLot]:
+    """Yield the classified listings among `lots` that match `query` and are not `known` yet."""
+    scan_max = SHOWN_SCAN_MAX if query.refinement.has_terms is None else TERMS_SCAN_MAX
+    for lot in filter(_copy_filter(book, query, seen), islice(lots, scan_max)):
+        away_m = distance_m(seen.home, lot.cell)
+        is_new = lot.id not in known and lot.kind is not None and query.fits(lot, seen)
+        if is_new and is_in_reach(lot, away_m, query, seen.home):
+            yield lot, away_m
+
+
+def _lots_by_spelling(
+    meanings: NameClassifier, book: Book, text: str, query: LotQuery, seen: Viewpoint
+) -> list[FoundLot]:
+    """Return the listings whose name is spelt like `text`, ranked by similarity and distance."""
+    meaning = meanings.names.meaning(text)
+    # "Cable" is no misspelling of "table", but it may be part of a name that the lexicon lacks.
+    is_listed_name = meaning.thing is not None and meaning.likeness > UNWRITTEN
     slots = book.near([EVERYTHING], seen.home, query.radius_m)
-    slots = slots[np.isin(book.other_rows(slots)["kind"], [*map(book.kinds.find, similarities)])]
-    similar = eligible(book.lot_at(slot) for slot in slots[:SHOWN_SCAN_MAX].tolist())
+    kinds = book.other_rows(slots)["kind"]
+    nearby = filter(None, map(book.kinds.word, np.unique(kinds).tolist()))
+    similarities = _similar_kinds(text, filter(is_unknown, nearby) if is_listed_name else nearby)
+    slots = slots[np.isin(kinds, [*map(book.kinds.find, similarities)])]
+    similar = _eligible(book, map(book.lot_at, slots.tolist()), query, seen, ())
 
     def rank(result: FoundLot) -> tuple[float, bytes]:
         lot, away_m = result
@@ -249,6 +309,48 @@ def lots_by_meaning(
         return -similarities.get(lot.kind or "", 0.0) * proximity, lot.id
 
     return sorted(similar, key=rank)[: query.limit]
+
+
+class TextMatches(NamedTuple):
+    """The results of a text search, and the corrected text if they are for that instead."""
+
+    lots: list[FoundLot]
+    corrected: str | None = None
+
+
+async def lots_by_text(
+    words: WordSearch,
+    meanings: NameClassifier,
+    books: tuple[Book, Book],
+    side: Side,
+    text: str,
+    query: LotQuery,
+    seen: Viewpoint,
+) -> TextMatches:
+    """Search for `text` by words, by meaning and by spelling. See `Market.search` for the order."""
+    refinement, limit = query.refinement, query.limit
+    if refinement.order != "relevance":
+        query = query._replace(limit=max(limit, SORTED_MATCHES_MAX))
+
+    async def matching(reading: str) -> list[FoundLot]:
+        lots = await lots_by_words(words, books, side, reading, query, seen)
+        if len(lots) >= query.limit or words.are_enough(lots):
+            return lots
+        remainder, known = (
+            query._replace(limit=query.limit - len(lots)),
+            {lot.id for lot, _ in lots},
+        )
+        return lots + lots_by_meaning(meanings, books[side], reading, remainder, seen, known)
+
+    def in_order(lots: list[FoundLot]) -> list[FoundLot]:
+        return refinement.sorted(lots, seen.now_ms)[:limit]
+
+    if (lots := await matching(text)) or not text.strip():
+        return TextMatches(in_order(lots))
+    for correction in meanings.names.corrections(text) if books[side] else ():
+        if lots := await matching(correction):
+            return TextMatches(in_order(lots), correction)
+    return TextMatches(in_order(_lots_by_spelling(meanings, books[side], text, query, seen)))
 
 
 def _probe_lot(classifier: NameClassifier, book: Book, text: str, viewpoint: Viewpoint) -> BookLot:
@@ -275,15 +377,14 @@ def _probe_lot(classifier: NameClassifier, book: Book, text: str, viewpoint: Vie
     )
 
 
-def _similar_kinds(
-    book: Book, text: str, query: LotQuery, viewpoint: Viewpoint
-) -> dict[str, float]:
-    """Map each nearby product type that is spelt like `text` to its similarity, up to 1."""
-    slots = book.near([EVERYTHING], viewpoint.home, query.radius_m)
-    text_trigrams = triples(folded(text))
+def _similar_kinds(text: str, kinds: Iterable[str]) -> dict[str, float]:
+    """Map each product type in `kinds` that is spelt like `text` to its similarity, up to 1."""
+    typed = folded(text)
+    text_trigrams, initials = triples(typed), {word[0] for word in typed.split()}
     similarities: dict[str, float] = {}
-    for number in np.unique(book.other_rows(slots)["kind"]).tolist():
-        if (kind := book.kinds.word(number)) is None:
+    for kind in kinds:
+        # Typos rarely change the first letter, whereas rhymes do: "money" is not "honey".
+        if not is_unknown(kind) and initials.isdisjoint(word[0] for word in name_of(kind).split()):
             continue
         kind_trigrams = triples(name_of(kind))
         similarity = len(text_trigrams & kind_trigrams) / max(

@@ -46,16 +46,17 @@ from passby.node.clock import Clock
 from passby.node.market.find_lots import (
     FoundLot,
     LotQuery,
+    TextMatches,
     Viewpoint,
     apply_offer_terms,
-    lots_by_meaning,
-    lots_by_words,
+    lots_by_text,
     lots_near,
 )
 from passby.node.market.fulltext import WordSearch
 from passby.node.market.indexing_backlog import Backlog, BacklogSlice, ChangedLots, LotPlace
 from passby.node.market.limits import EXPIRE_EVERY_S
 from passby.node.market.name_classifier import BackgroundClassifier, NameClassifier
+from passby.node.market.search_refinement import NO_REFINEMENT, Refinement
 from passby.node.storage.callbacks import Forgotten
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
@@ -531,6 +532,7 @@ class Market:
         limit: int,
         cell: int | None = None,
         newest: bool = False,
+        refinement: Refinement = NO_REFINEMENT,
     ) -> list[FoundLot]:
         """Return nearby listings with their distances in metres, nearest or newest first.
 
@@ -543,7 +545,7 @@ class Market:
         category_filter = self.meanings.asked(category) if category else None
         padded_gtin = gtin and gtin14(gtin)
         query = LotQuery(category_filter, padded_gtin, own, radius_m, within_m, limit, cell, newest)
-        return lots_near(self._books[side], query, self._viewpoint)
+        return lots_near(self._books[side], query._replace(refinement=refinement), self._viewpoint)
 
     async def search(
         self,
@@ -565,21 +567,44 @@ class Market:
 
         1. Listings with all the words in their name, brand, category or description, in any order.
            The last word may be a prefix. Relevance and closeness are weighted equally.
-        2. Listings whose name means the same product.
-        3. Listings with a similarly spelt name, but only if the first two groups are empty.
+        2. Listings whose name means the same product, and then those of its subtypes.
+        3. If there are none, the first two groups for `text` with its typos corrected.
+        4. If there are still none, listings with a similarly spelt name.
         """
+        matches = await self.find(
+            side,
+            text,
+            category=category,
+            gtin=gtin,
+            own=own,
+            radius_m=radius_m,
+            within_m=within_m,
+            limit=limit,
+            cell=cell,
+        )
+        return matches.lots
+
+    async def find(
+        self,
+        side: Side,
+        text: str,
+        *,
+        category: str | None = None,
+        gtin: str | None = None,
+        own: bool | None = None,
+        radius_m: int,
+        within_m: int | None = None,
+        limit: int,
+        cell: int | None = None,
+        refinement: Refinement = NO_REFINEMENT,
+    ) -> TextMatches:
+        """Search like `search`, sort and filter by `refinement`, and report any typo correction."""
         category_filter = self.meanings.asked(category) if category else None
         query = LotQuery(
             category_filter, gtin and gtin14(gtin), own, radius_m, within_m, limit, cell
-        )
-        viewpoint = self._viewpoint
-        results = await lots_by_words(self._fulltext, self._books, side, text, query, viewpoint)
-        query = query._replace(limit=limit - len(results))
-        if query.limit <= 0 or self._fulltext.are_enough(results):
-            return results
-        found_ids = {lot.id for lot, _ in results}
-        return results + lots_by_meaning(
-            self.meanings, self._books[side], text, query, viewpoint, found_ids
+        )._replace(refinement=refinement)
+        return await lots_by_text(
+            self._fulltext, self.meanings, self._books, side, text, query, self._viewpoint
         )
 
     def on_map(self, resolution: int, *sides: Side) -> list[MapCell]:

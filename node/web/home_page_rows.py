@@ -24,7 +24,8 @@ class HomeRow(NamedTuple):
         mark: a badge of one or two words that names the kind of row.
         button: the label of the link to `path`.
         steps: buttons with which the user can respond directly in the row.
-        is_open: whether the row needs the user's response, and so is shown before messages.
+        is_open: whether the row needs the user's response, and so is shown above the listings.
+            Reminders and other updates are shown below them.
     """
 
     mark: str

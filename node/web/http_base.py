@@ -156,8 +156,12 @@ async def read_form(
         return await _read_restore_form(request, size)
     has_photos = hand_in is not None and content_type.startswith("multipart/form-data")
     if not size.isdigit() or int(size) > (PHOTO_FORM_MAX if has_photos else FORM_MAX):
-        hint = _("Send fewer photos.") if has_photos else _("Say it in fewer words.")
-        raise UsageError(_("That is too much for one form."), hint)
+        hint = (
+            _("Try again with fewer photos.")
+            if has_photos
+            else _("Shorten your text and try again.")
+        )
+        raise UsageError(_("That's too much to send at once."), hint)
     max_files = FORM_FIELDS_MAX if has_photos else 0
     async with request.form(max_files=max_files, max_fields=FORM_FIELDS_MAX) as form:
         fields = {key: value for key, value in form.items() if isinstance(value, str)}
@@ -193,7 +197,7 @@ async def read_form(
 
 async def _read_restore_form(request: Request, size: str) -> SentForm:
     if not size.isdigit() or int(size) > BACKUP_MAX + FORM_MAX:
-        raise UsageError(_("This file is no copy of a home."), _("It is too large for one."))
+        raise UsageError(_("This file isn't a passby backup."), _("The file is too large."))
     async with request.form(max_files=1, max_fields=FORM_FIELDS_MAX) as form:
         fields = {key: value for key, value in form.items() if isinstance(value, str)}
         file = form.get("copy", "")
@@ -280,10 +284,10 @@ A user who lives in another one can add the name of a nearby place.
 SHOWN_NEAR: Final = 60
 """Maximum number of listings on one page, which keeps it to about 1,500 HTML elements.
 
-Users find further listings by searching.
+Further listings are on the next page.
 """
 SHOWN_NEW: Final = 4
-"""Number of new listings shown on the home page, which fill one row."""
+"""Number of related listings shown on a listing's page, which fill one row."""
 SHOWN_SOON: Final = 4
 """Maximum number of rows in each home page list of upcoming events or pending actions."""
 SHOWN_THREADS: Final = 60

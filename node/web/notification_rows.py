@@ -49,7 +49,7 @@ def dismiss_step(notice: Notice) -> HomeStep:
 
 def notification_rows(visit: RequestContext, shown_paths: set[str]) -> list[HomeRow]:
     """Return rows for the pending notifications, except those that link to `shown_paths`."""
-    hints = {"fits": _("You can turn these notifications off on the page “Things”.")}
+    hints = {"fits": _("You can turn these notifications off under My items.")}
     return [
         HomeRow(
             _("New"),

@@ -170,6 +170,11 @@ class RequestContext:
         return self._whole_node.settings.theme
 
     @property
+    def currency(self) -> str:
+        """The ISO 4217 code of the user's currency."""
+        return self._whole_node.settings.currency
+
+    @property
     def is_owner(self) -> bool:
         """Whether this session has full access."""
         return self.holder.scope == "whole"
@@ -353,8 +358,8 @@ def without_ids(error: LocalError, ids: Collection[str]) -> LocalError:
     prefixes = [id_match[1] for path_id in ids if (id_match := _ID.fullmatch(path_id))]
     if not any(prefix in error.message for prefix in prefixes):
         return error
-    hint = _("Something has happened since you opened the page.")
-    return LocalError(_("This is not here any more."), hint, error.exit_code)
+    hint = _("It may have changed since you opened this page.")
+    return LocalError(_("This is no longer available."), hint, error.exit_code)
 
 
 class ShownError(Problem):

@@ -26,7 +26,7 @@ class State(NamedTuple):
         icon: the name of its icon.
         what: a short sentence that states the problem.
         means: the consequence for the user, or "".
-        mend: the label of a link to the "This node" page, or "" for no link.
+        mend: the label of a link to the Settings page, or "" for no link.
     """
 
     icon: str
@@ -58,23 +58,22 @@ class StatusCache:
 def state_in(status: StatusJson) -> State | None:
     """Return the most severe problem in a `/v1/status` response, or None if there is none."""
     if status["read_only"]:
-        return State("lock", _("Only to look at."), status["read_only"], _("See why"))
+        return State("lock", _("Read-only mode."), status["read_only"], _("Details"))
     if not status["clock"]["ok"]:
         return State(
             "clock-alert",
-            _("This computer’s clock seems wrong."),
-            _("Neighbours can’t say yes until it is right."),
-            _("Set it"),
+            _("This computer's clock is wrong."),
+            _("Neighbours can't accept your requests until it's fixed."),
+            _("Details"),
         )
-    if status["peers"]:
+    # Having no peers is normal for a new user, whom the empty state tells how to find some.
+    if status["peers"] or status["chains"] <= 1:
         return None
     if all(address.startswith(_LOOPBACK) for address in status["addresses"]):
         return State(
             "wifi-off",
-            _("Not connected."),
-            _("What you write waits here and goes out by itself."),
+            _("You're offline."),
+            _("Your messages will be sent when you reconnect."),
             "",
         )
-    if status["chains"] > 1:
-        return State("moon", _("No neighbour can be reached."), "", _("See why"))
-    return None  # a new node that has never had a peer
+    return State("moon", _("No neighbours are online."), "", _("Details"))

@@ -10,6 +10,7 @@ data directory:
 
 from __future__ import annotations
 
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from passby.node.feature import NodeFeature, route
@@ -197,14 +198,17 @@ class LearningFeature(NodeFeature):
         """Recommend up to eight open offers, best first, each with its reasons.
 
         The candidates are other people's newest offers within your radius, except rides. Only the
-        nearest offer of each product type is included.
+        nearest offer of each product type is included. Sellers whom you last gave one or two stars
+        are left out.
         """
         from passby.geo.book_lots import Side
         from passby.geo.product_kinds import base_kind
         from passby.geo.ride_matching import is_way
+        from passby.node.features.learning.poor_ratings import poorly_rated_sellers
         from passby.node.features.learning.report_text import kind_words
 
-        owned_kinds = self._parts.kinds_at_home()
+        owned_kinds, node = self._parts.kinds_at_home(), self._node.participant
+        avoided = cache(lambda: poorly_rated_sellers(node))
         scores: dict[str, tuple[float, tuple[str, ...]]] = {}
         nearest: dict[str, tuple[float, BookLot]] = {}
         for lot, distance_m in self._node.participant.market.near(
@@ -220,7 +224,11 @@ class LearningFeature(NodeFeature):
             if kind not in scores:
                 scores[kind] = self._parts.learner.suits(kind, owned_kinds)
             nearest_so_far = nearest.get(kind)
-            if scores[kind][0] > 0 and (nearest_so_far is None or distance_m < nearest_so_far[0]):
+            if (
+                scores[kind][0] > 0
+                and (nearest_so_far is None or distance_m < nearest_so_far[0])
+                and node.chains.reader.person_of(lot.author) not in avoided()
+            ):
                 nearest[kind] = distance_m, lot
         candidates = [(*scores[kind], lot) for kind, (_, lot) in nearest.items()]
         best = sorted(candidates, key=lambda candidate: -candidate[0])[:SUITED_MAX]

@@ -28,6 +28,7 @@ from passby.node.features.learning import training_process
 from passby.node.features.learning.depletion_forecast import DepletionForecaster
 from passby.node.features.learning.local_prices import local_prices
 from passby.node.features.learning.location_prediction import NextPlaces
+from passby.node.features.learning.poor_ratings import poorly_rated_sellers
 from passby.node.features.learning.price_planning import Chances
 from passby.node.features.learning.recommendations import Hints, HomeHabits, Recommender, Suits
 from passby.node.features.learning.report_text import kind_words, reason_words
@@ -187,6 +188,9 @@ class OfferHints:
             return
         kind = base_kind(lot.kind)
         probability, reason_kinds = self._learner.suits(kind, self._owned_kinds())
+        seller = self._node.chains.reader.person_of(lot.author)
+        if probability > 0 and seller in poorly_rated_sellers(self._node):
+            return
         if not self._hints.is_worth(probability, now_ms / DAY_MS, kind):
             return
         with use_catalogue(self._language):

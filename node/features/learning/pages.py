@@ -82,7 +82,7 @@ async def again(visit: RequestContext) -> Response:
 
 
 def _request_count_label(number: int) -> str:
-    return gettext_plural(number, "asked for once", "asked for {number} times")
+    return gettext_plural(number, "{number} request", "{number} requests")
 
 
 def _evaluation_chart(model: JudgedAnswer) -> dict[str, Any]:

@@ -119,11 +119,14 @@ def gift_words(chance: float) -> str:
 
 
 def reason_words(offer: Reasons) -> str:
-    """Return a sentence that explains why an offer is recommended to the user."""
+    """Return a sentence that explains why an offer is recommended to the user.
+
+    The model knows what the user requested, not what they received, so it claims only the former.
+    """
     if offer["is_habit"]:
-        return _("This is something you get regularly.")
+        return _("You've asked for something like this before.")
     return _(
-        "People who have {things} often look for this.",
+        "Popular with people interested in {things}.",
         things=_(" and ").join(offer["because"][:2]),
     )
 

@@ -117,8 +117,8 @@ class Reasons(TypedDict):
     """The reasons why an offer is recommended.
 
     Attributes:
-        because: The product types that you have had before and that led to the recommendation.
-        is_habit: True if the only reason is that you have acquired the same product type before.
+        because: The product types you own or have requested that led to the recommendation.
+        is_habit: True if the only reason is that you have requested the same product type before.
     """
 
     because: list[str]

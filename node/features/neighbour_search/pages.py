@@ -38,14 +38,19 @@ async def _controllable_search(visit: RequestContext) -> NeighbourSearch | None:
 
 
 async def _empty_market(
-    visit: RequestContext, *, is_filtered: bool = False, shows_next_steps: bool = True
+    visit: RequestContext,
+    *,
+    is_filtered: bool = False,
+    shows_next_steps: bool = True,
+    shows_join: bool = True,
 ) -> Markup:
     """Render the reason why a page has no listings to show.
 
     Args:
         visit: the request.
         is_filtered: whether a search or a filter may be the reason.
-        shows_next_steps: False if the page has its own ways to invite, join and list.
+        shows_next_steps: False if the page has its own buttons to invite and to list.
+        shows_join: False if the page has its own form for an invite link.
     """
     feature = visit.node.feature(NeighbourSearchFeature)
     if visit.is_owner:
@@ -63,6 +68,7 @@ async def _empty_market(
         text=text,
         search=await _controllable_search(visit),
         shows_next_steps=shows_next_steps and visit.is_owner and situation != "syncing",
+        shows_join=shows_join and visit.is_owner and situation not in {"syncing", "connected"},
         is_owner=visit.is_owner,
     )
 

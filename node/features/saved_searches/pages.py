@@ -20,18 +20,18 @@ from passby.protocol.i18n import gettext as _
 async def forget(visit: RequestContext) -> Response:
     """Handle the form that deletes a saved search."""
     await visit.node.feature(SavedSearchesFeature).drop(visit.part("id"))
-    return visit.redirect("/things")
+    return visit.redirect("/things?view=alerts&done=unwished")
 
 
 async def _best_match_rows(visit: RequestContext) -> list[HomeRow]:
     """Return a home page row with the best match of each saved search that has one."""
     rows = []
     for wish in (await visit.node.feature(SavedSearchesFeature).every(1))["wishes"]:
-        delete_step = HomeStep(f"/things/{wish['id']}/forget", _("Look no longer"), is_main=False)
+        delete_step = HomeStep(f"/things/{wish['id']}/forget", _("Delete alert"), is_main=False)
         for match in wish["matches"]:
             view = thing_view(match["offer"], visit.now_ms, visit.zone)
-            heading = _("Somebody has what you look for: {thing}", thing=view.name)
-            badge, button = _("Found"), _("Look at it")
+            heading = _("Match for your alert: {thing}", thing=view.name)
+            badge, button = _("New match"), _("View listing")
             rows.append(
                 HomeRow(
                     badge,
@@ -101,7 +101,7 @@ async def _switch_alerts(visit: RequestContext) -> Response:
     return visit.redirect(_GARAGE_PATH)
 
 
-_GARAGE_PATH: Final = "/things#garage"
+_GARAGE_PATH: Final = "/things?view=items#garage"
 PATHS: Final[list[Path]] = [
     ("POST", "/things/{id}/forget", forget),
     ("POST", "/garage", _add_to_garage),

@@ -2,33 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import math
+from collections.abc import Mapping
 from itertools import product
 from typing import Final
-from urllib.parse import urlencode
 
 from starlette.responses import Response
 
-from passby.geo.lexicon.name_index import KIND
+from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.common_types import Problem
 from passby.node.api.listing_types import LotJson
 from passby.node.home.named_places import LANDMARK_NAME_MAX
-from passby.node.market.name_classifier import listed_names
+from passby.node.market.search_refinement import SortOrder
 from passby.node.parsing.journey_phrases import take_on_the_way
+from passby.node.parsing.region import currency_sign
 from passby.node.web.http_base import SHOWN_NEAR
 from passby.node.web.listing_form_preview import FormPreview, preview_form
 from passby.node.web.lot_view import ListingCard, with_stars
 from passby.node.web.map import every_patch, map_view
 from passby.node.web.request_context import Path, RequestContext
+from passby.node.web.search_form import (
+    DISTANCES_M,
+    PAGES_MAX,
+    SearchForm,
+    category_labels,
+    sort_labels,
+)
 from passby.protocol.i18n import gettext as _
+from passby.protocol.price import price_from
 
 SHOWN_CLOSE: Final = 3
 """Number of matching offers shown beside the request form, to confirm the text was understood."""
 FEW_FOUND: Final = 8
-"""If a search finds fewer listings than this (one screenful), related products are appended."""
+"""Deprecated and unused: a search now always includes the subtypes of a product."""
 SIFTED_NEAR: Final = 600
-"""Number of nearest listings scanned by the "free", "lent" and "today" filters: ten pages' worth.
-"""
+"""Number of nearest listings scanned by the "Ending soon" filter: ten pages' worth."""
 
 # The request form: publish a request or save a private search, with a preview of matching offers.
 
@@ -47,7 +55,7 @@ async def look_for(visit: RequestContext) -> Response:
     preview = await preview_form(visit, fields, "request")
     lot = preview.lot
     if lot is None and not preview.faults and not preview.readings:
-        error: Problem = {"message": _("What is it? One word is enough."), "hint": ""}
+        error: Problem = {"message": _("Enter what you're looking for."), "hint": ""}
         preview = preview._replace(faults={"what": error})
     if lot is None or preview.faults:
         return await _render_request_form(visit, fields, preview, status=422)
@@ -63,7 +71,6 @@ async def _render_request_form(
     preview: FormPreview,
     status: int = 200,
 ) -> Response:
-    peers = visit.node.peering.peers()["peers"]
     is_on_the_way = preview.lot is not None and take_on_the_way(fields["what"])[1]
     return await visit.page(
         "look",
@@ -73,7 +80,6 @@ async def _render_request_form(
         alone=await visit.render_slot("look", typed=fields),
         routes=await visit.render_slot("look-on-the-way") if is_on_the_way else "",
         close=await _matching_offers(visit, preview),
-        neighbours=len({peer["author"] for peer in peers if peer["author"]}),
     )
 
 
@@ -87,83 +93,85 @@ async def _matching_offers(visit: RequestContext, preview: FormPreview) -> list[
     return await with_stars(visit, book["lots"])
 
 
-_CATEGORIES: Final = ("food", "tools", "rides")
-_FILTERS: Final = ("free", "lent", *_CATEGORIES, "today")
+# The search page.
+
 _DAY_MS: Final = 24 * 3600 * 1000
 
 
 async def near(visit: RequestContext) -> Response:
-    """Render the nearest listings, filtered by any search text, filter chips and map cell."""
-    text = visit.query.get("q", "").strip()
-    filters = [kind for kind in _FILTERS if kind in visit.request.query_params.getlist("only")]
-    categories: list[str | None] = [kind for kind in filters if kind in _CATEGORIES]
-    cell = visit.query.get("cell") or None
-    matches: dict[str, LotJson] = {}
-    for index, (side, category) in enumerate(product(("offer", "request"), categories or [None])):
-        book = await visit.node.lots.book(
-            side=side,
-            own=False,
-            text=text or None,
-            looks=not index,
-            category=category,
-            cell=cell,
-            limit=SIFTED_NEAR if len(filters) > len(categories) else SHOWN_NEAR,
-        )
-        matches |= {
-            lot["id"]: lot for lot in book["lots"] if _passes_filters(lot, filters, visit.now_ms)
-        }
-    if text and not categories and len(matches) < FEW_FOUND:
-        for lot in await _related_offers(visit, text, cell):
-            if _passes_filters(lot, filters, visit.now_ms):
-                matches.setdefault(lot["id"], lot)
-    lots = list(matches.values())
-    if not text:
-        lots.sort(key=lambda lot: lot["distance_m"])
-    cards = await with_stars(visit, lots[:SHOWN_NEAR])
-    map_around = await map_view(visit, cell, lots if text or filters else None)
-    count_in_cell = next((patch.things for patch in map_around.patches if patch.is_chosen), 0)
-    query_string = urlencode({"q": [text] if text else [], "only": filters}, doseq=True)
+    """Render the search page: the listings that match the search words, filters and map cell."""
+    search = SearchForm.read(visit.request.query_params)
+    lots, corrected = await _search(visit, search)
+    first, end = (search.page - 1) * SHOWN_NEAR, search.page * SHOWN_NEAR
+    cards = await with_stars(visit, lots[first:end])
+    is_narrowed = search.is_filtered or search.cell is not None
+    is_front_page = not (is_narrowed or search.sort or first)
+    map_query = search.query(cell=None)
+    area_query = search.query(cell=None, view=None)
     return await visit.page(
         "near",
-        beside="" if text or filters or cell else await visit.render_slot("near"),
+        search=search,
+        things=cards,
+        count=min(len(lots), end),
+        has_more=len(lots) > end,
+        is_last_page=search.page == PAGES_MAX,
+        corrected=corrected,
+        sorts=sort_labels(has_text=bool(search.text)),
+        categories=category_labels(),
+        distances=DISTANCES_M,
+        currency=currency_sign(visit.currency),
+        beside=await visit.render_slot("near") if is_front_page else "",
         ways_to_find=await visit.render_slot("find"),
         below=await visit.render_slot("near-end"),
-        why_empty=""
-        if cards
-        else await visit.render_slot("empty-market", is_filtered=bool(text or filters or cell)),
-        things=cards,
-        count=max(
-            len(cards),
-            len(lots) if text or filters else count_in_cell if cell else map_around.things,
-        ),
-        text=text,
-        only=filters,
-        asked=query_string and f"{query_string}&",
-        cell=cell,
-        map=map_around,
+        why_empty="" if lots else await visit.render_slot("empty-market", is_filtered=is_narrowed),
+        asked=map_query and f"{map_query}&",
+        area_asked=area_query and f"{area_query}&",
+        map=await map_view(visit, search.cell, lots if search.is_filtered else None),
     )
 
 
-async def _related_offers(visit: RequestContext, text: str, cell: str | None) -> list[LotJson]:
-    """Return nearby offers of the product in `text` or a related one.
+async def _search(visit: RequestContext, search: SearchForm) -> tuple[list[LotJson], str]:
+    """Return the results up to the requested page, and more if there are any.
 
-    For example, "Fahrrad" (German for bicycle) also finds racing bikes. The result is empty if the
-    product is unknown.
+    The second value is the corrected search text if the results are for that, or else "".
     """
-    names = listed_names()
-    if (product_type := names.meaning(text).thing) is None:
-        return []
-    category = product_type.partition("/")[0]
-    book = await visit.node.lots.book(own=False, category=category, cell=cell, limit=SHOWN_NEAR)
-    return [lot for lot in book["lots"] if names.same(text, lot["name"] or "") >= KIND]
+    lowest, highest = search.price_range(visit.currency)
+    limit, ends_today = search.page * SHOWN_NEAR + 1, "today" in search.only
+    by_reading: dict[str, dict[str, LotJson]] = {}
+    for index, (side, category) in enumerate(product(search.sides, search.categories or [None])):
+        book = await visit.node.lots.book(
+            side=side,
+            own=False,
+            text=search.text or None,
+            looks=not index and search.page == 1,
+            category=category,
+            cell=search.cell,
+            radius_m=search.within_m,
+            sort=search.order,
+            min_price_minor=lowest,
+            max_price_minor=highest,
+            deal=search.deal if side == "offer" else None,
+            limit=max(limit, SIFTED_NEAR) if ends_today else limit,
+        )
+        for lot in book["lots"]:
+            if not ends_today or lot["until_ms"] < visit.now_ms + _DAY_MS:
+                by_reading.setdefault(book.get("corrected", ""), {})[lot["id"]] = lot
+    # Each side corrects typos on its own. Results for the text as typed take precedence.
+    corrected = "" if "" in by_reading else next(iter(by_reading), "")
+    lots = by_reading.get(corrected, {}).values()
+    return sorted(lots, key=lambda lot: _sort_key(lot, search.order, visit.now_ms)), corrected
 
 
-def _passes_filters(lot: LotJson, filters: Sequence[str], now_ms: int) -> bool:
-    if "free" in filters and (lot["price"]["minor"] or lot["swap"] or lot["side"] == "request"):
-        return False
-    if "lent" in filters and not lot["lent_s"]:
-        return False
-    return "today" not in filters or lot["until_ms"] < now_ms + _DAY_MS
+def _sort_key(lot: LotJson, order: SortOrder, now_ms: int) -> float:
+    """Return the key that merges results from several searches, each of them already in `order`."""
+    if order == "relevance":
+        return 0
+    if order == "distance":
+        return lot["distance_m"]
+    if order == "newest":
+        return -lot["at_ms"]
+    minor = price_from(lot["price"]).minor_at(now_ms)
+    return math.inf if minor >= ANY_PRICE_MINOR else minor if order == "price" else -minor
 
 
 async def places(visit: RequestContext) -> Response:

@@ -82,10 +82,11 @@ document.addEventListener("click", (event) => {
   navigator.share({ text: document.getElementById(shared.dataset.shares).value }).catch(() => {});
 });
 
-// Filter chips apply immediately. Update the URL, so that "back" from a listing keeps the filters.
+// Filters apply immediately. Update the URL, so that "back" from a listing keeps the filters.
 document.addEventListener("change", ({ target }) => {
   if (!target.closest("[data-sifts]")) return;
-  history.replaceState(null, "", `?${new URLSearchParams(new FormData(target.form))}`);
+  const chosen = [...new FormData(target.form)].filter(([, value]) => value);
+  history.replaceState(null, "", `?${new URLSearchParams(chosen)}`);
 });
 
 const prepared = new WeakSet();

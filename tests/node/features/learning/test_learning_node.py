@@ -74,7 +74,9 @@ def test_a_node_says_what_is_wanted_and_what_it_costs(tmp_path: Path) -> None:
             "a hint",
             lambda: [one for one in anna.get("/v1/news")["notices"] if one["kind"] == "hint"],
         )
-        assert hint["text"] == "Bo is offering “Forest honey”. This is something you get regularly."
+        assert hint["text"] == (
+            "Bo is offering “Forest honey”. You've asked for something like this before."
+        )
         (anna.home.learned_path / "learned.json").write_bytes(b"{")
         anna.stop()
         anna.start()

@@ -1,0 +1,137 @@
+"""The three views of `/things`: "My listings", "My items" and "Alerts"."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, Final
+
+from starlette.responses import Response
+
+from passby.node.api.listing_types import EndedListing, LotJson
+from passby.node.web import formatting
+from passby.node.web.http_base import SHOWN_ENDED, SHOWN_OWN
+from passby.node.web.listing_form_preview import seen_by_others
+from passby.node.web.lot_view import can_stay, left_of, thing_view
+from passby.node.web.request_context import RequestContext
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import gettext as _
+
+_SOON_MS: Final = 7 * 24 * 3600 * 1000
+"""Listings that end within this many milliseconds (a week) can be extended from the overview."""
+
+
+async def things(visit: RequestContext) -> Response:
+    """Render the view that the query string selects, by default the user's listings."""
+    view, done = _view_in(visit.query), visit.query.get("done", "")
+    if view == "items":
+        return await visit.page(
+            "my_items",
+            at_home=await visit.render_slot("things-home"),
+            brought=await visit.render_slot("things-brought"),
+            below_shelves=await visit.render_slot("things"),
+            done=done,
+        )
+    if view == "alerts":
+        return await visit.page("my_alerts", alerts=await visit.render_slot("wanted"), done=done)
+    return await _listings(visit, done)
+
+
+def _view_in(query: Mapping[str, str]) -> str:
+    """Return the requested view. Links without `view` imply it by their other parameters."""
+    if "view" in query:
+        return query["view"]
+    if query.get("done") == "forgotten" or "q" in query or "room" in query:
+        return "items"
+    return "alerts" if query.get("done") == "wish" else "listings"
+
+
+async def _listings(visit: RequestContext, done: str) -> Response:
+    """Render the user's current offers and requests, and their ended listings."""
+    now_ms, zone = visit.now_ms, visit.zone
+    book = await visit.node.lots.book(own=True, limit=SHOWN_OWN)
+    requests = await visit.node.lots.book(own=True, side="request", limit=SHOWN_OWN)
+    paused_until_by_id = {
+        pause_info["id"]: pause_info["paused_until_ms"] or 0 for pause_info in book["paused"]
+    }
+    paused = []
+    for lot_id in paused_until_by_id:
+        # A closed offer stays in the list of pauses until the next background cleanup.
+        with suppress(RefusedError):
+            paused.append(visit.node.lots.lot(lot_id))
+    offers = [lot for lot in book["lots"] if lot["id"] not in paused_until_by_id]
+    paused_from_by_id = {
+        pause_info["id"]: pause_info["paused_from_ms"] for pause_info in book["paused_ahead"]
+    }
+    ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
+    return await visit.page(
+        "things",
+        up=[
+            *(
+                _listing_row(visit, lot, paused_from_ms=paused_from_by_id.get(lot["id"]))
+                for lot in sorted(offers, key=lambda lot: int(lot["until_ms"]))
+            ),
+            *(
+                _listing_row(visit, lot, paused_until_ms=paused_until_by_id[lot["id"]])
+                for lot in paused
+            ),
+        ],
+        wanted=[_listing_row(visit, lot) for lot in requests["lots"]],
+        ended=[
+            {
+                "id": ended_lot["id"],
+                "view": thing_view(seen_by_others(ended_lot["lot"], now_ms), now_ms, zone),
+                "why": _end_reason(ended_lot),
+                # A lent item is listed again when it is returned, so it must not be relisted by
+                # hand too.
+                "is_out": ended_lot["why"] == "gone" and bool(ended_lot["lot"].get("lent_s")),
+            }
+            for ended_lot in ended
+        ],
+        below_offers=await visit.render_slot("things-below-offers"),
+        above_offers=await visit.render_slot("things-offers"),
+        done=done,
+    )
+
+
+def _listing_row(
+    visit: RequestContext,
+    lot: LotJson,
+    *,
+    paused_until_ms: int | None = None,
+    paused_from_ms: int | None = None,
+) -> dict[str, Any]:
+    is_paused = paused_until_ms is not None
+    stock = left_of(lot) if lot["side"] == "offer" else None
+    end_text = formatting.until(lot["until_ms"], visit.now_ms, visit.zone)
+    if paused_from_ms:
+        end_text = _("paused from {moment}", moment=format_pause_start(visit, paused_from_ms))
+    elif paused_until_ms:
+        end_text = _(
+            "paused {until}", until=formatting.until(paused_until_ms, visit.now_ms, visit.zone)
+        )
+    elif is_paused:
+        end_text = _("paused")
+    return {
+        "view": thing_view(lot, visit.now_ms, visit.zone),
+        "state": formatting.joined(stock.text if stock and not is_paused else "", end_text),
+        "is_paused": is_paused,
+        "ends_soon": not is_paused
+        and lot["until_ms"] - visit.now_ms < _SOON_MS
+        and can_stay(lot, is_paused=False),
+    }
+
+
+def format_pause_start(visit: RequestContext, at_ms: int) -> str:
+    """Format the start of a scheduled pause: its day, with the time if one was chosen."""
+    if formatting.names_hour(at_ms, visit.zone):
+        return formatting.moment(at_ms, visit.now_ms, visit.zone)
+    return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone)
+
+
+def _end_reason(ended: EndedListing) -> str:
+    if ended["why"] != "gone":
+        return _("Expired") if ended["why"] == "over" else _("Removed by you")
+    if ended["lot"].get("side") == "request":
+        return _("Found")
+    return _("On loan") if ended["lot"].get("lent_s") else _("Sold or given away")

@@ -1,0 +1,101 @@
+"""Searching listings by synonym and with typos, and sorting and filtering the results."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import pytest
+from tests.node.networks import MemoryMaker
+from tests.node.street import street
+
+from passby.geo.book_lots import Side
+from passby.node.market.search_refinement import Deal, Refinement
+
+PIECE: Final[dict[str, Any]] = {"unit": "H87", "amount": 1}
+QUERIES: Final = Path(__file__).with_name("search_queries.txt").read_text("utf-8")
+
+
+class Outcome(NamedTuple):
+    missed: set[str]
+    false_hits: set[str]
+
+
+async def outcomes(table: str) -> dict[str, Outcome]:
+    """Run the searches in a table like `search_queries.txt` on the listings in that table."""
+    lines = [line for line in table.splitlines() if line and line[0] != "#"]
+    results = {}
+    async with street(MemoryMaker()) as lane:
+        (ann,) = await lane.settle("ann")
+        market = ann.participant.market
+        titles = {
+            await ann.list(**PIECE, name=line, category=market.meanings.category(line)): line
+            for line in lines
+            if "=" not in line
+        }
+        for query, _, labels in (line.partition(" =") for line in lines if "=" in line):
+            needed, _, allowed = (
+                set(filter(None, map(str.strip, part.split(";")))) for part in labels.partition("~")
+            )
+            lots = await market.search(Side.OFFER, query, radius_m=3000, limit=50)
+            found = {titles[lot.id] for lot, _ in lots}
+            results[query] = Outcome(needed - found, found - needed - allowed)
+    return results
+
+
+async def test_synonyms_and_typos_find_their_listings_and_nothing_else() -> None:
+    results = await outcomes(QUERIES)
+    assert len(results) == 67
+    assert {query: outcome for query, outcome in results.items() if any(outcome)} == {}
+
+
+def price(minor: int) -> dict[str, Any]:
+    return {"minor": minor, "per_amount": 1, "currency": "EUR"}
+
+
+@pytest.mark.parametrize("text", ["", "Fahrrad"])
+async def test_sorting_and_filtering_consider_all_matches_and_not_just_one_page(text: str) -> None:
+    async with street(MemoryMaker()) as lane:
+        (ann,) = await lane.settle("ann")
+        market, chains = ann.participant.market, ann.participant.chains
+        listings: dict[str, dict[str, Any]] = {
+            "Road bike": {"price": price(9000)},
+            "Cargo bike": {"price": price(500), "lent_s": 86_400},
+            "Old bike": {"price": price(0)},
+            "Folding bike": {"price": price(0), "lent_s": 86_400},
+            "Mountain bike": {"price": price(20_000)},
+        }
+        names = {
+            await ann.list(**PIECE, name=name, category="bikes", **terms): name
+            for name, terms in listings.items()
+        }
+
+        async def found(
+            refinement: Refinement, deal: Deal | None = None, limit: int = 9
+        ) -> list[str]:
+            refinement = refinement.only(deal, chains) if deal else refinement
+            filters: dict[str, Any] = {"radius_m": 3000, "limit": limit, "refinement": refinement}
+            if text:
+                lots = (await market.find(Side.OFFER, text, **filters)).lots
+            else:
+                lots = market.near(Side.OFFER, **filters)
+            return [names[lot.id] for lot, _ in lots]
+
+        cheapest = Refinement("price")
+        assert await found(Refinement("price_desc"), limit=2) == ["Mountain bike", "Road bike"]
+        assert await found(Refinement("price", 500, 9000)) == ["Cargo bike", "Road bike"]
+        assert await found(cheapest, "free") == ["Old bike"]
+        assert await found(cheapest, "sale") == ["Road bike", "Mountain bike"]
+        assert await found(cheapest, "loan") == ["Folding bike", "Cargo bike"]
+        assert await found(Refinement("price", max_price_minor=0), "loan") == ["Folding bike"]
+
+
+async def test_a_correction_is_reported_only_if_the_text_as_typed_finds_nothing() -> None:
+    async with street(MemoryMaker()) as lane:
+        (ann,) = await lane.settle("ann")
+        market = ann.participant.market
+        await ann.list(**PIECE, name="Eggs", category="food")
+        assert (await market.find(Side.OFFER, "egss", radius_m=3000, limit=9)).corrected == "eggs"
+        brand = await ann.list(**PIECE, name="Egss poster", category="other")
+        lots, corrected = await market.find(Side.OFFER, "egss", radius_m=3000, limit=9)
+        assert ([lot.id for lot, _ in lots], corrected) == ([brand], None)
