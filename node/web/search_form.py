@@ -20,7 +20,7 @@ PAGES_MAX: Final = 10
 """Maximum number of result pages. Each page fetches all the results before it too."""
 
 _DEALS: Final[dict[str, Deal]] = {"lent": "loan", "free": "free", "sale": "sale"}
-_PRICE: Final = r"[0-9]{1,9}(?:[.,][0-9]{1,3})?"
+_PRICE: Final = r"[0-9]{1,9}(?:[.,][0-9]{1,2})?"
 
 
 class SearchForm(NamedTuple):

@@ -20,13 +20,14 @@ def test_an_owner_adds_her_car_hears_of_an_offer_and_turns_notifications_off(
         browsing(browser, bo_home, **PHONE) as bo_page,
     ):
         anna, bo = Hand(anna_page, by_keys=False), Hand(bo_page, by_keys=False)
-        anna.press("link", "Things")
+        anna.press("link", "Profile")
+        anna.press("link", "My items")
         anna.write("Make and model", "Volvo V70 2012")
         anna.press("button", "Add car or appliance")
         expect(anna_page.locator("#garage").get_by_role("link")).to_have_text("Volvo V70 2012")
         assert anna_page.evaluate("document.documentElement.scrollWidth") <= 390
 
-        bo.press("link", "Offer")
+        bo.press("link", "Add")
         bo.write("What is it?", "brake fluid for Volvo V70, 5 euro")
         expect(bo_page.get_by_text("Fits Volvo V70")).to_be_visible()
         bo_page.get_by_label("What is it?").press("Enter")
@@ -41,6 +42,6 @@ def test_an_owner_adds_her_car_hears_of_an_offer_and_turns_notifications_off(
         anna_page.goto(anna_page.url.partition("/things")[0] + f"/thing/{notice['lot']}")
         expect(anna_page.get_by_text("Fits your Volvo V70 2012")).to_be_visible()
 
-        anna_page.goto(anna_page.url.partition("/thing/")[0] + "/things")
+        anna_page.goto(anna_page.url.partition("/thing/")[0] + "/things?view=items")
         anna.press("button", "Remove Volvo V70 2012")
         expect(anna_page.locator("#garage").get_by_role("link")).to_have_count(0)

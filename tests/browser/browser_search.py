@@ -66,9 +66,9 @@ def press(page: Page, name: str) -> None:
 
 
 def find(page: Page, words: str) -> None:
-    press(page, "Near you")
+    press(page, "Search")
     page.get_by_label("What are you looking for?").fill(words)
-    press(page, "Find")
+    page.get_by_role("button", name="Search").click()
 
 
 def test_the_first_start_ends_among_the_things_of_whoever_invited(
@@ -88,7 +88,7 @@ def test_the_first_start_ends_among_the_things_of_whoever_invited(
             page.get_by_text("I have a link from a neighbour").click()
             page.get_by_label("The link").fill(ada.get("/v1/invitation")["message"])
             press(page, "Move in")
-            press(page, "Near you")
+            press(page, "Search")
             expect(page.locator("li", has_text="Garden table")).to_contain_text("minutes’ walk")
         finally:
             start.terminate()
@@ -99,7 +99,7 @@ def test_a_bike_is_offered_by_its_photo(browser: Browser, ada: Operator, bo: Loc
     photo = BytesIO()
     Image.new("RGB", (800, 600), "#2060c0").save(photo, "JPEG")
     with browsing(browser, ada, **PHONE) as page:
-        press(page, "Offer")
+        press(page, "Add")
         expect(page.get_by_text("Take or choose a photo")).to_be_in_viewport()
         look_at(page, "offer")
         with page.expect_file_chooser() as asked:
@@ -127,24 +127,24 @@ def test_bikes_are_found_as_fahrrad_and_chips_filter_at_once(
         last = offer(ada, name, minor)
     bo.wait_for_offer(last)
     with browsing(browser, bo, **PHONE) as page:
-        names = page.locator("#things .name")
+        names = page.locator("#things h3")
         find(page, "Fahrrad")
         for name in ("Old bike", "Red bike", "Mountain bike"):
             expect(names.filter(has_text=name)).to_be_visible()
         expect(names.filter(has_text="Bike lock")).to_have_count(0)
-        page.get_by_label("Free").check()
+        page.get_by_role("radio", name="Free").check()
         expect(names).to_have_text(["Old bike"])
         press(page, "Old bike")
         expect(page.get_by_role("button", name="Ask for it")).to_be_visible()
         page.go_back()
         expect(names).to_have_text(["Old bike"])
-        press(page, "Near you")
+        press(page, "Search")
         look_at(page, "near")
-        page.get_by_label("Food").check()
+        page.locator(".filters summary").click()
+        page.get_by_label("Category").focus()
+        page.get_by_label("Category").select_option("Food & drink")
         expect(names).to_have_text(["Honig"])
-        page.get_by_label("Tools").check()
-        expect(names.filter(has_text=re.compile("Honig|Hammer"))).to_have_count(2)
-        expect(page.get_by_label("Tools")).to_be_focused()
+        expect(page.get_by_label("Category")).to_be_focused()
         offer(ada, "Sofa")
         offer(ada, "Tomatoes")
         expect(names.filter(has_text="Tomatoes")).to_be_visible()
@@ -176,7 +176,8 @@ def test_a_drill_is_offered_with_its_history(
     browser: Browser, ada: Operator, bo: LocalNode
 ) -> None:
     with browsing(browser, ada, **PHONE) as page:
-        press(page, "Things")
+        press(page, "Profile")
+        press(page, "My items")
         press(page, "Add a thing")
         page.get_by_label("What is it?").fill("Cordless drill")
         press(page, "Keep it")
@@ -196,20 +197,20 @@ def test_a_drill_is_offered_with_its_history(
 def test_a_wish_that_nobody_hears_of_is_met(browser: Browser, ada: Operator, bo: LocalNode) -> None:
     with browsing(browser, bo, **PHONE) as page:
         find(page, "sewing machine")
-        press(page, "only tell me")
-        expect(page.get_by_role("radio", name="Only tell me")).to_be_checked()
-        press(page, "Look for it")
-        expect(page.get_by_text("Only you know.")).to_be_visible()
+        press(page, "Create an alert")
+        expect(page.get_by_role("radio", name="Create an alert")).to_be_checked()
+        press(page, "Start looking")
+        expect(page.get_by_text("No matches yet")).to_be_visible()
         assert bo.get("/v1/book", own=1, side="request")["lots"] == []
         bo.wait_for_offer(offer(ada, "Alte Nähmaschine"))
         press(page, "Home")
-        expect(page.get_by_text("what you look for: Alte Nähmaschine")).to_be_visible()
+        expect(page.get_by_text("your alert: Alte Nähmaschine")).to_be_visible()
 
 
 def test_a_refused_form_shows_an_error_on_screen(browser: Browser, bo: LocalNode) -> None:
     with browsing(browser, bo, **PHONE) as page:
         for path, button, what in [
-            ("/look", "Look for it", "cat food, pickup at Xqzzyville"),
+            ("/look", "Start looking", "cat food, pickup at Xqzzyville"),
             ("/offer", "Offer it", "jam, 2 euro, pickup at Xqzzyville"),
         ]:
             page.goto(urljoin(page.url, path))
@@ -221,7 +222,7 @@ def test_a_refused_form_shows_an_error_on_screen(browser: Browser, bo: LocalNode
 
 def test_the_map_says_where_one_is_and_takes_own_places(browser: Browser, bo: LocalNode) -> None:
     with browsing(browser, bo, **PHONE) as page:
-        press(page, "Near you")
+        press(page, "Search")
         press(page, "Map")
         drawn = page.locator("svg.map")
         for known in ("you", "1013", "1017"):
@@ -234,7 +235,8 @@ def test_the_map_says_where_one_is_and_takes_own_places(browser: Browser, bo: Lo
         page.get_by_label("What do you call it?").fill("station")
         page.get_by_label("Where is it?").fill("1013")
         press(page, "Put it on the map")
-        press(page, "Near you")
+        press(page, "Search")
+        press(page, "Map")
         expect(drawn.locator(".land")).to_have_count(3)
         for own in ("school", "station"):
             expect(drawn.get_by_text(own)).to_be_visible()

@@ -34,8 +34,8 @@ def _in(region: Region, language: str = "en") -> Iterator[None]:
 @pytest.mark.parametrize(
     ("region", "language", "currency", "expected"),
     [
-        (Region(), "en", "EUR", "150,000|150000.50 EUR|€ 150 000.50|2027-03-04 17:30"),
-        (Region("NL"), "en", "EUR", "150,000|150000.50 EUR|€ 150 000.50|2027-03-04 17:30"),
+        (Region(), "en", "EUR", "150,000|150000.50 EUR|€150 000.50|2027-03-04 17:30"),
+        (Region("NL"), "en", "EUR", "150,000|150000.50 EUR|€150 000.50|2027-03-04 17:30"),
         (Region(), "de", "EUR", "150.000|150.000,50 EUR|150.000,50 €|2027-03-04 17:30"),
         (Region("DE"), "de", "EUR", "150.000|150.000,50 EUR|150.000,50 €|04.03.2027 17:30"),
         (Region("CH"), "de", "CHF", "150’000|150’000.50 CHF|CHF 150’000.50|04.03.2027 17:30"),

@@ -26,7 +26,7 @@ def test_the_offer_form_publishes_only_the_price_that_it_showed(
     form = {"what": "1 l olive oil, cost 24 euro new", "best_before": "5 weeks"}
     for shown in ("", "9.00-1.00EUR"):
         page = anna.post("/offer", **form, shown_price=shown)
-        assert (page.status, "Suggested price: € 12 " in words(page)) == (422, True)
+        assert (page.status, "Suggested price: €12 " in words(page)) == (422, True)
     published = anna.post("/offer", **form, shown_price="12.00-4.80EUR")
     assert start_price(anna, published.goes_to) == 1200
     assert start_price(anna, anna.post("/offer", **form, price="3 euro").goes_to) == 300
@@ -45,8 +45,8 @@ def test_the_original_price_of_half_a_bag_is_for_the_whole_bag(
         anna.read("/offer", what=f"{what}, cost 44 euro a bag"),
         anna.read("/offer", what=what, original_price="44 euro"),
     ):
-        assert "Suggested price: € 11 " in page
-        assert "€ 44 for the whole 10 kg, which is € 22 for 5 kg" in page
+        assert "Suggested price: €11 " in page
+        assert "€44 for the whole 10 kg, which is €22 for 5 kg" in page
 
 
 def test_an_items_page_shows_the_price_again_for_another_amount(
@@ -54,9 +54,9 @@ def test_an_items_page_shows_the_price_again_for_another_amount(
 ) -> None:
     anna, _ = both
     item = added(anna, "1 litre of coolant, expires in 5 weeks, cost 20 euro")
-    assert "Suggested price: € 10 " in anna.read(item)
+    assert "Suggested price: €10 " in anna.read(item)
     page = anna.post(f"{item}/offer", way="sell", much="half", shown_price="10.00-4.00EUR")
-    assert (page.status, "Suggested price: € 5 " in words(page)) == (200, True)
+    assert (page.status, "Suggested price: €5 " in words(page)) == (200, True)
     published = anna.post(f"{item}/offer", way="sell", much="half", shown_price="5.00-2.00EUR")
     assert start_price(anna, published.goes_to) == 500
 
@@ -90,7 +90,7 @@ def test_the_price_scales_with_a_remainder_and_a_corrected_amount(
     anna, _ = both
     details = "expires in 5 weeks, was 28 euros new"
     opened = f"Opened bag of dry cat food, 2 kg left out of 4 kg, {details}"
-    assert "€ 28 for the whole 4 kg, which is € 14 for 2 kg" in anna.read("/offer", what=opened)
+    assert "€28 for the whole 4 kg, which is €14 for 2 kg" in anna.read("/offer", what=opened)
     for what in (opened, f"4 kg of cat food, {details}"):
         page = anna.read("/offer", what=what, amount="1 kg")
-        assert "€ 28 for the whole 4 kg, which is € 7 for 1 kg" in page
+        assert "€28 for the whole 4 kg, which is €7 for 1 kg" in page

@@ -83,7 +83,7 @@ def test_three_answers_make_a_home_and_lead_to_its_first_page(home: Path) -> Non
     first = ask(origin, "/", Cookie=done.cookie)
     assert first.status == 200
     assert "Marta" in first.page
-    assert "Somebody gave you a link?" in first.page
+    assert "Got an invite link?" in first.page
     assert Home.open(home).config().name == "Marta"
     assert Home.open(home).config().country == "NL"
     assert not Home.open(home).config().public_discovery, "a form without an answer means no"
@@ -124,7 +124,7 @@ def test_words_are_kept_for_later_until_two_of_them_come_from_paper(home: Path) 
         form = {"name": "Marta", "place": "Haarlem", "written": "later"}
         cookie = ask(origin, "/", form, Cookie=cookie).cookie
         start.communicate()
-    reminder = "Your 24 words are not on paper yet."
+    reminder = "You haven't saved your recovery phrase yet."
     assert reminder in ask(origin, "/", Cookie=cookie).page
     assert Home.open(home).unwritten_path.stat().st_mode & 0o777 == 0o600
     with passby(home, "doctor") as doctor:
@@ -168,7 +168,7 @@ def test_who_has_a_link_moves_in_beside_a_neighbour(home: Path, tmp_path: Path) 
         known = ask(origin, "/people", Cookie=done.cookie)
         assert known.status == 200
         assert "1 neighbour" in known.page
-        field = "Somebody gave you a link?"
+        field = "Got an invite link?"
         wait_for("her", lambda: field not in ask(origin, "/", Cookie=done.cookie).page)
     finally:
         anna.stop()

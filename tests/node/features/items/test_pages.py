@@ -25,16 +25,16 @@ def added(browser: Browser, what: str, **more: str) -> str:
 def test_a_name_is_enough_and_a_sentence_says_more(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     typed = {"what": "half a litre of paint, 12 euro", "place": "cellar, shelf 2"}
-    assert "Paint, 500 ml, paid € 12, Cellar, Shelf 2" in anna.read("/at-home/add", **typed)
+    assert "Paint, 500 ml, paid €12, Cellar, Shelf 2" in anna.read("/at-home/add", **typed)
     whole = "drill, brand Bosch, serial B-1, in the garage, best before march 2091"
     drill = anna.read(added(anna, whole))
     assert "Garage Good until 31 March 2091" in drill
     assert "Maker Bosch Serial number B-1" in drill
     paint = anna.read(added(anna, **typed))
     assert "Cellar, Shelf 2 500 ml" in paint
-    assert "It cost € 12" in paint
+    assert "It cost €12" in paint
     umbrella = added(anna, "umbrella")
-    assert "Umbrella" in anna.read("/things")
+    assert "Umbrella" in anna.read("/things?view=items")
     assert anna.post("/at-home/add", what="").status == 422
     wrong = anna.post("/at-home/add", what="Milk", good="some day")
     assert (wrong.status, 'value="some day"' in wrong.page) == (422, True)
@@ -67,7 +67,7 @@ def test_a_photo_of_a_bar_code_fills_in_its_field(both: tuple[Browser, Browser])
     none = anna.post_file("/at-home/add", "code-photo", photo(), **sent)
     assert "Bar code" in words(none).partition("What do you have?")[2]
     assert (none.status, "4006381333931" in none.page) == (422, False)
-    assert "Glue" not in anna.read("/things")
+    assert "Glue" not in anna.read("/things?view=items")
 
 
 @pytest.mark.e2e
@@ -76,9 +76,9 @@ def test_home_names_what_is_good_for_some_days_only(both: tuple[Browser, Browser
     added(anna, "yeast", good="2 days")
     added(anna, "salt", good="2 years")
     added(anna, "old radio")
-    soon = anna.read("/").partition("Soon")[2]
+    soon = anna.read("/").partition("Updates")[2]
     assert ("Yeast good until" in soon, "Salt" in soon, "radio" in soon) == (True, False, False)
-    assert "Yeast good until" in anna.read("/things")
+    assert "Yeast good until" in anna.read("/things?view=items")
 
 
 @pytest.mark.e2e
@@ -89,10 +89,10 @@ def test_things_are_found_by_name_place_and_tag(both: tuple[Browser, Browser]) -
     answer = anna.post(f"{tent}/note", name="Tent", place="Attic", tags="summer, camping")
     assert answer.goes_to == f"{tent}?done=noted"
     for asked in ("tent", "camping attic", "SUMMER"):
-        found = anna.read("/things", q=asked)
+        found = anna.read("/things?view=items", q=asked)
         assert ("Tent" in found, "Skis" in found) == (True, False), asked
-    assert "Skis" in anna.read("/things", room="Attic")
-    assert "Nothing here is called that." in anna.read("/things", q="zebra")
+    assert "Skis" in anna.read("/things?view=items", room="Attic")
+    assert "Nothing here is called that." in anna.read("/things?view=items", q="zebra")
 
 
 @pytest.mark.e2e
@@ -194,7 +194,7 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     bo.post(f"{trade}/received")
     got = wait_for("the thing", lambda: _with(bo.read(trade), "It came with its history: 2 owners"))
     assert "It is among your things." in got
-    assert "Chain oil 500 ml" in bo.read("/things")
+    assert "Chain oil 500 ml" in bo.read("/things?view=items")
     wait_for("the rest", lambda: "500 ml of 1 l" in anna.read(oil))
 
 
@@ -228,7 +228,7 @@ def test_texts_about_things_are_text(both: tuple[Browser, Browser]) -> None:
     (one,) = anna.home.post("/v1/things", {"things": [thing]})["things"]
     path = f"/at-home/{one['id']}"
     anna.post(f"{path}/happened", kind="repaired", word=markup)
-    for page in (path, "/things"):
+    for page in (path, "/things?view=items"):
         assert "<img src=x" not in anna.get(page, q=markup).page
 
 

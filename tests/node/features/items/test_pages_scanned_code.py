@@ -89,7 +89,7 @@ def test_whoever_scans_a_thing_sees_what_its_owner_has_chosen(
         "recalls": "None is known.",
         "battery": "Chemistry NMC",
         "give_back": "Ring at number 12",
-        "offer": "€ 20",
+        "offer": "€20",
     }
     for part in seen:
         notes = {"scan_shows": [part], "give_back": "Ring at number 12"}

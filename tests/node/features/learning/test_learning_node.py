@@ -77,6 +77,21 @@ def test_a_node_says_what_is_wanted_and_what_it_costs(tmp_path: Path) -> None:
         assert hint["text"] == (
             "Bo is offering “Forest honey”. You've asked for something like this before."
         )
+        # One star ends the recommendations of that seller, even before the rating is published.
+        path = f"/v1/trades/{trade}"
+        bo.post(f"{path}/accept")
+        for home in (anna, bo):
+            home.wait_for_state(trade, "CONFIRMED")
+        bo.post(f"{path}/handover", {"code": anna.get(path)["code"]})
+        wait_for("the handover", lambda: anna.get(path)["legs"][0]["handed_over"])
+        assert anna.get("/v1/learned/suited")["offers"]
+        assert anna.post(f"{path}/rate", {"stars": 1})["kept_rating"]
+        assert anna.get("/v1/learned/suited")["offers"] == []
+        anna.post(f"{path}/receive")
+        wait_for("the receipt", lambda: bo.get(path)["legs"][0]["received"])
+        bo.post(f"{path}/paid")
+        wait_for("the rating", lambda: anna.get(path)["ratings"])
+        assert anna.get("/v1/learned/suited")["offers"] == []
         (anna.home.learned_path / "learned.json").write_bytes(b"{")
         anna.stop()
         anna.start()

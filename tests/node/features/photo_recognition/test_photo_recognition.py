@@ -119,10 +119,10 @@ def test_the_category_follows_the_name_until_one_is_chosen(anna: Browser) -> Non
 @pytest.mark.e2e
 def test_the_usual_price_gives_way_to_any_other(anna: Browser) -> None:
     def minor(**typed: str) -> int:
-        form = {"what": "Pot", "price": "€ 4", "usual": "€ 4", **typed}
+        form = {"what": "Pot", "price": "€4", "usual": "€4", **typed}
         return int(offered(anna, **form)["price"]["minor"])
 
-    assert (minor(), minor(what="Pot, 9 euro"), minor(price="€ 5")) == (400, 900, 500)
+    assert (minor(), minor(what="Pot, 9 euro"), minor(price="€5")) == (400, 900, 500)
     assert (minor(what="Pot, free"), minor(way="lend")) == (0, 0)
 
 

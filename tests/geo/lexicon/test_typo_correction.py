@@ -1,0 +1,21 @@
+"""Correction of typos against the built-in lexicon."""
+
+from __future__ import annotations
+
+import pytest
+
+from passby.geo.lexicon.classify import shipped_names
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"), [("bkie", "bike"), ("Egss", "eggs"), ("blue tnet", "blue tent")]
+)
+def test_one_slip_is_corrected(typed: str, meant: str) -> None:
+    assert shipped_names().corrections(typed)[0] == meant
+
+
+@pytest.mark.parametrize(
+    "typed", ["", "rake", "cable", "Fahrrad", "bke", "v70x", "自転車", "x" * 500]
+)
+def test_known_short_and_foreign_words_are_left_alone(typed: str) -> None:
+    assert shipped_names().corrections(typed) == []
