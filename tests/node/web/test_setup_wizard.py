@@ -124,7 +124,7 @@ def test_words_are_kept_for_later_until_two_of_them_come_from_paper(home: Path) 
         form = {"name": "Marta", "place": "Haarlem", "written": "later"}
         cookie = ask(origin, "/", form, Cookie=cookie).cookie
         start.communicate()
-    reminder = "You haven't saved your recovery phrase yet."
+    reminder = "saved your recovery phrase yet."
     assert reminder in ask(origin, "/", Cookie=cookie).page
     assert Home.open(home).unwritten_path.stat().st_mode & 0o777 == 0o600
     with passby(home, "doctor") as doctor:

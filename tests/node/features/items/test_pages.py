@@ -89,10 +89,10 @@ def test_things_are_found_by_name_place_and_tag(both: tuple[Browser, Browser]) -
     answer = anna.post(f"{tent}/note", name="Tent", place="Attic", tags="summer, camping")
     assert answer.goes_to == f"{tent}?done=noted"
     for asked in ("tent", "camping attic", "SUMMER"):
-        found = anna.read("/things?view=items", q=asked)
+        found = anna.read("/things", q=asked)
         assert ("Tent" in found, "Skis" in found) == (True, False), asked
-    assert "Skis" in anna.read("/things?view=items", room="Attic")
-    assert "Nothing here is called that." in anna.read("/things?view=items", q="zebra")
+    assert "Skis" in anna.read("/things", room="Attic")
+    assert "Nothing here is called that." in anna.read("/things", q="zebra")
 
 
 @pytest.mark.e2e

@@ -191,7 +191,8 @@ def test_the_map_leads_to_what_lies_there(both: tuple[LocalNode, LocalNode]) -> 
     anna.post("/v1/lots", {"lots": [ball, ball | {"name": "Kite"}, LADDER | {"name": "Eggs"}]})
     wait_for("all", lambda: len(bo.get("/v1/book")["lots"]) == 3)
     page = Browser(bo)
-    (link,) = re.findall(r'href="([^"]+)" aria-label="2 items near school"', page.get("/").decode())
+    search = page.get("/near").decode()
+    (link,) = re.findall(r'href="([^"]+)" aria-label="2 items near school"', search)
     listed = page.get(link).decode()
     assert "Football" in listed
     assert "Eggs" not in listed
