@@ -63,7 +63,7 @@ class Phone(Hand):
         return found
 
     def add_car(self, name: str) -> None:
-        self.follow("Things")
+        self.follow("Profile", "My items")
         self.write("Make and model", name)
         self.press("button", "Add car or appliance")
         expect(self.page.locator("#garage").get_by_role("link")).to_have_text(name)
@@ -101,14 +101,14 @@ def test_the_founding_story(phones: list[Phone]) -> None:
 
 
 def _register_the_bottle(volt: Phone, sam: Phone) -> None:
-    volt.follow("Things", "Products you make")
+    volt.follow("Profile", "My items", "Products you make")
     volt.write("Product name", FLUID)
     volt.write("Content of each", "946 ml")
     volt.press("button", "Register product")
     volt.follow("Item codes")
     code = volt.page.get_by_label("Code of item 1", exact=True).input_value()
 
-    sam.follow("Things", "Add a thing")
+    sam.follow("Profile", "My items", "Add a thing")
     sam.unfold("Bar code")
     sam.write("Bar code", code)
     sam.unfold("Good until")
@@ -119,7 +119,7 @@ def _register_the_bottle(volt: Phone, sam: Phone) -> None:
 
 
 def _save_the_commute(dana: Phone, hugo: Phone) -> None:
-    dana.write("Somebody gave you a link?", invite(hugo.node))
+    dana.write("Got an invite link?", invite(hugo.node))
     dana.press("button", "Join")
     wait_for("the connection", lambda: peer_names(dana.node))
     dana.add_car("Volvo V70 2012")
@@ -221,7 +221,7 @@ def _subscribe_to_refills(dana: Phone, volt: Phone, hugo: Phone) -> None:
     dana.press("button", "Save mileage")
     dana.sees("Volvo V70 2012 reaches 143000 km")
 
-    hugo.follow("Offer")
+    hugo.follow("Add")
     hugo.write("What is it?", f"400 ml {FLUID} for 3 euro")
     hugo.press("button", "Offer it")
     wait_for("both sources", lambda: len(dana.node.get("/v1/refills")["refills"][0]["sources"]) > 1)

@@ -15,7 +15,6 @@ NEW_HOME: Final = {
     ("POST", "/node/words"),
     ("GET", "/repairs"),
     ("POST", "/repairs/{step}"),
-    ("GET", "/invite/code.svg"),
 }
 """What only a home shows without neighbours, written words or a file that can be read."""
 BY_SCRIPT: Final = {
@@ -27,6 +26,7 @@ BY_SCRIPT: Final = {
     ("POST", "/photo"): "who has the model: test_photo_recognition.py",
     ("POST", "/photo/offers"): "who has the model: test_photo_recognition.py",
     ("POST", "/photo/names"): "photo_names.js asks",
+    ("GET", "/invite/code.svg"): "pages of earlier releases",
     ("GET", "/state"): "live.js fetches it",
     ("GET", "/node/lost/{device}"): "who has another device",
     ("POST", "/node/lost/{device}"): "who has another device",

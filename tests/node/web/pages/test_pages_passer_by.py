@@ -15,7 +15,7 @@ from passby.node.trade.pickup_time import deadline_for_pickup
 
 pytestmark = pytest.mark.e2e
 
-ADDRESS_FIELD = "Where do they come to?"
+ADDRESS_FIELD = "Pickup address"
 
 
 def euros(minor: int) -> dict[str, object]:
@@ -27,14 +27,14 @@ def test_a_request_is_answered_with_an_existing_offer(both: tuple[Browser, Brows
     request = seen(anna, listed(bo, name="Ladder", side="request", price=euros(2000)))
     assert "I have one" in anna.read(request)
     offer = listed(anna, name="Ladder", price=euros(1200))
-    wait_for("the offer", lambda: "Send price: € 12" in anna.read(request))
+    wait_for("the offer", lambda: "Send price: €12" in anna.read(request))
     assert "Bo can take the item at that price without another confirmation" in anna.read(request)
     (answer,) = re.findall(r'name="answer" value="([^"]+)"', anna.get(request).page)
     assert anna.post(f"{request}/send-price", answer=f"0{answer}").status == 422
     assert "Bo has your price." in anna.read(
         anna.post(f"{request}/send-price", answer=answer).goes_to
     )
-    wait_for("the quote", lambda: "gives it to you for € 12" in bo.read(f"/thing/{offer}"))
+    wait_for("the quote", lambda: "gives it to you for €12" in bo.read(f"/thing/{offer}"))
     assert [lot["id"] for lot in anna.home.get("/v1/book", own=1)["lots"]] == [offer]
 
 
@@ -45,7 +45,7 @@ def test_accepting_a_bid_asks_for_the_address_and_both_see_the_pickup_time(
     lot = listed(anna, name="Kettle", price=euros(900))
     seen(bo, lot)
     bo.home.post("/v1/bids", {"lot": lot, "total_minor": 700})
-    wait_for("the bid", lambda: "Bo would pay" in anna.read("/"))
+    wait_for("the bid", lambda: "Bo offered" in anna.read("/"))
     assert ADDRESS_FIELD in anna.read("/")
     assert ADDRESS_FIELD in anna.read(f"/thing/{lot}")
     (accept,) = re.findall(r'action="([^"]+/agree[^"]+)"', anna.get("/").page)
@@ -57,7 +57,7 @@ def test_accepting_a_bid_asks_for_the_address_and_both_see_the_pickup_time(
     body = {"quote": quote["id"], "handover_until_ms": deadline_for_pickup(pickup_s * 1000)}
     trade_id = bo.home.post("/v1/trades", body)["id"]
     trade = f"/trade/{trade_id}"
-    wait_for("the prompt", lambda: "Bo needs your address to pick up: Kettle" in anna.read("/"))
+    wait_for("the prompt", lambda: "Bo needs your address to collect Kettle" in anna.read("/"))
     anna.post(f"{trade}/place", place="Elandsgracht 5, bell Anna")
     wait_for("directions", lambda: "Directions in" in bo.read(trade))
     assert "bell" not in bo.home.get(f"/v1/trades/{trade_id}")["directions"]["Apple Maps"]
