@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from passby.geo.cells import topics_around
-from passby.ledger.reputation import WHOLE
+from passby.ledger.reputation import WHOLE, Reputation
 from passby.node.api.common_types import PersonJson
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.people_types import (
@@ -69,6 +69,11 @@ def _count_marks(marks: Sequence[Mark]) -> list[IncidentCount]:
         for kind in MarkKind
         if kinds[kind]
     ]
+
+
+def _count_weighted(reputation: Reputation) -> int:
+    """Return the number of ratings that count towards a person's average."""
+    return sum(1 for rating in reputation.ratings if rating.trust)
 
 
 class PeopleApi(ApiComponent):
@@ -137,7 +142,7 @@ class PeopleApi(ApiComponent):
         }
 
     def stars(self, author: str) -> RatingSummary:
-        """Return the average `stars` and the number of `ratings` for an author's full hex key.
+        """Return the average `stars` and the number of `ratings` in it, given a full hex key.
 
         This is the part of `reputation` that lists display. `stars` is None if the author is
         unrated or their chain is frozen for proven misbehaviour.
@@ -146,7 +151,7 @@ class PeopleApi(ApiComponent):
         reputation = self._node.reputations.of(key)
         if reputation.stars_milli is None or self._node.chains.is_frozen(key):
             return {"stars": None, "ratings": 0}
-        return {"stars": reputation.stars_milli / 1000, "ratings": len(reputation.ratings)}
+        return {"stars": reputation.stars_milli / 1000, "ratings": _count_weighted(reputation)}
 
     @route("POST /v1/vouches")
     async def vouch(self, author: str, *, stands: bool = True) -> VouchChange:
@@ -319,6 +324,9 @@ class PeopleApi(ApiComponent):
                 }
                 for rating in reputation.ratings[:API_LIST_MAX]
             ],
+            "reviews": len(reputation.ratings),
+            "counted_reviews": _count_weighted(reputation),
+            "vouched": reputation.author in node.circle.vouched_for(),
             "given": [
                 {
                     "category": category_stats.kind,

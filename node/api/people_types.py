@@ -128,7 +128,7 @@ class FollowChange(PersonJson):
 
 
 class RatingSummary(TypedDict):
-    """A person's average rating, or None if they have none, and the number of their ratings."""
+    """A person's average rating, or None if they have none, and the number of ratings in it."""
 
     stars: float | None
     ratings: int
@@ -218,7 +218,10 @@ class ReputationJson(PersonJson):
         since_ms: The time of the person's first trade, or null.
         partners: The people the person has traded with.
         stars: The person's average rating, or null.
-        ratings: The ratings that the person has received.
+        ratings: The ratings that the person has received. `GET /v1/reviews` adds their texts.
+        reviews: The number of ratings that the person has received.
+        counted_reviews: How many of them count towards `stars`.
+        vouched: True if you vouch for the person.
         given: The trades in which the person supplied the goods, by category.
         called_off: The agreed trades that the person cancelled.
         marks: The incidents in the person's trades, by type.
@@ -236,6 +239,9 @@ class ReputationJson(PersonJson):
     partners: list[TradingPartner]
     stars: float | None
     ratings: list[ReceivedRating]
+    reviews: int
+    counted_reviews: int
+    vouched: bool
     given: list[CategoryRecord]
     called_off: list[CancelledTrade]
     marks: list[IncidentCount]
