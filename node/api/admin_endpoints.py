@@ -55,6 +55,8 @@ vouch = endpoint("POST /v1/vouches", lambda: PeopleApi.vouch)
 list_followed = endpoint("GET /v1/followed", lambda: PeopleApi.followed)
 set_followed = endpoint("POST /v1/followed", lambda: PeopleApi.change)
 get_reputation = endpoint("GET /v1/reputation", lambda: PeopleApi.reputation)
+list_reviews = endpoint("GET /v1/reviews", lambda: PeopleApi.reviews)
+reply_to_review = endpoint("POST /v1/reviews/{trade}/reply", lambda: PeopleApi.reply)
 
 list_notifications = endpoint("GET /v1/news", lambda: NotificationsApi.news)
 mark_seen = endpoint("POST /v1/news/seen", lambda: NotificationsApi.see)

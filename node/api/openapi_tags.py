@@ -56,7 +56,7 @@ TAGS: Final = (
         "trust",
         "Trust",
         "Vouching for people, their reputation, and following them",
-        "followed reputation vouches",
+        "followed reputation reviews vouches",
     ),
     Tag(
         "community",

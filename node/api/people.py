@@ -1,10 +1,13 @@
-"""API routes for invites, vouches, following and reputation."""
+"""API routes for invites, vouches, following, reputation and reviews."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
 from collections.abc import Sequence
+from typing import Annotated
+
+from msgspec import Meta
 
 from passby.geo.cells import topics_around
 from passby.ledger.reputation import WHOLE, Reputation
@@ -18,6 +21,8 @@ from passby.node.api.people_types import (
     JoinResult,
     RatingSummary,
     ReputationJson,
+    ReviewJson,
+    ReviewList,
     TrustedPerson,
     VouchChange,
     WebOfTrustJson,
@@ -29,8 +34,9 @@ from passby.node.network.interface import DialError
 from passby.node.participant import Participant
 from passby.node.trust.invite_link import Invite
 from passby.node.trust.invite_redemption import InviteAnswer
+from passby.node.trust.reviews import Review, publish_reply, read_review
 from passby.protocol.community_link import CommunityLink
-from passby.protocol.entry_types import PLACED_TYPES
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import KEY_BYTES, is_point
@@ -289,10 +295,7 @@ class PeopleApi(ApiComponent):
             author: The person's key or name.
         """
         node = self._node
-        # Skip the lookup by name, which reads every author's name, for the web UI's full keys.
-        key = bytes.fromhex(author) if _FULL_KEY.fullmatch(author) else b""
-        heads = node.chains.heads
-        reputation = node.reputations.of(key if key in heads else node.names.find(author, heads))
+        reputation = node.reputations.of(self._stored_author(author))
         return {
             "author": reputation.author.hex(),
             "name": node.names.of(reputation.author),
@@ -324,7 +327,7 @@ class PeopleApi(ApiComponent):
                 }
                 for rating in reputation.ratings[:API_LIST_MAX]
             ],
-            "reviews": len(reputation.ratings),
+            "reviews": len(node.reputations.received_by(reputation)),
             "counted_reviews": _count_weighted(reputation),
             "vouched": reputation.author in node.circle.vouched_for(),
             "given": [
@@ -347,6 +350,85 @@ class PeopleApi(ApiComponent):
             "frozen": node.chains.is_frozen(reputation.author),
             "blocked": node.blocking.has(reputation.author),
         }
+
+    @route("GET /v1/reviews")
+    def reviews(
+        self,
+        author: str = "",
+        limit: Annotated[int, Meta(ge=1, le=API_LIST_MAX)] = 30,
+        offset: Annotated[int, Meta(ge=0)] = 0,
+    ) -> ReviewList:
+        """List the reviews that a person has received, including those that are not counted.
+
+        Args:
+            author: The person's key or name. By default, your own reviews are listed.
+            limit: The maximum number of reviews to return.
+            offset: The number of newer reviews to skip.
+        """
+        node = self._node
+        person = node.reputations.of(self._stored_author(author) if author else node.chains.author)
+        received = node.reputations.received_by(person)
+        page = (
+            read_review(node.chains, rating, node.clock())
+            for rating in received[offset : offset + limit]
+        )
+        return {
+            **self._author_json(person.author),
+            "stars": None if person.stars_milli is None else person.stars_milli / 1000,
+            "total": len(received),
+            "reviews": [self._review_json(review) for review in page if review],
+        }
+
+    @route("POST /v1/reviews/{trade}/reply")
+    async def reply(self, trade: str, text: str) -> ReviewJson:
+        """Reply to a review that you have received. A reply is public and permanent.
+
+        You must have rated the trade yourself, and can reply once per trade.
+
+        Args:
+            trade: The id of the reviewed trade, or a prefix of it.
+            text: The reply.
+        """
+        node = self._node
+        received = node.reputations.received_by(node.reputations.of(node.chains.author))
+        matches = [rating for rating in received if rating.trade.hex().startswith(trade.lower())]
+        if len({rating.trade for rating in matches}) == 1:
+            await publish_reply(node.chains, matches[0], text)
+            if review := read_review(node.chains, matches[0], node.clock()):
+                return self._review_json(review)
+        raise RefusedError(
+            _("Couldn’t find that review."), _("List your reviews: `passby neighbour reviews`")
+        )
+
+    def is_reply(self, author: str, trade: str, entry: str) -> bool:
+        """Return whether a rating entry follows its author's review of a trade. Ids are in hex."""
+        ratings = self._node.chains.reader.noted(
+            EntryType.RATING, bytes.fromhex(trade), bytes.fromhex(author)
+        )
+        return any(record.entry.id.hex() == entry for record in ratings[1:])
+
+    def _review_json(self, review: Review) -> ReviewJson:
+        rating, reply = review.rating, review.reply
+        is_unanswered = rating.rated == self._node.chains.author and reply is None
+        return {
+            **self._author_json(rating.rater),
+            "you": rating.rater in self._node.circle.own,
+            "trade": rating.trade.hex(),
+            "item": review.item,
+            "at_ms": review.at_ms,
+            "stars": rating.stars,
+            "text": review.text,
+            "status": rating.status,
+            "reply": {"at_ms": reply.at_ms, "text": reply.text} if reply else None,
+            "your_turn": ("reply" if review.is_mutual else "rate") if is_unanswered else None,
+        }
+
+    def _stored_author(self, text: str) -> bytes:
+        """Return the key of the stored chain that a key, key prefix or name refers to."""
+        # Skip the lookup by name, which reads every author's name, for the web UI's full keys.
+        key = bytes.fromhex(text) if _FULL_KEY.fullmatch(text) else b""
+        heads = self._node.chains.heads
+        return key if key in heads else self._node.names.find(text, heads)
 
     def _author_json(self, author: bytes) -> PersonJson:
         return {"author": author.hex(), "name": self._node.names.of(author)}

@@ -166,6 +166,61 @@ class ReceivedRating(PersonJson):
     trust: float
 
 
+class ReviewReplyJson(TypedDict):
+    """The reviewed person's public reply to a review.
+
+    Attributes:
+        at_ms: When the reply was written.
+        text: The reply.
+    """
+
+    at_ms: int
+    text: str
+
+
+class ReviewJson(PersonJson):
+    """A review that a person has received. `author` and `name` identify the reviewer.
+
+    Attributes:
+        you: True if the reviewer is you.
+        trade: The id of the reviewed trade.
+        item: The name of the traded item, or null if your node does not have its listing.
+        at_ms: When the review was written.
+        stars: The number of stars, from 1 to 5.
+        text: The reviewer's comment, or null.
+        status: `counted` if the review is part of the average rating. Otherwise the reason why it
+            is not: `untrusted` (you don't trust the reviewer, or less directly than the reviewed
+            person) or `unsettled` (the trade is disputed or unfinished).
+        reply: The reviewed person's reply, or null.
+        your_turn: For a review of this device that has no reply, `reply` if you can reply now, or
+            `rate` if you must rate the trade first. Otherwise null.
+    """
+
+    you: bool
+    trade: str
+    item: str | None
+    at_ms: int
+    stars: int
+    text: str | None
+    status: Literal["counted", "untrusted", "unsettled"]
+    reply: ReviewReplyJson | None
+    your_turn: Literal["reply", "rate"] | None
+
+
+class ReviewList(PersonJson):
+    """One page of a person's reviews.
+
+    Attributes:
+        stars: The average of the counted reviews, or null if none is counted.
+        total: The number of the person's reviews that your node has, on all pages.
+        reviews: The reviews, most recent trade first.
+    """
+
+    stars: float | None
+    total: int
+    reviews: list[ReviewJson]
+
+
 class CategoryRecord(TypedDict):
     """The trades in which a person supplied goods of one category.
 
@@ -219,7 +274,7 @@ class ReputationJson(PersonJson):
         partners: The people the person has traded with.
         stars: The person's average rating, or null.
         ratings: The ratings that the person has received. `GET /v1/reviews` adds their texts.
-        reviews: The number of ratings that the person has received.
+        reviews: The number of reviews that `GET /v1/reviews` lists for the person.
         counted_reviews: How many of them count towards `stars`.
         vouched: True if you vouch for the person.
         given: The trades in which the person supplied the goods, by category.

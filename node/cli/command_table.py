@@ -79,7 +79,7 @@ FURTHER: Final = {
         "dispute": "trades",
         "rate": "trades",
     },
-    "Trust and ledger": {"vouch": "peers", "reputation": "trades"},
+    "Trust and ledger": {"vouch": "peers", "reputation": "trades", "reviews": "reviews"},
     "This program": {"read": "read_command", "version": "daemon", "health": "daemon"},
 }
 """The other commands by `HelpSection`, including those of features."""

@@ -145,6 +145,7 @@ _MOVES: Final = {
     "route position": "position",
     "neighbour list": "peers",
     "neighbour show": "reputation",
+    "neighbour reviews": "reviews",
     "neighbour follow": "follow",
     "neighbour unfollow": "unfollow",
     "neighbour vouch": "vouch",

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 import trio
 
@@ -62,6 +62,13 @@ MARKED_MAX: Final = 10_000
 
 Each takes about 500 bytes.
 """
+_UNSETTLED_RATED_MAX: Final = 10_000
+"""Maximum number of rated but unsettled trades indexed in memory: about 5 MiB."""
+_UNSETTLED_STATES: Final = (TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.DISPUTED)
+"""The states of a trade whose goods have moved but whose ratings do not count.
+
+In earlier states ratings are ignored, because anyone can propose a trade.
+"""
 
 
 class Rating(NamedTuple):
@@ -71,6 +78,21 @@ class Rating(NamedTuple):
     at_ms: int
     stars: int
     text: str | None
+
+
+class Received(NamedTuple):
+    """A rating that the device `rated` has received for a trade proposed at `proposed_ms`.
+
+    `status` is "counted" if it is part of the average, "untrusted" if the rater has no weight from
+    this node's point of view, and "unsettled" if the trade is disputed or unfinished.
+    """
+
+    proposed_ms: int
+    trade: bytes
+    rater: bytes
+    rated: bytes
+    stars: int
+    status: Literal["counted", "untrusted", "unsettled"]
 
 
 class _Marked(NamedTuple):
@@ -98,14 +120,16 @@ def is_fulfilled(trade: Trade) -> bool:
 
 def ratings_of(chains: Chains, trade: Trade) -> list[Rating]:
     """Return each party's first rating of a trade, or [] if the trade is not fulfilled."""
-    if not is_fulfilled(trade):
-        return []
+    return _first_ratings(chains, trade) if is_fulfilled(trade) else []
+
+
+def _first_ratings(chains: Chains, trade: Trade) -> list[Rating]:
     ratings = []
     for party in sorted(trade.parties()):
         records = chains.reader.noted(EntryType.RATING, trade.id, party)
         stars = records[0].entry.body.facts[0] if records else None
         if isinstance(stars, int):
-            ratings.append(Rating(party, records[0].entry.at_ms, stars, _text(records[0])))
+            ratings.append(Rating(party, records[0].entry.at_ms, stars, rating_text(records[0])))
     return ratings
 
 
@@ -142,7 +166,8 @@ def rating_draft(chains: Chains, trade: Trade, stars: int, text: str | None) -> 
     return Draft(EntryType.RATING, (trade.id,), (stars,), payload)
 
 
-def _text(record: Record) -> str | None:
+def rating_text(record: Record) -> str | None:
+    """Return the public text of a rating entry, or None if it is missing or malformed."""
     if record.payload is None:
         return None
     try:
@@ -169,6 +194,8 @@ class Reputations:
         """The call-offs of each trade that was called off after acceptance, by trade id."""
         self._marked: dict[bytes, _Marked] = {}
         """The trades that have marks (late returns, no-shows, short deliveries), by id."""
+        self._unsettled: dict[bytes, list[Received]] = {}
+        """The ratings of each trade in one of the `_UNSETTLED_STATES`, by trade id."""
         self._postponed_until: Callable[[Trade], int | None] = lambda _trade: None
         self._pending: dict[bytes, None] = {}
         self._wakeup = trio.Event()
@@ -210,6 +237,24 @@ class Reputations:
             ],
             self._chains.reader.person_of,
         )
+
+    def received_by(self, person: Reputation) -> list[Received]:
+        """Return every stored rating of a person, counted or not, newest trade first."""
+        devices = self._devices_of(person.author)
+        received = [
+            rating
+            for ratings in self._unsettled.values()
+            for rating in ratings
+            if rating.rated in devices
+        ]
+        weighted = {(rating.rater, rating.trade) for rating in person.ratings if rating.trust}
+        for device in devices:
+            for rater, trades in self._dealings.partners(device).items():
+                for trade, stars in self._dealings.ratings_between(rater, device).items():
+                    rating = Received(trades[trade], trade, rater, device, stars, "untrusted")
+                    is_counted = (rater, trade) in weighted
+                    received.append(rating._replace(status="counted") if is_counted else rating)
+        return sorted(received, reverse=True)
 
     def given_by(self, author: bytes, kind_of: Callable[[Offer], str]) -> list[GivenKind]:
         """Summarise by product type what a person supplied in their latest fulfilled trades.
@@ -330,6 +375,7 @@ class Reputations:
         stars_by_author: dict[bytes, int] = {}
         self._called_off.pop(trade_id, None)
         self._marked.pop(trade_id, None)
+        self._unsettled.pop(trade_id, None)
         try:
             trade = fold_of(self._chains, trade_id, self._clock())
             called_off = trade.called_off_freely(self._chains.sealed)
@@ -339,6 +385,8 @@ class Reputations:
             if marks and len(self._marked) < MARKED_MAX:
                 is_own = self._chains.author in trade.parties()
                 self._marked[trade_id] = _Marked(trade.propose.at_ms, is_own, marks)
+            if trade.state in _UNSETTLED_STATES:
+                self._index_unsettled(trade)
             dealings = tuple(dealings_in(trade))
             stars_by_author = {
                 rating.author: rating.stars for rating in ratings_of(self._chains, trade)
@@ -350,6 +398,23 @@ class Reputations:
         is_new = self._dealings.note(trade_id, dealings)
         if self._dealings.rate(trade_id, stars_by_author if dealings else {}) or is_new:
             self._set_stale()
+
+    def _index_unsettled(self, trade: Trade) -> None:
+        """Index the ratings of an unsettled trade, so that a late dispute cannot hide a review."""
+        pairs = {
+            pair
+            for leg in trade.legs
+            if (leg.handover is not None or leg.received) and (receiver := trade.party(leg.to))
+            for pair in ((leg.lister, receiver), (receiver, leg.lister))
+        }
+        ratings = [
+            Received(trade.propose.at_ms, trade.id, rater, rated, rating.stars, "unsettled")
+            for rating in _first_ratings(self._chains, trade)
+            for rater, rated in pairs
+            if rating.author == rater != rated
+        ]
+        if ratings and len(self._unsettled) < _UNSETTLED_RATED_MAX:
+            self._unsettled[trade.id] = ratings
 
     def _on_records(self, records: Sequence[Record]) -> None:
         self._enqueue(

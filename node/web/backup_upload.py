@@ -57,14 +57,18 @@ def typed_words(text: str) -> str:
     words = re.findall(r"[^\W\d_]+", text.lower())
     if len(words) != WORDS:
         raise UsageError(
-            gettext_plural(len(words), "That is {number} word.", "These are {number} words."),
-            _("Type all 24 from your paper, in their order."),
+            gettext_plural(len(words), "You entered {number} word.", "You entered {number} words."),
+            _("Enter all 24 words in order."),
         )
     wordlist = Mnemonic("english").wordlist
     for number, word in enumerate(words, 1):
         if word not in wordlist:
             raise UsageError(
-                _("Word {number} cannot be “{word}”.", number=number, word=word[:40]),
+                _(
+                    "Word {number} (“{word}”) isn’t a valid recovery word.",
+                    number=number,
+                    word=word[:40],
+                ),
                 _("Check what you wrote down against your recovery phrase."),
             )
     return " ".join(words)
@@ -89,13 +93,15 @@ async def open_uploaded_backup(
     host_link = "" if file else Invite.link_in(form.get("keeper", ""))
     if not file and not Invite.is_link(host_link):
         raise UsageError(
-            _("Which copy shall come back?"),
-            _("Choose its file, or paste the link of a neighbour who keeps one."),
+            _("Choose a backup to restore."),
+            _(
+                "Select the file, or paste an invite link from the neighbour who stores your backup."
+            ),
         )
     if file and not raw.startswith(MAGIC):
         raise UsageError(
-            _("This file is no copy of a home."),
-            _("Look for one whose name ends in “.backup”."),
+            _("This file isn’t a passby backup."),
+            _("Choose a file that ends in “.backup”."),
         )
     phrase = typed_words(embedded_phrase or form.get("words", "").strip() or kept)
     root, peers = root_from_words(phrase), list[str]()

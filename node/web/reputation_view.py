@@ -71,14 +71,16 @@ def reputation_summary(known: ReputationJson) -> str:
         )
         uncounted = known["reviews"] - known["counted_reviews"]
         more = gettext_plural(
-            uncounted, "{number} more review isn’t counted.", "{number} more reviews aren’t counted."
+            uncounted,
+            "{number} more review isn’t counted.",
+            "{number} more reviews aren’t counted.",
         )
         return f"{rated} {more}" if uncounted else rated
     if known["reviews"]:
         return gettext_plural(
             known["reviews"],
-            "{name} has {number} review, from someone outside your close network.",
-            "{name} has {number} reviews, from people outside your close network.",
+            "{name} has {number} review that doesn’t count towards a rating.",
+            "{name} has {number} reviews that don’t count towards a rating.",
             name=name,
         )
     if known["trades"]:
@@ -106,7 +108,7 @@ def connection(known: ReputationJson) -> str:
         return _("Trusted by you")
     contacts = [hop for hop in known["through"] if hop["author"] != known["author"]]
     if not contacts:
-        return _("In your network") if known["steps"] else _("Outside your network")
+        return _("In your network") if known["steps"] else _("No trades with you yet")
     name = contacts[0]["name"] or _("a neighbour")
     for partner in known["partners"]:
         if partner["author"] == contacts[0]["author"]:

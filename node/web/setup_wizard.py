@@ -59,7 +59,7 @@ from passby.node.web.security import (
     user_of,
 )
 from passby.node.web.server import listen
-from passby.protocol.errors import LocalError, RefusedError, UsageError
+from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import current_language, use_catalogue
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import root_words
@@ -235,7 +235,7 @@ class SetupWizard:
     def _make(self, form: Mapping[str, str]) -> Home:
         name, place = form.get("name", "").strip(), form.get("place", "").strip()
         if not name:
-            raise UsageError(_("What do neighbours call you?"), _("A first name is enough."))
+            raise UsageError(_("Enter your name."), _("Your first name is enough."))
         chosen = form.get("at") if form.get("asked") == place else None
         try:
             location = OwnPlaces(None, None, _time_zone_location()).find(chosen or place)
@@ -244,11 +244,6 @@ class SetupWizard:
         invite = Invite.link_in(form.get("invite", ""))
         # A community link is saved now, so that the node retries it if the community is offline.
         bootstrap = [invite] if invite and Invite.parse(invite).community else []
-        if "written" not in form:
-            raise RefusedError(
-                _("Are the 24 words on paper?"),
-                _("They are shown only now, and kept nowhere, unless you say “Later”."),
-            )
         config = first_config(
             with_country_defaults(
                 {
@@ -266,7 +261,7 @@ class SetupWizard:
             config,
             now_ms=machine_clock(),
             entropy=self._entropy,
-            later=form["written"] == "later",
+            later=form.get("written", "later") == "later",
         )
         self.invite, self._location_note = invite, location.note
         return home
@@ -311,8 +306,8 @@ class _UnclearPlaceError(UsageError):
 
     def __init__(self, place: str, error: UsageError) -> None:
         super().__init__(
-            error.message if place else _("Where do you live, roughly?"),
-            _("Name the town, or a larger one beside it; or a postcode."),
+            error.message if place else _("Enter your area."),
+            _("Try your postcode or the nearest town."),
         )
         self.choices = error.choices if isinstance(error, AmbiguousPlaceError) else ()
 
@@ -344,7 +339,7 @@ async def ask_in_browser(
     """
     listener = listen(address)
     if listener is None:
-        raise LocalError(_("No port from {address} on is free.", address=address))
+        raise LocalError(_("Couldn’t find a free port at or above {address}.", address=address))
     # The clock is frozen so that links stay valid for as long as the wizard runs, up to an hour.
     sessions = BrowserSessions(None, lambda: 0)
     sessions.address = f"{address.rpartition(':')[0]}:{listener.getsockname()[1]}"
@@ -362,5 +357,5 @@ async def ask_in_browser(
         await serve(app, config, mode="asgi", shutdown_trigger=wizard.made)
     if wizard.home is None:
         listener.close()
-        raise LocalError(_("Nobody has answered the questions."), "Begin again: `passby start`")
+        raise LocalError(_("Setup timed out."), "Run `passby start` to try again.")
     return wizard.home, listener, wizard.invite

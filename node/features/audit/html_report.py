@@ -59,11 +59,11 @@ GLYPHS: Final[dict[int, tuple[str, str, str]]] = {
 }
 """Maps an entry type to its letter, its CSS class (shape and colour) and its name."""
 _GAP_SYMBOLS: Final = {
-    GapKind.MISSING: ("?", "entries that are missing"),
+    GapKind.MISSING: ("?", "missing entries"),
     GapKind.DAMAGED: ("!", "unreadable"),
     GapKind.TRUSTED: ("w", "pruned behind a checkpoint"),
     GapKind.SKIPPED: ("q", "skipped because of a storage quota"),
-    GapKind.UNDRAWN: ("…", "entries that are not drawn"),
+    GapKind.UNDRAWN: ("…", "entries not shown"),
     GapKind.ELSEWHERE: ("…", "entries that are not in the bundle"),
 }
 """Maps each kind of gap to its symbol in the diagram and its text in the legend."""
@@ -134,12 +134,12 @@ def _legend(picture: DiagramLayout) -> Iterator[tuple[str, str, str]]:
     if types - GLYPHS.keys():
         yield "·", "other", "another type"
     if DrawnMarkKind.RUN in kinds:
-        yield "+3", "run", "so many entries in a row"
+        yield "+3", "run", "collapsed entries"
     for gap, (sign, description) in _GAP_SYMBOLS.items():
         if gap in gaps:
             yield sign if gap is GapKind.DAMAGED else f"{sign} 3", _gap_class(gap), description
     if DrawnMarkKind.STRAY in kinds:
-        yield "O", "market stray", "shown by a proof, not in the chain"
+        yield "O", "market stray", "known only from a proof, not part of the chain"
 
 
 def _gap_class(gap: GapKind) -> str:

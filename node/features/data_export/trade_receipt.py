@@ -62,11 +62,11 @@ def receipt(
         state: the text for the trade's state, or "" for the default text.
         zone: the time zone in which times are shown.
     """
-    parties = [("takes", trade.get("taker_name"), trade["taker"])]
+    parties = [("Buyer", trade.get("taker_name"), trade["taker"])]
     sums: dict[str, int] = {}
     for leg in trade["legs"]:
         if leg["lister"]:
-            role = "carries" if leg.get("carries") else "gives"
+            role = "Carrier" if leg.get("carries") else "Seller"
             parties.append((role, leg.get("lister_name"), leg["lister"]))
         if leg["total_minor"] is not None and leg["currency"]:
             sums[leg["currency"]] = sums.get(leg["currency"], 0) + leg["total_minor"]

@@ -47,11 +47,11 @@ async def _home_rows(visit: RequestContext) -> list[HomeRow]:
     return [
         HomeRow(
             _("Your turn"),
-            _("Something in your home cannot be read"),
-            _("Your node runs without it: {held}", held=contents),
+            _("Some files can’t be read"),
+            _("passby is running without: {held}", held=contents),
             "/repairs",
             f"/houses/{own_key[:16]}.svg",
-            _("See what helps"),
+            _("Review files"),
         )
     ]
 

@@ -77,24 +77,22 @@ def _balance_sentence(debts: list[OwedPaymentJson]) -> str:
     to_you = [debt for debt in due if debt["to_you"]]
     by_you = [debt for debt in due if not debt["to_you"] and not debt["said_paid_ms"]]
     if to_you and by_you:
-        return _(
-            "You owe {out}, and {back} is owed to you", out=sum_of(by_you), back=sum_of(to_you)
-        )
+        return _("You owe {out} and you’re owed {back}", out=sum_of(by_you), back=sum_of(to_you))
     if len({debt["author"] for debt in to_you or by_you}) == 1:
         return owing(to_you or by_you)
     if to_you:
-        return _("Neighbours owe you {money}", money=sum_of(to_you))
+        return _("You’re owed {money}", money=sum_of(to_you))
     if by_you:
         return _("You owe {money}", money=sum_of(by_you))
-    return _("Nothing is due yet") if len(due) < len(debts) else _("Nothing is left to pay")
+    return _("No payments due right now") if len(due) < len(debts) else _("You’re all settled up")
 
 
 def _debt_line(debt: OwedPaymentJson) -> MoneyLine:
     name = debt["name"] or _("Something")
     if debt["refund"]:
-        text = _("{thing} has gone back, and the money has not", thing=name)
+        text = _("{thing}: refund due", thing=name)
     elif debt["said_paid_ms"]:
-        text = _("{thing}: it is not confirmed yet", thing=name)
+        text = _("{thing}: waiting for payment confirmation", thing=name)
     else:
         text = name
     return MoneyLine(debt["author"], owing([debt]), text, f"/trade/{debt['trade']}")
@@ -125,7 +123,7 @@ def _months(visit: RequestContext, totals: TradingTotalsJson) -> Iterator[MoneyM
         )
         yield MoneyMonth(
             f"{formatting.month(int(number))} {year}",
-            ", ".join(filter(None, parts)) or _("all without money"),
+            " · ".join(filter(None, parts)) or _("No payments"),
             (bar(earned), bar(spent)),
             lines.get(month_totals["month"], []),
         )
@@ -141,13 +139,13 @@ def _deal_line(visit: RequestContext, deal: DealJson) -> MoneyLine:
     description = {
         "earned": _("{money} from {who}", money=paid, who=name),
         "spent": _("{amount} to {who}", amount=paid, who=name),
-        "gave": _("given to {who}", who=name),
-        "got": _("a gift from {who}", who=name),
-        "lent": _("lent to {who}", who=name),
-        "borrowed": _("borrowed from {who}", who=name),
-        "swapped": _("swapped with {who}", who=name),
+        "gave": _("Given to {who}", who=name),
+        "got": _("Free from {who}", who=name),
+        "lent": _("Lent to {who}", who=name),
+        "borrowed": _("Borrowed from {who}", who=name),
+        "swapped": _("Swapped with {who}", who=name),
     }[deal["kind"]]
-    text = f"{description}, {formatting.ago(deal['at_ms'], visit.now_ms, visit.zone)}"
+    text = f"{description} · {formatting.ago(deal['at_ms'], visit.now_ms, visit.zone)}"
     return MoneyLine(
         deal["author"], deal["name"] or _("Something"), text, f"/trade/{deal['trade']}"
     )
@@ -163,12 +161,12 @@ def _figures(sums: DealSumsJson) -> Iterator[tuple[str, str]]:
     if outgoing_count := counts["gave"] + counts["earned"] + counts["lent"]:
         yield (
             str(outgoing_count),
-            gettext_plural(outgoing_count, "thing to neighbours", "things to neighbours"),
+            gettext_plural(outgoing_count, "item passed on", "items passed on"),
         )
     if incoming_count := counts["got"] + counts["spent"] + counts["borrowed"]:
         yield (
             str(incoming_count),
-            gettext_plural(incoming_count, "thing from neighbours", "things from neighbours"),
+            gettext_plural(incoming_count, "item received", "items received"),
         )
 
 

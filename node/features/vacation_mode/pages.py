@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import suppress
 from datetime import datetime, time
-from functools import partial
 from typing import Final
 
 from markupsafe import Markup
@@ -75,24 +74,28 @@ def _status_text(visit: RequestContext, days: AbsenceJson) -> str:
     from_ms, until_ms, now_and_zone = days["from_ms"], days["until_ms"], (visit.now_ms, visit.zone)
     if from_ms is None:
         return ""
-    until = formatting.until(until_ms, *now_and_zone) if until_ms else _("until you say so")
+    until = formatting.until(until_ms, *now_and_zone) if until_ms else _("until further notice")
     if days["away"]:
-        return _("You are away {until}", until=until)
+        return _("Holiday mode is on {until}", until=until)
     start = formatting.last_day(from_ms + 60_000, *now_and_zone)
-    return _("You will be away from {start} {until}", start=start, until=until)
+    return _("Holiday mode is scheduled from {start} {until}", start=start, until=until)
 
 
-async def _link_slot(visit: RequestContext, *, is_on: bool | None = None) -> Markup:
-    """Render the link to vacation mode for the node's owner, and nothing for other visitors.
-
-    With `is_on`, the link is shown only if the mode is in that state.
-    """
+async def _banner_slot(visit: RequestContext) -> Markup:
+    """Render a reminder for the node's owner while vacation mode is on."""
     if not visit.is_owner:
         return Markup("")
     days = await visit.node.feature(VacationModeFeature).show()
-    if is_on is not None and days["away"] != is_on:
+    return (
+        visit.piece("away_banner", says=_status_text(visit, days)) if days["away"] else Markup("")
+    )
+
+
+async def _row_slot(visit: RequestContext) -> Markup:
+    """Render the link to vacation mode, with its state, for the node's owner."""
+    if not visit.is_owner:
         return Markup("")
-    return visit.piece("away_row", says=_status_text(visit, days), is_away=days["away"])
+    return visit.piece("away_row", days=await visit.node.feature(VacationModeFeature).show())
 
 
 PATHS: Final[list[Path]] = [
@@ -101,7 +104,7 @@ PATHS: Final[list[Path]] = [
     ("POST", "/away/back", back),
 ]
 SLOTS: Final[Slots] = {
-    "home_top": partial(_link_slot, is_on=True),
-    "home_ways": partial(_link_slot, is_on=False),
-    "things-offers": _link_slot,
+    "home_top": _banner_slot,
+    "home_ways": _row_slot,
+    "things-offers": _banner_slot,
 }

@@ -1,4 +1,4 @@
-"""The "This node" pages: health checks, signed-in browsers, devices, backups and settings."""
+"""The Settings pages: health checks, signed-in browsers, devices, backups and settings."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 DOCTOR_WITHIN_S: Final = 1.0
-"""Seconds that the node page waits for its health checks.
+"""Seconds that the Settings page waits for its health checks.
 
 After that, the page is rendered without the results and fetches them separately.
 """
@@ -80,7 +80,9 @@ _FORM_SETTINGS: Final = (
     "place",
     "name",
 )
-"""The settings that the node page's forms can change. Their values are saved as typed."""
+"""The settings that the Settings page's forms can change. Their values are saved as typed."""
+_SECTIONS: Final = {"pay_to": "money", "name": "you", "notify_quiet": "quiet"}
+"""The id of the form that has a setting, which stays open after saving."""
 _LANGUAGES: Final = {"en": "English", "de": "Deutsch"}
 """The available UI languages, mapped from language code to native name."""
 _HOUR_MS: Final = 3_600_000
@@ -88,7 +90,7 @@ _PHONES_AT: Final = "0.0.0.0:4481"
 
 
 async def node(visit: RequestContext) -> Response:
-    """Render the "This node" page: health checks, sessions, devices, backups and settings."""
+    """Render the Settings page: account, preferences, devices, backups and health checks."""
     checks: list[DoctorCheck] | None = None
     # The reachability check asks peers to dial back, which takes seconds, so the page does not wait
     # for it.
@@ -103,7 +105,6 @@ async def node(visit: RequestContext) -> Response:
         "node",
         found=problems,
         well=[] if checks is None or problems is None else all_well(checks, problems),
-        checked=formatting.ago(visit.now_ms, visit.now_ms, visit.zone),
         passes=[
             {**session, "given": formatting.ago(session["given_ms"], visit.now_ms, visit.zone)}
             for session in reversed(sessions)
@@ -138,9 +139,9 @@ async def change(visit: RequestContext) -> Response:
         except LocalError as error:
             if error.exit_code != Exit.USAGE:  # a disk error, or an invalid config file
                 raise
-            hint = _("Compare it with your bank card.") if key == "pay_to" else error.hint
+            hint = _("Check it against your bank card.") if key == "pay_to" else error.hint
             raise UsageError(_invalid_setting_message(key, value), hint) from None
-    section = "money" if "pay_to" in submitted else "you" if "name" in submitted else "settings"
+    section = next((_SECTIONS[key] for key in _SECTIONS if key in submitted), "settings")
     path = f"/node?done={section}#{section}"
     is_renamed = (
         section == "you" and visit.node.settings.name != visit.node.health.identity()["name"]
@@ -151,20 +152,20 @@ async def change(visit: RequestContext) -> Response:
 def _invalid_setting_message(key: str, typed: str) -> str:
     """Return the error message for an invalid setting, naming its form label, not its key."""
     labels = {
-        "name": _("What do neighbours call you?"),
-        "place": _("Where do they come to?"),
-        "pay_to": _("Where does money go?"),
-        "notify_quiet": _("When shall it be quiet?"),
-        "language": _("Which language does it speak?"),
-        "page_language": _("Which language does it speak?"),
-        "theme": _("Light or dark?"),
-        "cell": _("Moving house?"),
+        "name": _("Your name"),
+        "place": _("Pickup address"),
+        "pay_to": _("Your IBAN"),
+        "notify_quiet": _("Quiet hours"),
+        "language": _("Language"),
+        "page_language": _("Language"),
+        "theme": _("Appearance"),
+        "cell": _("Your area"),
     }
-    return _("{question} “{typed}” will not do.", question=labels[key], typed=typed)
+    return _("{label}: “{typed}” isn’t valid.", label=labels[key], typed=typed)
 
 
 async def step(visit: RequestContext) -> Response:
-    """Handle a button on the "This node" page.
+    """Handle a button on the Settings page.
 
     The actions are to restart, accept the system clock, toggle phone access or end a session.
     """
@@ -327,7 +328,7 @@ class HealthProblem(NamedTuple):
 
 
 def _restart_button() -> FixButton:
-    return FixButton("rotate-cw", _("Start it again"), "/node/again", is_form=True)
+    return FixButton("rotate-cw", _("Restart passby"), "/node/again", is_form=True)
 
 
 _TABLES: Final = tables(__file__)
@@ -336,11 +337,11 @@ _PROBLEM_TEXTS: Final = lines_of(_TABLES["faults"])
 _FIX_BUTTONS: Final[Mapping[str, Callable[[], FixButton]]] = {
     "own chain": _restart_button,
     "ledger": _restart_button,
-    "clock": lambda: FixButton("check", _("The clock is right"), "/node/clock", is_form=True),
-    "backup": lambda: FixButton("save", _("Save a copy now"), "/node/copy"),
-    "peers": lambda: FixButton("user-plus", _("Bring a neighbour in"), "/invite"),
+    "clock": lambda: FixButton("check", _("The time is correct"), "/node/clock", is_form=True),
+    "backup": lambda: FixButton("save", _("Back up now"), "/node/copy"),
+    "peers": lambda: FixButton("user-plus", _("Invite a neighbour"), "/invite"),
     "discovery": lambda: FixButton("search", _("See details"), "/node?done=search#discovery"),
-    "files": lambda: FixButton("eye", _("See what helps"), "/repairs"),
+    "files": lambda: FixButton("eye", _("Review files"), "/repairs"),
 }
 
 _BACKUP_STALE_MS: Final = 21 * 24 * 3600 * 1000

@@ -10,13 +10,15 @@ from starlette.responses import Response
 
 from passby.node.api.common_types import EntryJson
 from passby.node.api.ledger_types import ChainHead
-from passby.node.api.people_types import IncidentCount, ReputationJson, TrustedPerson
+from passby.node.api.people_types import IncidentCount, TrustedPerson
 from passby.node.trust.invite_link import Invite, shown_seal
 from passby.node.web import qr_code
 from passby.node.web.avatars import STREET_MAX
 from passby.node.web.formatting import ago, moment
 from passby.node.web.http_base import SHOWN_NEAR
-from passby.node.web.lot_view import reputation_summary, thing_view, trust_of
+from passby.node.web.lot_view import thing_view
+from passby.node.web.pages.profile import review_page
+from passby.node.web.reputation_view import connection, rating_line
 from passby.node.web.request_context import Path, RequestContext
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -96,6 +98,10 @@ class SignedSubjects:
             return _("a neighbour")
         return str(log["entries"][0]["author_name"] or _("a neighbour"))
 
+    def is_reply(self, rating: EntryJson) -> bool:
+        """Return whether a rating entry is a reply to a review, and not a review itself."""
+        return self._visit.node.people.is_reply(rating["author"], rating["refs"][0], rating["id"])
+
     def _entry(self, entry: str) -> EntryJson | None:
         if entry not in self._entries:
             try:
@@ -115,49 +121,51 @@ async def _entry_heading(subjects: SignedSubjects, entry: EntryJson) -> str:
     facts = entry["facts"]
     match entry["type_name"]:
         case "genesis":
-            return _("Began here")
+            return _("Joined passby")
         case "name":
-            return _("Is called {name} now", name=_payload_text(entry, "name") or "?")
+            return _("Changed name to {name}", name=_payload_text(entry, "name") or "?")
         case "mailbox":
-            return _("Said who keeps messages")
+            return _("Chose who receives messages while offline")
         case "statement":
-            return _("Said something of a device")
+            return _("Updated a device")
         case "vouch":
             person_name = await subjects.person(str(facts[0]))
             return (
-                _("Trusts {who}", who=person_name)
+                _("Marked {who} as trusted", who=person_name)
                 if facts[1]
-                else _("No longer trusts {who}", who=person_name)
+                else _("Stopped trusting {who}", who=person_name)
             )
         case "thing" | "mint" | "maker_notice":
-            return _("Said something of a thing")
+            return _("Updated an item’s history")
         case entry_type:
             listing_name = await subjects.thing(entry)
     if entry_type == "receipt":
         is_payment = facts[0] != 1
         return (
-            _("Got the money for {thing}", thing=listing_name)
+            _("Received payment for {thing}", thing=listing_name)
             if is_payment
-            else _("Got {thing}", thing=listing_name)
+            else _("Received {thing}", thing=listing_name)
         )
     if entry_type == "rating":
-        return _("Rated {thing}: {stars} of 5 stars", thing=listing_name, stars=facts[0])
+        if subjects.is_reply(entry):
+            return _("Replied to a review of {thing}", thing=listing_name)
+        return _("Reviewed {thing}: {stars} out of 5 stars", thing=listing_name, stars=facts[0])
     headings = {
-        "offer": _("Offered {thing}", thing=listing_name),
-        "request": _("Looked for {thing}", thing=listing_name),
-        "adjust": _("Changed how much there is of {thing}", thing=listing_name),
-        "close": _("Took {thing} down", thing=listing_name),
-        "withdraw": _("Looked for {thing} no longer", thing=listing_name),
-        "propose": _("Asked for {thing}", thing=listing_name),
-        "reserve": _("Set {thing} aside", thing=listing_name),
-        "confirm": _("Settled when and how: {thing}", thing=listing_name),
-        "commit": _("Gave the last yes to {thing}", thing=listing_name),
-        "handover": _("Handed {thing} over", thing=listing_name),
-        "release": _("Set {thing} aside no longer", thing=listing_name),
-        "cancel": _("Called {thing} off", thing=listing_name),
+        "offer": _("Listed {thing}", thing=listing_name),
+        "request": _("Posted a Wanted listing: {thing}", thing=listing_name),
+        "adjust": _("Changed the quantity of {thing}", thing=listing_name),
+        "close": _("Removed the listing for {thing}", thing=listing_name),
+        "withdraw": _("Removed a Wanted listing: {thing}", thing=listing_name),
+        "propose": _("Requested {thing}", thing=listing_name),
+        "reserve": _("Reserved {thing}", thing=listing_name),
+        "confirm": _("Confirmed the request for {thing}", thing=listing_name),
+        "commit": _("Confirmed the trade for {thing}", thing=listing_name),
+        "handover": _("Handed over {thing}", thing=listing_name),
+        "release": _("Ended the reservation of {thing}", thing=listing_name),
+        "cancel": _("Cancelled the trade for {thing}", thing=listing_name),
         "flag": _("Reported {thing}", thing=listing_name),
     }
-    return headings.get(entry_type, _("Said something that this version does not know"))
+    return headings.get(entry_type, _("Activity from a newer version of passby"))
 
 
 _AVATAR_KEY_DIGITS: Final = 16
@@ -206,7 +214,7 @@ async def people(visit: RequestContext) -> Response:
         ],
         hidden=blocked,
         number=len(neighbours),
-        asleep=len(neighbours) - len(online),
+        online=len(online),
         streets=_avatar_rows([*avatar_keys[: 2 * STREET_MAX - 1], me[:_AVATAR_KEY_DIGITS]]),
     )
 
@@ -222,15 +230,14 @@ async def seal(visit: RequestContext) -> Response:
 
 
 async def person(visit: RequestContext) -> Response:
-    """Render a person's profile: the trust path to them, their listings and their reputation."""
+    """Render a person's profile: their rating, listings and reviews."""
     try:
         reputation = visit.node.people.reputation(author=visit.part("author"))
     except LocalError:
-        message = _("Nothing is known of this neighbour yet.")
-        raise RefusedError(message, _("Look again in a minute.")) from None
+        message = _("This profile isn’t available yet.")
+        raise RefusedError(message, _("Try again in a minute.")) from None
     author = reputation["author"]
     identity = visit.node.health.identity()
-    vouches = visit.node.people.vouches()
     is_me = author == identity["author"]
     lots = await visit.node.lots.by_author(author, SHOWN_NEAR)
     threads = visit.node.threads.all(limit=SHOWN_NEAR)["threads"]
@@ -240,13 +247,13 @@ async def person(visit: RequestContext) -> Response:
         here=f"/person/{author}",
         author=author,
         name=reputation["name"] or _("a neighbour"),
-        houses=trust_of(reputation, identity["author"]),
-        judged=reputation_summary(reputation),
+        rating=rating_line(reputation),
+        reviews=review_page(visit, author),
+        connection=connection(reputation),
         known=reputation,
         partial=visit.node.partial_chains.of(author),
         marks=[_describe_mark(mark) for mark in reputation["marks"]],
         is_me=is_me,
-        is_trusted=author in {vouch["author"] for vouch in vouches["given"]},
         is_there=author in {peer["author"] for peer in peers},
         things=[thing_view(lot, visit.now_ms, visit.zone) for lot in lots],
         thread=next((thread["id"] for thread in threads if thread["other"] == author), None),
@@ -289,7 +296,7 @@ def _avatar_rows(avatar_keys: list[str]) -> list[str]:
 
 
 def _last_seen_text(visit: RequestContext, head: ChainHead) -> str:
-    last_seen = _("last heard of {when}", when=ago(head["at_ms"], visit.now_ms, visit.zone))
+    last_seen = _("Last active {when}", when=ago(head["at_ms"], visit.now_ms, visit.zone))
     partial = visit.node.partial_chains.of(head["author"])
     if partial is None:
         return last_seen
@@ -301,34 +308,9 @@ def _person_row(visit: RequestContext, vouch: TrustedPerson) -> KnownPerson:
     try:
         reputation = visit.node.people.reputation(author=vouch["author"])
     except LocalError:  # a new peer whose chain has not been synced yet
-        return KnownPerson(vouch["author"], _("a neighbour"), _("has just come"))
-    return KnownPerson(
-        vouch["author"], reputation["name"] or _("a neighbour"), _trust_reason(reputation)
-    )
-
-
-def _trust_reason(reputation: ReputationJson) -> str:
-    """Return a short phrase that explains why a person is trusted, or that they have cheated."""
-    if reputation["frozen"]:
-        return _("is proven to have cheated")
-    with_you = sum(partner["trades"] for partner in reputation["partners"] if partner["you"])
-    if with_you:
-        return gettext_plural(with_you, "{number} trade with you", "{number} trades with you")
-    intermediaries = [hop for hop in reputation["through"] if hop["author"] != reputation["author"]]
-    if not intermediaries:
-        return _("you know each other")
-    friend = intermediaries[-1]
-    name = friend["name"] or _("a neighbour")
-    trades = sum(
-        partner["trades"]
-        for partner in reputation["partners"]
-        if partner["author"] == friend["author"]
-    )
-    if trades:
-        return gettext_plural(
-            trades, "{number} trade with {name}", "{number} trades with {name}", name=name
-        )
-    return _("{name} trusts them", name=name)
+        return KnownPerson(vouch["author"], _("a neighbour"), _("Just joined"))
+    why = _("Caught falsifying records") if reputation["frozen"] else connection(reputation)
+    return KnownPerson(vouch["author"], reputation["name"] or _("a neighbour"), why)
 
 
 def _describe_mark(mark: IncidentCount) -> str:
@@ -336,20 +318,20 @@ def _describe_mark(mark: IncidentCount) -> str:
     match mark["kind"]:
         case "late":
             description = gettext_plural(
-                mark["count"], "{number} loan came back late", "{number} loans came back late"
+                mark["count"], "{number} late return", "{number} late returns"
             )
         case "nobody_came":
             description = gettext_plural(
-                mark["count"], "{number} time nobody came", "{number} times nobody came"
+                mark["count"], "{number} missed pickup", "{number} missed pickups"
             )
         case _:
             description = gettext_plural(
                 mark["count"],
-                "{number} time less came than was said",
-                "{number} times less came than was said",
+                "{number} incomplete delivery",
+                "{number} incomplete deliveries",
             )
     if mark["put_right"]:
-        return _("{said}; {number} put right since", said=description, number=mark["put_right"])
+        return _("{said} ({number} resolved)", said=description, number=mark["put_right"])
     return description
 
 
@@ -380,10 +362,18 @@ async def code(visit: RequestContext) -> Response:
     return Response(svg, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
+async def _join_form(visit: RequestContext) -> Response:
+    return await visit.page("join", here="/join")
+
+
 async def join(visit: RequestContext) -> Response:
     """Redeem the invite link in the submitted form, connecting the user to the inviter."""
     address = Invite.link_in(visit.form.get("address", ""))
-    response = await visit.call(visit.node.people.join, address=address)
+    try:
+        response = await visit.call(visit.node.people.join, address=address)
+    except LocalError as error:
+        # Other pages show the form only in some states, so they could lose the typed link.
+        return await _join_form(visit.again("/join", "", {}, error))
     # The home page shows the community's listings, and explains what joining it means.
     return visit.redirect("/" if "community" in response else "/people")
 
@@ -412,6 +402,7 @@ PATHS: Final[list[Path]] = [
     ("GET", "/person/{author}/said", said),
     ("GET", "/invite", invite),
     ("GET", "/invite/code.svg", code),
+    ("GET", "/join", _join_form),
     ("POST", "/join", join),
     ("GET", "/state", state),
 ]

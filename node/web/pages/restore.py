@@ -86,8 +86,8 @@ def _refuse_for_guests(visit: RequestContext) -> None:
     _refuse_if_hosted(visit)
     if visit.node.settings.guests != "off":
         raise RefusedError(
-            _("Guests live on this node, so no copy can take its place."),
-            _("Bring it back on another computer."),
+            _("You can’t restore a backup here while you’re hosting guests."),
+            _("Restore it on another computer."),
         )
 
 
@@ -124,8 +124,8 @@ async def take_over(visit: RequestContext) -> Response:
         root = _verified_root_key(visit)
         if visit.form.get("entries") != str(remains["entries"]):
             raise RefusedError(
-                _("That computer has done more than this page showed."),
-                _("Look at it again: is it really lost?"),
+                _("That device has new activity since you opened this page."),
+                _("Check it again before you remove the device."),
             )
         last = visit.node.entries.log(author=remains["device"], limit=1)["entries"]
         if not last:
