@@ -1,8 +1,8 @@
 """Stores a recovery phrase until the user has written it down.
 
 The recovery phrase is the user's root key, so anyone who reads a file that contains it can
-impersonate the user permanently. The file therefore exists only at the user's request and is
-never included in a backup. It is deleted as soon as the user proves, by entering two of the
+impersonate the user permanently. The file therefore exists only if the user postpones this step,
+and is never included in a backup. It is deleted as soon as the user proves, by entering two of the
 words, that the phrase is written down.
 """
 

@@ -94,9 +94,7 @@ async def open_uploaded_backup(
     if not file and not Invite.is_link(host_link):
         raise UsageError(
             _("Choose a backup to restore."),
-            _(
-                "Select the file, or paste an invite link from the neighbour who stores your backup."
-            ),
+            _("Select the file, or paste a link from the neighbour who stores your backup."),
         )
     if file and not raw.startswith(MAGIC):
         raise UsageError(

@@ -42,11 +42,16 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Person, Loc
         yield both
 
 
+def open_settings(page: Page) -> None:
+    for link in ("Profile", "Settings"):
+        page.get_by_role("link", name=link, exact=True).click()
+
+
 @contextmanager
 def settings(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page]:
-    """Open "This node"; whatever is done there, the node does not begin anew."""
+    """Open Settings; whatever is done there, the node does not begin anew."""
     with browsing(browser, home, **PHONE, **options) as page:
-        page.get_by_role("link", name="You and this node").click()
+        open_settings(page)
         yield page
     assert "the node is restarting" not in home.home.log_path.read_text()
 
@@ -67,7 +72,7 @@ def test_one_tap_has_pages_commands_and_notices_speak_german(
     with settings(browser, anna) as page:
         is_sound(page, "node")
         page.get_by_role("button", name="Deutsch").click()
-        expect(page.get_by_role("heading", name="Einstellungen")).to_be_in_viewport()
+        expect(page.get_by_role("heading", name="Einstellungen", exact=True)).to_be_visible()
         expect(page.get_by_role("button", name="Deutsch", pressed=True)).to_be_visible()
         is_sound(page, "german")
         assert "läuft schon" in run_passby("--home", str(anna.home.path), "status").stdout
@@ -92,16 +97,16 @@ def test_an_iban_reaches_who_owes_money_already(
     anna.post(f"/v1/trades/{trade}/accept")
     bo.wait_for_state(trade, "CONFIRMED")
     with settings(browser, anna) as page:
-        page.get_by_text("Your bank account").click()
-        field, save = page.get_by_label("Where does money go?"), page.locator("#money button")
+        page.get_by_text("Bank account").first.click()
+        field, save = page.get_by_label("Your IBAN"), page.locator("#money button")
         field.fill("NL91 ABNA 0417 1643 01")
         save.click()
-        expect(page.get_by_role("alert")).to_contain_text("Compare it with your bank card.")
+        expect(page.get_by_role("alert")).to_contain_text("Check it against your bank card.")
         expect(field).to_have_value("NL91 ABNA 0417 1643 01")
         is_sound(page, "wrong-iban")
         field.fill("nl91\N{NO-BREAK SPACE}abna 0417 1643 00")
         save.click()
-        expect(page.get_by_text("Saved. It counts from now on.")).to_be_in_viewport()
+        expect(page.get_by_text("Changes saved.")).to_be_in_viewport()
         is_sound(page, "iban")
         wait_for("the account", lambda: "NL91ABNA0417164300" in str(bo.get(f"/v1/trades/{trade}")))
 
@@ -112,7 +117,7 @@ def test_the_pages_are_light_or_dark_whatever_the_device_says(
 ) -> None:
     paper = {"light": LIGHT, "dark": DARK}
     with settings(browser, pair[0].node, color_scheme=device) as page:
-        for button, theme in ((chosen, chosen.lower()), ("As the device", device)):
+        for button, theme in ((chosen, chosen.lower()), ("System", device)):
             page.get_by_role("button", name=button, exact=True).click()
             expect(page.get_by_role("button", name=button, pressed=True)).to_be_in_viewport()
             expect(page.locator("body")).to_have_css("background-color", paper[theme])
@@ -123,45 +128,45 @@ def test_a_phone_is_let_in_and_shut_out_again(
     browser: Browser, pair: tuple[Person, LocalNode]
 ) -> None:
     with settings(browser, pair[0].node) as page, browser.new_context(**PHONE) as other:
-        page.get_by_role("link", name="Let a phone in").click()
-        page.get_by_role("button", name="Yes, let them call").click()
-        page.get_by_label("Whose phone is it?").fill("Anna’s phone")
+        page.get_by_role("link", name="Connect a phone").click()
+        page.get_by_role("button", name="Turn on phone access").click()
+        page.get_by_label("Device name").fill("Anna’s phone")
         is_sound(page, "phone")
-        page.get_by_role("button", name="Show the code").click()
+        page.get_by_role("button", name="Show QR code").click()
         phone = other.new_page()
-        phone.goto(page.get_by_label("Or open this there").input_value())
-        expect(phone.get_by_role("link", name="Messages")).to_be_visible()
+        phone.goto(page.get_by_label("Or open this link on the phone").input_value())
+        expect(phone.get_by_role("link", name="Inbox")).to_be_visible()
         page.get_by_role("link", name="Done").click()
         expect(page.get_by_role("heading", name="Anna’s phone")).to_be_visible()
-        page.get_by_role("link", name="Let a phone in").click()
-        page.get_by_role("button", name="Let no phones in any more").click()
-        expect(page.get_by_role("heading", name="Phones and computers")).to_be_visible()
+        page.get_by_role("link", name="Connect a phone").click()
+        page.get_by_role("button", name="Turn off phone access").click()
+        expect(page.get_by_role("heading", name="Signed-in devices")).to_be_visible()
         with pytest.raises(Error, match="ERR_CONNECTION"):
             phone.reload()
 
 
 def saved_copy(page: Page, folder: Path) -> Path:
-    """Save a copy on "This node"; the page says so by itself."""
-    missing = page.get_by_role("heading", name="Your things and messages have no new copy")
+    """Save a copy on Settings; the page says so by itself."""
+    missing = page.get_by_role("heading", name="You don’t have a recent backup")
     expect(missing).to_be_visible()
     with page.expect_download() as download:
-        page.get_by_role("link", name="Save a copy now").click()
+        page.get_by_role("link", name="Back up now").click()
     download.value.save_as(folder / download.value.suggested_filename)
     expect(missing).to_be_hidden()
-    expect(page.locator("summary", has_text="Copies")).to_contain_text("the last")
+    expect(page.locator("summary", has_text="Backups")).to_contain_text("Last:")
     return folder / download.value.suggested_filename
 
 
 def bring_back(page: Page, file: Path, words: str) -> None:
-    page.get_by_label("The file of your copy").set_input_files(file)
+    page.get_by_label("Backup file").set_input_files(file)
     page.get_by_label("Your recovery phrase").fill(words)
-    page.get_by_role("button", name="Bring it back").click()
+    page.get_by_role("button", name="Restore backup").click()
 
 
 def go_on(page: Page, *names: str) -> None:
     """Go on in place of the old computer, with the words that were typed once."""
     expect(page.get_by_role("heading", name="Welcome back, Anna")).to_be_visible()
-    page.get_by_role("button", name="Bring them here").click()
+    page.get_by_role("button", name="Move them to this device").click()
     for name in names:
         expect(page.get_by_role("heading", name=name)).to_be_visible()
     is_sound(page, "lost")
@@ -190,12 +195,12 @@ def test_a_copy_brings_a_lost_home_back_on_a_new_computer(browser: Browser, tmp_
         page = ends.enter_context(browser.new_context(**PHONE, locale="en-GB")).new_page()
         page.set_default_timeout(PATIENCE_MS)
         page.goto(re.findall(r"http://\S+", start.stdout.readline())[0])
-        page.get_by_role("link", name="I have been here before").click()
+        page.get_by_role("link", name="Restore my account").click()
         is_sound(page, "begin-restore")
         page.get_by_label("No, not now").check()
         numbered = [f"{at}. {word.title()}," for at, word in enumerate(words.split(), 1)]
         bring_back(page, file, " ".join([*numbered[:6], "7. Tomatoe", *numbered[7:]]))
-        expect(page.get_by_role("alert")).to_contain_text("Word 7 cannot be “tomatoe”.")
+        expect(page.get_by_role("alert")).to_contain_text("Word 7 (“tomatoe”) isn’t a valid")
         bring_back(page, file, "\n".join(numbered))
         go_on(page, "Old bike", "Lamp")
         wait_for("both", lambda: len(now := offers_at(bo)) == 2 and lost not in now.values())
@@ -204,20 +209,21 @@ def test_a_copy_brings_a_lost_home_back_on_a_new_computer(browser: Browser, tmp_
 def test_a_copy_takes_the_place_of_a_home_that_is_in_use(browser: Browser, tmp_path: Path) -> None:
     with two(tmp_path) as ((anna, words), bo), browsing(browser, anna, **PHONE) as page:
         anna.post("/v1/things", {"things": [{"product": {"name": "Drill"}, "amount": 1}]})
-        page.get_by_role("link", name="You and this node").click()
+        open_settings(page)
         file = saved_copy(page, tmp_path)
         anna.post(f"/v1/things/{anna.get('/v1/things')['things'][0]['id']}/forget")
         bo.wait_for_offer(*listed(anna, lot("Lamp")))
         before = anna.get("/v1/id")["author"]
-        page.get_by_role("link", name="Bring a copy back").click()
+        page.get_by_role("link", name="Restore a backup").click()
         bring_back(page, Path(__file__), words)
-        expect(page.get_by_role("alert")).to_contain_text("This file is no copy of a home.")
+        expect(page.get_by_role("alert")).to_contain_text("This file isn’t a passby backup.")
         is_sound(page, "restore")
         bring_back(page, file, words)
         is_sound(page, "restored")
         go_on(page, "Lamp")
         page.get_by_role("main").get_by_role("link", name="Home").click()
-        page.get_by_role("link", name="Things", exact=True).click()
+        for link in ("Profile", "My items"):
+            page.get_by_role("link", name=link, exact=True).click()
         expect(page.get_by_text("Drill")).to_be_visible()
         wait_for("the lamp", lambda: offers_at(bo).get("Lamp", before) != before)
         assert len(list(anna.home.path.glob("replaced-*/passby.db"))) == 1

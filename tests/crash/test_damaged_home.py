@@ -59,7 +59,7 @@ def test_a_node_starts_without_all_that_it_cannot_read_names_it_and_goes_on(
     unnamed = {name for name in damaged if name not in notes and not name.startswith(UNTOLD)}
     assert unnamed <= UNSEEN.get(damage, set()), notes
     assert "(some of your data)" not in notes
-    assert "Something in your home cannot be read" in page
+    assert "Some files can’t be read" in page
     for one in all_aside(home.folder):
         assert lies_in(one.path) == home.damaged[one.name], one
     with home.again(unlocked=True) as node:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from datetime import datetime, time
+from functools import partial
 from typing import Final
 
 from markupsafe import Markup
@@ -81,14 +82,14 @@ def _status_text(visit: RequestContext, days: AbsenceJson) -> str:
     return _("Holiday mode is scheduled from {start} {until}", start=start, until=until)
 
 
-async def _banner_slot(visit: RequestContext) -> Markup:
-    """Render a reminder for the node's owner while vacation mode is on."""
+async def _banner_slot(visit: RequestContext, *, if_scheduled: bool = False) -> Markup:
+    """Remind the node's owner that vacation mode is on, or optionally that it is scheduled."""
     if not visit.is_owner:
         return Markup("")
     days = await visit.node.feature(VacationModeFeature).show()
-    return (
-        visit.piece("away_banner", says=_status_text(visit, days)) if days["away"] else Markup("")
-    )
+    if not (days["away"] or (if_scheduled and days["from_ms"])):
+        return Markup("")
+    return visit.piece("away_banner", says=_status_text(visit, days))
 
 
 async def _row_slot(visit: RequestContext) -> Markup:
@@ -106,5 +107,5 @@ PATHS: Final[list[Path]] = [
 SLOTS: Final[Slots] = {
     "home_top": _banner_slot,
     "home_ways": _row_slot,
-    "things-offers": _banner_slot,
+    "things-offers": partial(_banner_slot, if_scheduled=True),
 }

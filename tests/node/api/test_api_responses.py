@@ -298,6 +298,8 @@ def of_a_trade(anna: Caller, bo: Caller, lot: str, request: str) -> None:
     wait_for("the news", lambda: anna("GET /v1/news")["notices"])
     anna("POST /v1/news/seen")
     wait_for("the rating", lambda: anna("GET /v1/reputation", query="?author=Bo")["ratings"])
+    wait_for("the review", lambda: anna("GET /v1/reviews")["reviews"])
+    assert anna("POST /v1/reviews/{trade}/reply", trade, text="Thank you")["reply"]
 
 
 def of_words(anna: Caller, lot: str) -> None:

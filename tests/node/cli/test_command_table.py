@@ -23,7 +23,7 @@ WANTED = (
     "ride commute route position propose accept handover return putback receive say quote bid "
     "quotes cancel "
     "trade witness policy ledger audit erase proof bench demo version"
-    " rate close dispute"
+    " rate reviews close dispute"
     " block unblock unban"
     " autostart"
     " simulate"

@@ -135,9 +135,9 @@ async def test_a_file_that_opens_itself_runs_nothing_and_its_words_are_kept(
 def test_words_are_read_as_people_copy_them() -> None:
     numbered = (f"{at}. {word.title()}," for at, word in enumerate(WORDS.split(), 1))
     assert typed_words("\r\n".join(numbered)) == WORDS
-    with pytest.raises(UsageError, match="These are 23 words"):
+    with pytest.raises(UsageError, match="You entered 23 words"):
         typed_words(WORDS.removesuffix("art"))
-    with pytest.raises(UsageError, match="Word 24 cannot be “arts”"):
+    with pytest.raises(UsageError, match=r"Word 24 \(“arts”\) isn’t a valid"):
         typed_words(WORDS + "s")
 
 

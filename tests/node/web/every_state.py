@@ -34,6 +34,7 @@ STORIES: Final = (
     Story("Kanne", "accept handover"),
     Story("Tasse", "accept handover <receive"),
     Story("Teller", "accept handover <receive paid"),
+    Story("Krug", "accept handover <receive paid <rate rate"),
     Story("Gabel", "accept handover <less", {"amount": 4}),
     Story("Leiter", "accept handover <receive", {"lent_s": 86_400}),
     Story("Zelt", "accept handover <receive", {"lent_s": 1}),
@@ -88,6 +89,8 @@ def do(giver: LocalNode, taker: LocalNode, trade: str, step: str) -> None:
                 body["code"] = other.get(f"/v1/trades/{trade}")[code]
             if step == "later":
                 body["until_ms"] = time.time_ns() // 1_000_000 + 3 * DAY_MS
+            if step == "rate":
+                body |= {"stars": 4, "text": "Gern wieder"}
             if step == "less":
                 body["amount"] = 3
             path = "receive" if step == "less" else step

@@ -243,7 +243,7 @@ def test_a_bundle_is_drawn_with_what_it_leaves_out() -> None:
     assert traced.traces[0].author == lister.public
     check(lay_out(traced))
     text = page(checked.report, traced, about="a bundle", now_ms=LATER, bundle=True)
-    assert "A bundle shows what it holds" in text
+    assert "covers only the entries in the bundle" in text
 
 
 # --- bounds --------------------------------------------------------------------------------

@@ -51,14 +51,14 @@ def page_of(told: dict[str, Any]) -> str:
 async def test_a_receipt_holds_amounts_price_parties_and_every_signed_entry(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await handed(ann, ben)
-    assert "no receipt yet" in page_of(shown(ben, trade))
+    assert "is not a receipt" in page_of(shown(ben, trade))
     await ben.participant.desk.receive(trade, None)
     await ann.sees(trade, TradeState.DELIVERED)
     await ann.participant.desk.paid(trade, None)
     await ben.sees(trade, TradeState.SETTLED)
     told = shown(ben, trade)
     page = page_of(told)
-    assert "no receipt yet" not in page
+    assert "is not a receipt" not in page
     assert "two and 00/100 EUR" in page
     assert page.count("473 ml") == 3
     assert page.count("2.00 EUR") == 3

@@ -131,7 +131,7 @@ def test_a_new_home_becomes_the_lost_one_whose_copy_a_neighbour_keeps(tmp_path: 
         (entries,) = re.findall(r'name="entries" value="(\d+)"', page)
         for typed, seen, told in (
             ("abandon " * 23 + "art", entries, "belong to the owner of this device"),
-            (words, "0", "has done more than this page showed"),
+            (words, "0", "has new activity since you opened this page"),
             (words, entries, "The old computer is blocked."),
         ):
             sent = {"words": typed, "entries": seen}

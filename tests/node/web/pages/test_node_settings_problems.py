@@ -43,6 +43,6 @@ def test_findings_come_by_weight_and_what_is_well_is_named() -> None:
     found = findings(checks, WELL, now_ms=2_000)
     assert [one.icon for one in found] == ["hard-drive", "moon"]
     assert found[0].detail == "so it is · do this"
-    assert all_well(checks, found) == ["the clock", "the copies"]
+    assert all_well(checks, found) == ["Date and time", "Backups"]
     later = findings(checks, WELL, now_ms=100 * 24 * 3600 * 1000)
-    assert "Your things and messages have no new copy" in [one.heading for one in later]
+    assert "You don’t have a recent backup" in [one.heading for one in later]

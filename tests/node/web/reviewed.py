@@ -1,0 +1,27 @@
+"""A completed trade with a one-star review."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from tests.node.web.every_state import do, listed, lot
+
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
+
+COMPLAINT: Final = "Half of them were <b>rotten</b>"
+
+
+def badly_reviewed(seller: LocalNode, buyer: LocalNode) -> str:
+    """Have `buyer` buy apples and give one star. Return the id of the trade."""
+    (apples,) = listed(seller, lot("Apples"))
+    buyer.wait_for_offer(apples)
+    trade: str = buyer.post("/v1/trades", {"lot": apples})["id"]
+    for step in ("accept", "handover", "<receive", "paid"):
+        do(seller, buyer, trade, step)
+    buyer.wait_for_state(trade, "SETTLED")
+    buyer.post(f"/v1/trades/{trade}/rate", {"stars": 1, "text": COMPLAINT})
+    for node in (seller, buyer):
+        wait_for(
+            "the review", lambda node=node: node.get("/v1/reviews", author=seller.name)["total"]
+        )
+    return trade
