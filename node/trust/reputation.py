@@ -404,8 +404,10 @@ class Reputations:
         pairs = {
             pair
             for leg in trade.legs
-            if (leg.handover is not None or leg.received) and (receiver := trade.party(leg.to))
-            for pair in ((leg.lister, receiver), (receiver, leg.lister))
+            if (leg.handover is not None or leg.received)
+            and (receiver := trade.party(leg.to))
+            and (giver := leg.lister)
+            for pair in ((giver, receiver), (receiver, giver))
         }
         ratings = [
             Received(trade.propose.at_ms, trade.id, rater, rated, rating.stars, "unsettled")

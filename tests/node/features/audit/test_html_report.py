@@ -320,7 +320,7 @@ def test_more_chains_than_lanes_are_counted() -> None:
     report, traced, picture = drawn(store)
     check(picture)
     assert traced.undrawn == 5
-    assert "5 further chains" in page(report, traced, about="all", now_ms=LATER)
+    assert "5 more chains" in page(report, traced, about="all", now_ms=LATER)
 
 
 def test_findings_are_listed_gravest_first_and_the_rest_counted() -> None:
