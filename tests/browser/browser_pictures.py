@@ -80,10 +80,11 @@ def setup_page(browser: Browser, data_dir: Path) -> Iterator[Page]:
 
 
 def fill_in_setup(page: Page, name: str) -> None:
-    page.get_by_label("What do neighbours call you?").fill(name)
-    page.get_by_label("Where do you live, roughly?").fill("Amsterdam")
+    page.get_by_label("Your name").fill(name)
+    page.get_by_label("Your area", exact=True).fill("Amsterdam")
     page.get_by_label("No, not now").check()
-    page.get_by_text("They are on paper").click()
+    page.get_by_text("Save your recovery phrase now").click()
+    page.get_by_text("I’ve written them down").click()
 
 
 def click(page: Page, label: str) -> None:
@@ -108,16 +109,16 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
     with setup_page(browser, tmp_path / "anna") as anna, setup_page(browser, tmp_path / "bo") as bo:
         fill_in_setup(anna, "Anna")
         capture(anna, images / "setup.png", 1690)
-        click(anna, "Move in")
+        click(anna, "Create profile")
 
         click(anna, "Bring a neighbour in")
         invite = anna.get_by_label("Or copy it, with what it is").input_value()
         capture(anna, images / "invite.png", 940)
 
         fill_in_setup(bo, "Bo")
-        bo.get_by_text("I have a link from a neighbour").click()
-        bo.get_by_label("The link").fill(invite)
-        click(bo, "Move in")
+        bo.get_by_text("I have an invite link").click()
+        bo.get_by_label("Invite link", exact=True).fill(invite)
+        click(bo, "Create profile")
         expect(anna.get_by_text("Bo is there.")).to_be_visible()
 
         click(anna, "Offer")

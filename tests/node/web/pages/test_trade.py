@@ -264,17 +264,17 @@ def test_days_away_outlast_a_power_cut(both: tuple[Browser, Browser]) -> None:
     for typed in ("", "soonish", "yesterday", "99999999 weeks"):
         assert anna.post("/away", when=typed).status == 422
     assert anna.post("/away", when="next week").status == 303
-    assert "You will be away from" in anna.read("/things")
+    assert "Holiday mode is scheduled from" in anna.read("/things")
     assert anna.post("/away", when="zehn Tage").status == 303
     wait_for("the pause", lambda: lot not in bo.get("/near").page)
     anna.home.kill()
     anna.home.start()
     anna.home.wait_until_up()
     anna = Browser(anna.home)
-    assert "You are away until" in anna.read("/")
-    assert "on offer all the same" not in anna.read("/away")
+    assert "Holiday mode is on until" in anna.read("/")
+    assert "still live" not in anna.read("/away")
     listed(anna, name="Parasol")
-    assert "on offer all the same" in anna.read("/away")
+    assert "still live" in anna.read("/away")
     assert anna.post("/away/back").status == 303
     assert anna.home.get(f"/v1/lots/{lot}")["remaining"] == 1
 
