@@ -1,20 +1,26 @@
 """View models for a trade: its progress line, its chain of custody and the user's next action.
 
 The API reports all the steps that the user can take. A page asks for only one at a time, and
-`_next_action` decides which.
+`_actions` decides in which order.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import tzinfo
 from typing import Final, Literal, NamedTuple
 
-from passby.node.api.trade_types import DebtJson, LegJson, TradeJson
+from passby.node.api.trade_types import DebtJson, LegJson, OwnStep, TradeJson
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.web import formatting
 from passby.node.web.lot_view import picture_of
 from passby.node.web.stale_pages import shown_trade
+from passby.node.web.trade_schedule import (
+    deadline_text,
+    pickup_deadline_ms,
+    pickup_time_text,
+    return_time_text,
+)
 from passby.protocol.errors import Recall
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
@@ -112,7 +118,7 @@ def hands_of(trade: TradeJson, now_ms: int, zone: tzinfo) -> CustodyDiagram | No
     if not is_carried(trade):
         return None
     hops, parties, holder_index = hops_of(trade), parties_of(trade), holder_at(trade)
-    is_moving = trade["state"] in _IN_TRANSIT_STATES
+    is_moving = _state(trade, now_ms) in _IN_TRANSIT_STATES
     handover_ms = {
         entry["author"]: entry["at_ms"]
         for entry in trade.get("entries", ())
@@ -139,7 +145,8 @@ def hands_of(trade: TradeJson, now_ms: int, zone: tzinfo) -> CustodyDiagram | No
         if index <= holder_index:
             received_ms = handover_ms.get(previous_leg["lister"] or "")
             return formatting.ago(received_ms, now_ms, zone) if received_ms else ""
-        return formatting.due(previous_leg["handover_until_ms"], now_ms, zone)
+        until_ms = trade["put_off_until_ms"] or previous_leg["handover_until_ms"]
+        return deadline_text(until_ms, now_ms, zone) if awaits_pickup(trade, now_ms) else ""
 
     def place_text(index: int) -> str:
         if index == last:
@@ -150,8 +157,8 @@ def hands_of(trade: TradeJson, now_ms: int, zone: tzinfo) -> CustodyDiagram | No
 
     def role_text(index: int) -> str:
         if index == 0:
-            return _("gives it")
-        return _("gets it") if index == last else _("brings it")
+            return _("Sender")
+        return _("Recipient") if index == last else _("Courier")
 
     row = tuple(
         CustodyParty(
@@ -168,10 +175,10 @@ def hands_of(trade: TradeJson, now_ms: int, zone: tzinfo) -> CustodyDiagram | No
         for index, party in enumerate(parties)
     )
     holder_name = parties[holder_index].name
-    caption = _("{who} has it.", who=holder_name)
+    caption = _("{who} has the item.", who=holder_name)
     if is_moving and holder_index < last:
         caption = _(
-            "{who} has it, and {other} is next.",
+            "{who} has the item and will hand it to {other}.",
             who=holder_name,
             other=parties[holder_index + 1].name,
         )
@@ -181,11 +188,15 @@ def hands_of(trade: TradeJson, now_ms: int, zone: tzinfo) -> CustodyDiagram | No
 _TABLES: Final = tables(__file__)
 
 _ENDED_TEXTS: Final = lines_of(_TABLES["over"])
+_STATUS_LABELS: Final = lines_of(_TABLES["status"])
 _BUTTONS: Final = lines_of(_TABLES["buttons"])
 
 
 _HANDOVER_STAGE: Final = 2
 """The index of the handover in a trade's progress line."""
+_BEFORE_HANDOVER: Final = frozenset({"PROPOSED", "RESERVED", "CONFIRMED"})
+_CODE_KINDS: Final = frozenset({"words", "letters", "return", "return-words"})
+"""The kinds of action in which the user shows or scans a code."""
 
 
 class ProgressStage(NamedTuple):
@@ -222,7 +233,7 @@ class Turn(NamedTuple):
 
     @property
     def button(self) -> str:
-        return _(_BUTTONS.get(self.kind, "Answer"))
+        return _(_BUTTONS[self.kind]) if self.kind in _BUTTONS else _("View trade")
 
 
 class Settling(NamedTuple):
@@ -250,10 +261,15 @@ class TradeView(NamedTuple):
         may_leave: whether the user can still cancel the trade.
         owes: the amount that the user must pay, now or at the handover, or "" for nothing.
         has_paid: whether the user has reported the payment.
-        beside: a secondary action while payment is due, such as returning a loan.
+        beside: a second action that needs a code, such as returning a loan while payment is due.
         asks_day: a new handover time that is waiting for the user's agreement, or "".
         recalls: the recalls of goods that are not delivered yet.
         needs_acknowledgement: whether the trade is on hold until the user accepts a recall.
+        status: the trade's state, as a label for lists.
+        awaits_pickup: whether goods have yet to be handed over.
+        schedule: a line that says when the pickup or the return is due, or "" if neither is.
+        suggested_day: a new time that the user has suggested and others have yet to accept, or "".
+        suggested_by: the name of the party who suggested `asks_day`.
     """
 
     id: str
@@ -286,6 +302,11 @@ class TradeView(NamedTuple):
     asks_day: str = ""
     recalls: tuple[Recall, ...] = ()
     needs_acknowledgement: bool = False
+    status: str = ""
+    awaits_pickup: bool = False
+    schedule: str = ""
+    suggested_day: str = ""
+    suggested_by: str = ""
 
 
 def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
@@ -294,20 +315,23 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
     is_giver = trade["role"] in {"lister", "carrier"}
     other = trade["taker_name"] if is_giver else leg["lister_name"]
     other_key = trade["taker"] if is_giver else leg["lister"] or ""
-    name = leg["name"] or _("Something")
+    name = leg["name"] or _("Item")
     other = other or _("a neighbour")
     others = [Party(other_key, other)]
     if is_carried(trade):
         other_key, other = partner_in(trade)
         others = [party for party in parties_of(trade) if party.author != _own_key(trade)]
-    turn, secondary_turn = (
-        _next_action(trade, leg, other, is_giver=is_giver, now_ms=now_ms, zone=zone),
-        None,
-    )
-    owed, requested_day = _debts(trade, to_you=False), trade["day_asked"]
+    state, suggestion = _state(trade, now_ms), trade["day_asked"]
+    is_over, owed = _is_over(state), _debts(trade, to_you=False)
+    turns = [] if is_over else list(_actions(trade, other, now_ms=now_ms, zone=zone))
     due = [debt for debt in owed if debt["due"] and not debt["said_paid_ms"]]
-    if due and (turn is None or not turn.is_awaited):
-        turn, secondary_turn = Turn("pay", formatting.owing(due), ""), turn
+    if due and not (turns and turns[0].is_awaited):
+        turns.insert(0, Turn("pay", formatting.owing(due), ""))
+    turn = next(iter(turns), None)
+    secondary_turn = next(
+        (later for later in turns[1:] if later.kind in _CODE_KINDS or turns[0].kind == "pay"), None
+    )
+    new_time = deadline_text(suggestion["until_ms"], now_ms, zone) if suggestion else ""
     return TradeView(
         id=trade["id"],
         path=f"/trade/{trade['id']}",
@@ -319,13 +343,14 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
         other_key=other_key,
         is_giver=is_giver,
         is_loan=bool(leg["lent_s"]),
-        is_open=trade["state"] in {"PROPOSED", "RESERVED", "CONFIRMED", "IN_CUSTODY", "DELIVERED"},
+        is_open=state in {*_BEFORE_HANDOVER, "IN_CUSTODY", "DELIVERED"},
+        status=_status(trade, leg, now_ms),
+        awaits_pickup=awaits_pickup(trade, now_ms),
+        schedule=_schedule_text(trade, leg, now_ms, zone),
         stations=_progress_stages(trade, leg, now_ms, zone),
         turn=turn,
-        waits=_waiting_text(trade, other) if turn is None else "",
-        over=""
-        if trade["state"] not in _ENDED_TEXTS or _is_short_delivery(leg)
-        else _(_ENDED_TEXTS[trade["state"]]),
+        waits=_waiting_text(trade, other) if not (is_over or (turn and turn.is_awaited)) else "",
+        over=_ended_text(trade, state),
         is_back=trade["state"] == "RETURNED",
         can_come_back=is_giver and bool(trade["return_code"]),
         is_out=_is_on_loan(trade, leg),
@@ -340,10 +365,64 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
         beside=secondary_turn,
         recalls=tuple(trade.get("recalls", ())),
         needs_acknowledgement=trade.get("needs_acknowledgement", False),
-        asks_day=formatting.due(requested_day["until_ms"], now_ms, zone)
-        if requested_day and not requested_day["said"]
-        else "",
+        asks_day=new_time if suggestion and not suggestion["said"] else "",
+        suggested_by=(suggestion["name"] if suggestion else None) or other,
+        suggested_day=new_time if suggestion and suggestion["said"] else "",
     )
+
+
+def _state(trade: TradeJson, now_ms: int) -> str:
+    """Return a trade's state. The ledger knows nothing of a later pickup time, but users do."""
+    is_rescheduled = trade["state"] == "NO_SHOW" and (trade["put_off_until_ms"] or 0) > now_ms
+    return "CONFIRMED" if is_rescheduled else trade["state"]
+
+
+def _is_over(state: str) -> bool:
+    """Return whether a trade in this state has ended without a handover."""
+    return state in _ENDED_TEXTS and state != "DISPUTED"
+
+
+def awaits_pickup(trade: TradeJson, now_ms: int) -> bool:
+    """Return whether a trade is going ahead and any of its goods have yet to be handed over."""
+    state = _state(trade, now_ms)
+    has_goods_to_come = not all(
+        leg["handed_over"] or leg["received"] or leg["released"] for leg in trade["legs"]
+    )
+    return state in _BEFORE_HANDOVER or (state == "IN_CUSTODY" and has_goods_to_come)
+
+
+def _ended_text(trade: TradeJson, state: str) -> str:
+    if state not in _ENDED_TEXTS or _is_short_delivery(trade["legs"][0]):
+        return ""
+    if state == "CANCELLED" and not any(leg["reserved"] for leg in trade["legs"]):
+        return _("This request was cancelled.")
+    return _(_ENDED_TEXTS[state])
+
+
+def _status(trade: TradeJson, leg: LegJson, now_ms: int) -> str:
+    state = _state(trade, now_ms)
+    if state == "PROPOSED" and trade.get("queued"):
+        return _("On the waiting list")
+    if state == "IN_CUSTODY" and awaits_pickup(trade, now_ms):
+        return _("On its way") if is_carried(trade) else _(_STATUS_LABELS["CONFIRMED"])
+    if _is_on_loan(trade, leg):
+        return _("Overdue") if (leg["back_by_ms"] or now_ms) < now_ms else _("On loan")
+    if state == "DELIVERED" and not any(trade_leg["total_minor"] for trade_leg in trade["legs"]):
+        state = "IN_CUSTODY"
+    return _(_STATUS_LABELS[state])
+
+
+def _schedule_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> str:
+    if _is_on_loan(trade, leg) and leg["back_by_ms"]:
+        return _("Return: {when}", when=return_time_text(leg["back_by_ms"], now_ms, zone))
+    if not awaits_pickup(trade, now_ms) or is_carried(trade):  # see `hands_of`
+        return ""
+    until_ms = pickup_deadline_ms(trade)
+    if until_ms < now_ms:
+        return _("Pickup was due {when}", when=formatting.moment(until_ms, now_ms, zone))
+    if trade["state"] == "PROPOSED":
+        return _("Requested pickup: {when}", when=pickup_time_text(trade, now_ms, zone))
+    return _("Pickup: {when}", when=pickup_time_text(trade, now_ms, zone))
 
 
 def _debts(trade: TradeJson, *, to_you: bool) -> list[DebtJson]:
@@ -361,10 +440,10 @@ def _carried_title(trade: TradeJson, name: str) -> str:
     """Return the title of a trade with a carrier, given the listing's `name`."""
     parties = parties_of(trade)
     if trade["role"] == "taker":
-        return _("{thing}, from {who}", thing=name, who=parties[0].name)
+        return _("{thing} from {who}", thing=name, who=parties[0].name)
     if trade["state"] == "PROPOSED" and trade["role"] == "carrier":
-        return _("{who} asks you to bring: {thing}", who=parties[-1].name, thing=name)
-    return _("{thing}, for {who}", thing=name, who=parties[-1].name)
+        return _("{who} asked you to deliver “{thing}”", who=parties[-1].name, thing=name)
+    return _("{thing} for {who}", thing=name, who=parties[-1].name)
 
 
 def _is_short_delivery(leg: LegJson) -> bool:
@@ -394,14 +473,16 @@ def _title(trade: TradeJson, name: str, other: str, *, is_giver: bool) -> str:
     is_loan = bool(trade["legs"][0]["lent_s"])
     if trade["state"] == "PROPOSED" and is_giver:
         if is_loan:
-            return _("{who} would like to borrow: {thing}", who=other, thing=name)
-        return _("{who} would like: {thing}", who=other, thing=name)
-    return _("{thing}, with {who}", thing=name, who=other)
+            return _("{who} wants to borrow “{thing}”", who=other, thing=name)
+        return _("{who} requested “{thing}”", who=other, thing=name)
+    if is_giver:
+        return _("{thing} for {who}", thing=name, who=other)
+    return _("{thing} from {who}", thing=name, who=other)
 
 
 def pickup_text(trade: TradeJson, now_ms: int, zone: tzinfo) -> str:
     """Return when the buyer expects to pass by, or "" if that is unknown or no longer matters."""
-    if not trade["pickup_ms"] or trade["state"] not in {"PROPOSED", "RESERVED", "CONFIRMED"}:
+    if not trade["pickup_ms"] or trade["state"] not in _BEFORE_HANDOVER:
         return ""
     return formatting.about(trade["pickup_ms"], now_ms, zone)
 
@@ -417,157 +498,159 @@ def _terms_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> st
     amount_text = (
         ""
         if leg["amount"] == 1 or not leg["unit"]
-        else formatting.amount(leg["amount"], leg["unit"])
+        else formatting.quantity(leg["amount"], leg["unit"])
     )
-    price_text = formatting.money(minor, leg["currency"] or "EUR") if minor else _("for nothing")
+    swapped = [part["name"] or _("Item") for part in trade["legs"] if part["lister"] == trade["taker"]]
+    swap_text = _("Swap for {things}", things=", ".join(swapped)) if swapped else ""
+    free = "" if swapped else _("Free to borrow") if leg["lent_s"] else _("Free")
+    price_text = formatting.money(minor, leg["currency"] or "EUR") if minor else free
     if (now_minor := leg["now_minor"]) is not None and now_minor != leg["total_minor"]:
-        current_price = (
-            formatting.money(now_minor, leg["currency"] or "") if now_minor else _("for nothing")
-        )
+        current_price = formatting.money(now_minor, leg["currency"] or "") if now_minor else free
         # Accepting applies the lower of the proposed price and the current price.
         is_dearer = now_minor > (leg["total_minor"] or 0)
         price_text = (
-            _("{paid}, though it costs {now} today", paid=price_text, now=current_price)
+            _("{paid} (now listed at {now})", paid=price_text, now=current_price)
             if is_dearer
             else current_price
         )
-    until_ms = leg["handover_until_ms"]
-    has_proposed_time = (
-        trade["state"] == "PROPOSED" and until_ms and formatting.names_hour(until_ms, zone)
-    )
-    when = formatting.due(until_ms, now_ms, zone) if has_proposed_time else ""
-    if pickup := pickup_text(trade, now_ms, zone):
-        when = _("pickup {when}", when=pickup)
-    return ", ".join(part for part in (amount_text, price_text, when) if part)
+    loan_text = formatting.length(leg["lent_s"]) if leg["lent_s"] else ""
+    has_time = trade["state"] == "PROPOSED" and formatting.names_hour(pickup_deadline_ms(trade), zone)
+    when = ""
+    if has_time or pickup_text(trade, now_ms, zone):
+        when = _("Pickup: {when}", when=pickup_time_text(trade, now_ms, zone))
+    return formatting.joined(amount_text, price_text, loan_text, swap_text, when)
 
 
 def _progress_stages(
     trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo
 ) -> tuple[ProgressStage, ...]:
-    """Return the four stages of a trade's progress line: asked, agreed, handover and completion."""
-    state = trade["state"]
-    is_free = not any(trade_leg["total_minor"] for trade_leg in trade["legs"])
-    paid = _("Paid") if state == "SETTLED" else _("Payment")
-    last = _("Back") if leg["lent_s"] else _("Done") if is_free else paid
-    middle = _("On its way") if is_carried(trade) else _("At the door")
-    names = (_("Asked"), _("Agreed"), middle, last)
-    stages_done = {"PROPOSED": 0, "RESERVED": 1, "CONFIRMED": 2, "IN_CUSTODY": 3, "DELIVERED": 3}
-    if _is_short_delivery(leg):
-        stages_done["DISPUTED"] = 3
-    current = stages_done.get(
-        state, 4 if trade["fulfilled"] or state in {"SETTLED", "RETURNED"} else 1
-    )
-    if state == "SETTLED" and _is_on_loan(trade, leg):
-        current = 3
-    if state == "IN_CUSTODY" and holder_at(trade) < len(hops_of(trade)):
-        current = _HANDOVER_STAGE
-    until_ms = trade["put_off_until_ms"] or leg["handover_until_ms"]
+    """Return the four stages of a trade's progress line, or () if it ended without a handover."""
+    state = _state(trade, now_ms)
+    if _is_over(state):
+        return ()
+    is_stuck = state == "DISPUTED" and holder_at(trade) < len(hops_of(trade)) and is_carried(trade)
+    if awaits_pickup(trade, now_ms) or is_stuck:
+        current = {"PROPOSED": 0, "RESERVED": 1}.get(state, _HANDOVER_STAGE)
+    else:
+        current = 4 if state in {"SETTLED", "RETURNED"} and not _is_on_loan(trade, leg) else 3
+    handover = _("Delivery") if is_carried(trade) else _("Pickup")
+    names = (_("Requested"), _("Accepted"), handover, _last_stage_name(trade, leg))
     entry_times = {entry["type"]: entry["at_ms"] for entry in reversed(trade.get("entries", ()))}
-    past = {
-        0: trade["at_ms"],
-        1: entry_times.get("commit"),
-        _HANDOVER_STAGE: entry_times.get("handover"),
-    }
-    times = {index: formatting.ago(at_ms, now_ms, zone) for index, at_ms in past.items() if at_ms}
-    if until_ms and current <= _HANDOVER_STAGE:
-        pickup = pickup_text(trade, now_ms, zone)
-        times[_HANDOVER_STAGE] = pickup or formatting.due(until_ms, now_ms, zone)
-    if leg["back_by_ms"] and current == 3:
-        times[3] = formatting.back(leg["back_by_ms"], now_ms, zone)
-    elif not leg["lent_s"]:
-        times[3] = formatting.sum_of(debt for debt in trade["debts"] if not debt["refund"])
+    past = (trade["at_ms"], entry_times.get("commit"), entry_times.get("handover"), None)
     return tuple(
         ProgressStage(
             name,
-            times.get(index, ""),
-            "done"
-            if index < current
-            else "now"
-            if index == current and state not in _ENDED_TEXTS
-            else "",
+            formatting.ago(at_ms, now_ms, zone) if at_ms and index < max(current, 1) else "",
+            "done" if index < current else "now" if index == current else "",
         )
-        for index, name in enumerate(names)
+        for index, (name, at_ms) in enumerate(zip(names, past, strict=True))
     )
 
 
-def _next_action(
-    trade: TradeJson,
-    leg: LegJson,
-    other: str,
-    *,
-    is_giver: bool,
-    now_ms: int,
-    zone: tzinfo,
-) -> Turn | None:
-    """Return the one action that the trade page asks of the user, or None if there is none."""
-    steps = {step["step"]: step for step in trade["your_turn"]}
-    taker = trade["taker_name"] or other
-    is_carrier = trade["role"] == "carrier"
+def _last_stage_name(trade: TradeJson, leg: LegJson) -> str:
+    if trade["state"] == "RETURNED":
+        return _("Returned")
+    if leg["lent_s"]:
+        return _("Return")
+    if trade["state"] == "SETTLED":
+        return _("Completed")
+    is_unpaid = any(part["total_minor"] and not part["paid"] for part in trade["legs"])
+    return _("Payment") if is_unpaid else _("Confirmation")
 
-    def turn(kind: str, heading: str, step: str = "") -> Turn:
-        by_ms = steps[step]["by_ms"] if step in steps else None
-        return Turn(kind, heading, formatting.until(by_ms, now_ms, zone) if by_ms else "")
 
+def _actions(trade: TradeJson, other: str, *, now_ms: int, zone: tzinfo) -> Iterator[Turn]:
+    """Yield the actions that the user can take in a trade, most urgent first."""
+    leg, steps = trade["legs"][0], {step["step"]: step for step in trade["your_turn"]}
+    is_giver = trade["role"] in {"lister", "carrier"}
     if "receipt" in steps and _is_short_delivery(leg):
         received, handed = (
             formatting.amount(amount or 0, leg["unit"] or Unit.PIECE.value)
             for amount in (leg["received_amount"], leg["handed_amount"])
         )
         if is_giver:
-            heading = _("{who} got {came} of {said}.", who=other, came=received, said=handed)
-            return turn("less", heading, "receipt")
-        heading = _("You said that {came} of {said} came.", came=received, said=handed)
-        return turn("more", heading)
+            heading = _("{who} received only {came} of {said}", who=other, came=received, said=handed)
+            yield Turn("less", heading, "")
+        else:
+            yield Turn("more", _("You received only {came} of {said}", came=received, said=handed), "")
+        return
     if "reserve" in steps and not trade.get("queued"):
-        heading = (
-            _("Will you lend it to {who}?", who=other)
-            if leg["lent_s"]
-            else _("Will you bring it to {who}?", who=taker)
-            if is_carrier
-            else _("Can {who} have it?", who=taker)
-        )
-        reserve_step = steps["reserve"]
-        why_not, can_wait = reserve_step["why_not"] or "", "--queue" in reserve_step["command"]
-        if why_not and not can_wait:
-            heading = _("{who} cannot have it now.", who=taker)
-        return turn("answer", heading, "reserve")._replace(why_not=why_not, can_wait=can_wait)
+        yield _answer_turn(trade, steps["reserve"], now_ms, zone)
     # In a trade with carriers, the buyer needs the handover code only once the last carrier has the
     # goods.
     is_next_recipient = (
-        is_carrier or not is_carried(trade) or holder_at(trade) == len(hops_of(trade)) - 1
+        trade["role"] == "carrier"
+        or not is_carried(trade)
+        or holder_at(trade) == len(hops_of(trade)) - 1
     )
-    if (is_carrier or not is_giver) and trade["code"] and is_next_recipient and not leg["received"]:
-        heading = _("Have you got it? Then show {who} your four words.", who=other)
-        until_ms = trade["put_off_until_ms"] or leg["handover_until_ms"]
-        deadline = formatting.due(until_ms, now_ms, zone) if until_ms else ""
-        return Turn("words", heading, pickup_text(trade, now_ms, zone) or deadline)
+    pickup = pickup_time_text(trade, now_ms, zone)
+    if trade["code"] and is_next_recipient:
+        yield Turn("words", _("Show {who} your pickup code", who=other), pickup)
     if "handover" in steps:
-        heading = _("{who} has four words for you. How does each begin?", who=other)
-        letters = turn("letters", heading, "handover")
-        return letters._replace(by=pickup_text(trade, now_ms, zone) or letters.by)
+        yield Turn("letters", _("Scan {who}’s pickup code", who=other), pickup)
+    receipts = [
+        trade["legs"][step["number"] - 1] for step in trade["your_turn"] if step["step"] == "receipt"
+    ]
     # A borrower acknowledges receipt before returning the goods, or the trade could not be rated.
-    if "receipt" in steps and not is_giver:
-        return turn("receive", _("Is all as you agreed?"), "receipt")
-    if "return" in steps:
-        heading = _("Bringing it back? {who} has four words for you.", who=other)
+    if trade["role"] != "carrier" and any(
+        part["handed_over"] and not part["own"] for part in receipts
+    ):
+        yield Turn("receive", _("Is everything OK?"), "")
+    elif "return" in steps:
         back_ms = leg["back_by_ms"] or steps["return"]["by_ms"]
-        deadline = formatting.back(back_ms, now_ms, zone) if back_ms else ""
-        return Turn("return", heading, deadline, is_late=bool(back_ms and back_ms < now_ms))
+        deadline = return_time_text(back_ms, now_ms, zone) if back_ms else ""
+        heading = _("Returning it? Scan {who}’s return code", who=other)
+        yield Turn("return", heading, deadline, is_late=bool(back_ms and back_ms < now_ms))
     if "adjust" in steps:
-        return turn("put-back", _("Is it with you again?"), "adjust")
-    if "receipt" in steps:
-        owed = _debts(trade, to_you=True)
-        return turn("paid", formatting.owing(owed) if owed else _("Has {who} paid you?", who=taker))
+        yield Turn("put-back", _("Ready to list it again?"), "")
+    owed = _debts(trade, to_you=True)
+    if is_giver and any(part["own"] or owed for part in receipts):
+        question = _("Has {who} paid you?", who=trade["taker_name"] or other)
+        yield Turn("paid", formatting.owing(owed) if owed else question, "")
     if is_giver and trade["return_code"]:
-        heading = _("Have you got it back? Then show {who} your four words.", who=other)
-        return turn("return-words", heading)
-    return None
+        yield Turn("return-words", _("Getting it back? Show your return code"), "")
+
+
+def _answer_turn(trade: TradeJson, step: OwnStep, now_ms: int, zone: tzinfo) -> Turn:
+    why_not, can_wait = step["why_not"] or "", "--queue" in step["command"]
+    buyer = trade["taker_name"] or _("a neighbour")
+    if why_not and not can_wait:
+        heading = _("You can’t accept this request right now")
+    elif trade["legs"][0]["lent_s"]:
+        heading = _("Lend it to {who}?", who=buyer)
+    elif trade["role"] == "carrier":
+        heading = _("Deliver it to {who}?", who=buyer)
+    else:
+        heading = _("Accept {who}’s request?", who=buyer)
+    by = _("by {when}", when=formatting.moment(step["by_ms"], now_ms, zone)) if step["by_ms"] else ""
+    return Turn("answer", heading, by, why_not=why_not, can_wait=can_wait)
 
 
 def _waiting_text(trade: TradeJson, other: str) -> str:
-    waiting, owed = trade["waiting_for"], _debts(trade, to_you=False)
+    """Return a sentence that says what the user is waiting for, or "" if nothing."""
+    owed = _debts(trade, to_you=False)
     if owed and all(debt["due"] and debt["said_paid_ms"] for debt in owed):
-        return _("{paid}. You hear when it has come.", paid=formatting.owing(owed))
-    if not waiting:
-        return ""
-    return _("It is {who}’s turn.", who=waiting[0]["name"] or other)
+        payee = owed[0]["author_name"] or other
+        return _("Waiting for {who} to confirm your payment.", who=payee)
+    if trade["state"] == "PROPOSED" and trade.get("queued"):
+        return _(
+            "{who} is on the waiting list. The request will be accepted as soon as the item is"
+            " available.",
+            who=trade["taker_name"] or other,
+        )
+    for step in trade["waiting_for"]:
+        who = step["name"] or other
+        is_payee = step["party"] == trade["legs"][step["number"] - 1]["lister"]
+        match step["step"]:
+            case "reserve":
+                return _("Waiting for {who} to accept or decline.", who=who)
+            case "confirm" | "commit":
+                return _("This trade will be confirmed as soon as {who} is online.", who=who)
+            case "handover":
+                return _("Waiting for {who} to hand it over.", who=who)
+            case "receipt" if _is_short_delivery(trade["legs"][0]):
+                return _("Waiting for {who} to respond.", who=who)
+            case "receipt" if not is_payee:
+                return _("Waiting for {who} to confirm that everything is OK.", who=who)
+            case "receipt" if not owed:
+                return _("Waiting for {who} to confirm the payment.", who=who)
+    return ""

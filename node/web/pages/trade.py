@@ -1,8 +1,7 @@
-"""The trade page and its forms: acceptance, handover, payment, rating and chat."""
+"""The trade page and its forms: acceptance, handover, payment, review and chat."""
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote, urlencode
 
@@ -11,13 +10,14 @@ from starlette.responses import Response
 from passby.node.api.message_types import MessageJson, ThreadJson
 from passby.node.api.trade_types import PaymentDetails, TradeJson
 from passby.node.parsing.bank_transfer import epc_picture
-from passby.node.parsing.times import parse_until
 from passby.node.web import formatting, qr_code
 from passby.node.web.http_base import SHOWN_THREADS
-from passby.node.web.pages.messages import talk_of
+from passby.node.web.chat import chat_of
+from passby.node.web.handover_code import read_photo, shown_code, words_in
 from passby.node.web.recall_confirmation import acknowledged_in, confirms_recalls
-from passby.node.web.request_context import Path, RequestContext
+from passby.node.web.request_context import Path, RequestContext, with_code_photo
 from passby.node.web.stale_pages import COMPARED, trade_in
+from passby.node.web.trade_schedule import suggested_ms, time_picker
 from passby.node.web.trade_view import (
     TradeView,
     hands_of,
@@ -29,9 +29,6 @@ from passby.node.web.trade_view import (
 from passby.node.web.witness_indicator import WitnessIndicator, witness_indicator
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-
-DAYS_SHOWN: Final = 6
-"""Number of upcoming days offered for rescheduling a handover, so each weekday name is unique."""
 
 _FORM_STEPS: Final = {
     "yes": ("accept", ()),
@@ -49,6 +46,8 @@ _FORM_STEPS: Final = {
     "place": ("place", ()),
 }
 """Maps the last path segment of each trade form to its API step and the form fields to pass."""
+_ANCHORS: Final = {"say": "#say", "rate": "#review"}
+"""The part of the page to return to after a step, if it is not at the top."""
 _PNG_SCALE: Final = 10
 """Pixels per module in a downloadable QR code, so that it stays sharp when a gallery scales it."""
 _DIGITS_MAX: Final = 15
@@ -63,24 +62,23 @@ async def trade(visit: RequestContext) -> Response:
     own_ratings = [
         rating for rating in trade_json["ratings"] if rating["author"] not in view.other_keys
     ]
+    own_review = own_ratings[0] if own_ratings else trade_json["kept_rating"]
     custody = hands_of(trade_json, visit.now_ms, visit.zone)
     # A handover needs an address. A carrier needs the addresses of both the seller and the buyer.
     lacks_place = trade_json["state"] in {"RESERVED", "CONFIRMED"} and not places
     lacks_place = lacks_place and (len(trade_json["legs"]) == 1 or custody is not None)
     is_at_own_address = view.is_giver if custody is None else trade_json["role"] != "carrier"
-    has_arrived = custody is None and all(
-        leg["received"] and not leg["lent_s"] for leg in trade_json["legs"]
-    )
+    kinds = {turn.kind for turn in (view.turn, view.beside) if turn}
     return await visit.page(
         "trade",
         here=view.path,
         trade=view,
         got=await visit.render_slot("trade", trade=trade_json),
         lamp=await _witness_indicator(visit, trade_json, view),
-        talk=await talk_of(visit, await talk_in(visit, trade_json, view)),
-        doors=_addresses(trade_json, places)
-        if view.is_out or (view.is_open and not has_arrived)
-        else [],
+        talk=await chat_of(visit, await talk_in(visit, trade_json, view), trade_json),
+        pickup_code=shown_code(view.id, trade_json["code"] if "words" in kinds else None),
+        return_code=shown_code(view.id, trade_json["return_code"] if "return-words" in kinds else None),
+        doors=_addresses(trade_json, view, places),
         directions=trade_json["directions"] or {},
         hands=custody,
         is_told_where=lacks_place and not is_at_own_address,
@@ -89,36 +87,34 @@ async def trade(visit: RequestContext) -> Response:
         and view.turn.kind == "answer"
         and is_at_own_address
         and not visit.own_place(),
-        days=_day_options(visit) if trade_json["can_ask_later"] else [],
-        can_ask_later=trade_json["can_ask_later"],
+        picker=time_picker(trade_json, visit.now_ms, visit.zone)
+        if trade_json["can_ask_later"] and (view.is_out or view.awaits_pickup or view.over)
+        else None,
+        is_agreed=trade_json["state"] != "PROPOSED",
         is_day_open=visit.query.get("ask") == "day",
         transfers=[_transfer(payment, trade_json["id"]) for payment in trade_json["payments"]],
         lacks_account=view.turn is not None
         and view.turn.kind == "paid"
         and not any(message["kind"] == "payment" for message in trade_json["talk"]),
         brought=await visit.render_slot("trade-end", trade=trade_json),
-        can_rate=trade_json["fulfilled"] and not own_ratings,
-        mine=own_ratings[0] if own_ratings else None,
+        can_rate=own_review is None and _can_review(trade_json, view),
+        mine=own_review,
+        is_published=bool(own_ratings),
         theirs=[rating for rating in trade_json["ratings"] if rating["author"] in view.other_keys],
     )
 
 
 async def words_page(visit: RequestContext) -> Response:
-    """Render the four-word handover code, or the return code of a loan.
-
-    The trade page fetches this only while its button is held down. Without JavaScript, it is a
-    separate page.
-    """
+    """Render a trade's pickup code or return code on a page of its own."""
     trade_json = await visit.node.trading.agreed_trade(visit.part("id"))
-    code = (
-        trade_json["return_code"]
-        if visit.request.url.path.endswith("/return-words")
-        else trade_json["code"]
+    is_return = visit.request.url.path.endswith("/return-words")
+    code = shown_code(trade_json["id"], trade_json["return_code" if is_return else "code"])
+    return await visit.page(
+        "trade_words", code=code, is_return=is_return, trade=_view(visit, trade_json)
     )
-    code_words = (code or "").split()
-    return await visit.page("trade_words", shown=code_words, trade=_view(visit, trade_json))
 
 
+@with_code_photo(read_photo)
 @confirms_recalls(lambda visit: f"/trade/{visit.part('id')}")
 async def step(visit: RequestContext) -> Response:
     """Perform the trade action that a form submits, then redirect to the trade's page."""
@@ -127,6 +123,11 @@ async def step(visit: RequestContext) -> Response:
     api_step, fields = _FORM_STEPS[visit.part("step")]
     body: dict[str, Any] = {key: visit.form[key] for key in fields if visit.form.get(key)}
     trade_id = visit.part("id")
+    if "code" in fields:
+        if visit.refused_photo is not None:
+            raise visit.refused_photo
+        full_id = (await visit.node.trading.agreed_trade(trade_id))["id"]
+        body["code"] = words_in(visit.form.get("code", ""), full_id)
     if api_step in COMPARED:
         body |= trade_in(visit.form)
     for key in {"stars", "amount", "amount_minor"} & body.keys():
@@ -142,7 +143,7 @@ async def step(visit: RequestContext) -> Response:
     else:
         updated = await visit.do(visit.node.trading.step, trade_id, api_step, **body)
         trade_id = updated["id"]  # accepting at a lower price creates a new trade
-    return visit.redirect(f"/trade/{trade_id}")
+    return visit.redirect(f"/trade/{trade_id}{_ANCHORS.get(api_step, '')}")
 
 
 class Transfer(NamedTuple):
@@ -180,10 +181,10 @@ def _transfer(payment: PaymentDetails, trade_id: str) -> Transfer:
     query = urlencode({"receiver-name": name, "message": reference}, quote_via=quote)
     transfer = transfer._replace(
         fields=(
-            (_("Account"), iban),
-            (_("Sum"), formatting.plain_money(*money)),
-            (_("Name"), name),
-            (_("Reference"), reference),
+            (_("IBAN"), iban),
+            (_("Amount to pay"), formatting.plain_money(*money)),
+            (_("Account holder"), name),
+            (_("Payment reference"), reference),
         ),
         link=f"payto://iban/{iban}?amount={amount}&{query}",
     )
@@ -196,23 +197,29 @@ def _transfer(payment: PaymentDetails, trade_id: str) -> Transfer:
 def _parse_int(typed: str) -> int:
     """Parse a non-negative integer from a form field, raising `UsageError` if it is invalid."""
     if not (typed.isascii() and typed.isdecimal() and len(typed) <= _DIGITS_MAX):
-        raise UsageError(_("“{typed}” is no whole number.", typed=typed))
+        raise UsageError(_("Enter a whole number."))
     return int(typed)
 
 
 async def _reschedule(visit: RequestContext, trade_id: str) -> None:
     """Propose the new handover time in the form, or agree to the other party's if it is empty."""
     body = trade_in(visit.form)
-    if typed := visit.form.get("when", "").strip():
-        body["until_ms"] = parse_until(typed, visit.now_ms, visit.zone)
+    trade_json = await visit.node.trading.agreed_trade(trade_id)
+    if (until_ms := suggested_ms(visit.form, trade_json, visit.now_ms, visit.zone)) is not None:
+        body["until_ms"] = until_ms
     await visit.do(visit.node.trading.step, trade_id, "later", **body)
 
 
-def _addresses(trade_json: TradeJson, places: list[MessageJson]) -> list[dict[str, str]]:
+def _addresses(trade_json: TradeJson, view: TradeView, places: list[MessageJson]) -> list[dict[str, str]]:
     """Return the newest pickup or delivery address per party, each with a caption.
 
-    In a trade with carriers, addresses that the goods have already left are omitted.
+    Only addresses that someone still has to go to are included.
     """
+    if view.is_out and not view.awaits_pickup:
+        incoming = [message["text"] for message in places if message["state"] == "in"]
+        return [{"says": _("Return address"), "text": text} for text in incoming[-1:] if not view.is_giver]
+    if not view.awaits_pickup:
+        return []
     has_carrier, party_keys = (
         is_carried(trade_json),
         [trade_party.author for trade_party in parties_of(trade_json)],
@@ -227,15 +234,24 @@ def _addresses(trade_json: TradeJson, places: list[MessageJson]) -> list[dict[st
             continue  # the goods have already left this address
         name = message["other_name"] or _("a neighbour")
         if not is_incoming:
-            caption = _("{who} comes to:", who=name)
+            caption = _("Your address")
         elif not has_carrier:
-            caption = _("Come to:")
+            caption = _("Pickup address")
         elif other == trade_json["taker"]:
-            caption = _("Bring it to {who}:", who=name)
+            caption = _("Deliver to {who}", who=name)
         else:
-            caption = _("Fetch it from {who}:", who=name)
-        addresses.append({"says": caption, "text": message["text"]})
+            caption = _("Pick up from {who}", who=name)
+        if (address := {"says": caption, "text": message["text"]}) not in addresses:
+            addresses.append(address)
     return addresses
+
+
+def _can_review(trade_json: TradeJson, view: TradeView) -> bool:
+    """Return whether the user can write a review. It is stored until the trade is complete."""
+    if trade_json["role"] == "observer" or view.awaits_pickup:
+        return False
+    is_handed_over = trade_json["state"] in {"IN_CUSTODY", "DELIVERED"}
+    return trade_json["fulfilled"] or is_handed_over or (view.is_loan and view.is_back)
 
 
 async def _witness_indicator(
@@ -292,13 +308,6 @@ async def talk_in(visit: RequestContext, found: TradeJson, view: TradeView) -> T
         "name": view.name,
         "trade": found["id"],
     }
-
-
-def _day_options(visit: RequestContext) -> list[dict[str, str]]:
-    """Return the value and label of each upcoming day offered for rescheduling a handover."""
-    now = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone)
-    days = [now + timedelta(days=number) for number in range(1, DAYS_SHOWN + 1)]
-    return [{"value": f"{day:%Y-%m-%d}", "name": formatting.day(day, now)} for day in days]
 
 
 def _view(visit: RequestContext, found: TradeJson) -> TradeView:
