@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from itertools import islice
+from typing import Final
+
 import msgspec
 
 from passby.geo.lexicon.classify import SURE
@@ -42,6 +45,11 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer, Request, Window, plain_text
 from passby.protocol.text_folding import folded
 from passby.protocol.trade import Trade
+
+_RECENT_TRADES_MS: Final = 30 * 24 * 3_600_000
+"""How long after its request an ended trade without messages is listed as a conversation."""
+_RECENT_TRADES_MAX: Final = 60
+"""Maximum number of such trades, which is as many conversations as the inbox shows."""
 
 
 class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):
@@ -377,7 +385,9 @@ class ThreadsApi(ApiComponent):
         self._threads = Threads(participant.chains, participant.messenger, participant.market)
 
     @route("GET /v1/threads")
-    def all(self, text: str | None = None, limit: int = 50) -> ThreadList:
+    def all(
+        self, text: str | None = None, limit: int = 50, *, requests: bool = False
+    ) -> ThreadList:
         """List your conversations, unread ones first.
 
         Args:
@@ -385,8 +395,10 @@ class ThreadsApi(ApiComponent):
                 the conversation, trade or listing. Failing that, another name for the product. A
                 search also finds open trades that have no messages yet.
             limit: The maximum number of conversations.
+            requests: If true, also list the trades that have no messages: open ones, and those
+                that were requested in the last 30 days.
         """
-        threads = self._every()
+        threads = self._with_recent_trades() if requests else self._every()
         if text:
             similarity = self._node.market.meanings.same
             with_json = [(thread, self._thread_json(thread)) for thread in threads]
@@ -397,7 +409,7 @@ class ThreadsApi(ApiComponent):
                 for thread, fields in with_json
                 if fields["name"] and similarity(text, fields["name"]) >= SURE
             ]
-        else:
+        elif not requests:
             threads = [thread for thread in threads if thread.messages]
         threads.sort(key=lambda thread: self._unread_count(thread) == 0)
         return {
@@ -484,12 +496,28 @@ class ThreadsApi(ApiComponent):
     def _every(self) -> list[Thread]:
         return self._threads.all(trade.id for trade in self._node.desk.open_trades())
 
+    def _with_recent_trades(self) -> list[Thread]:
+        """Return the threads of `_every` and of recently ended trades, latest activity first."""
+        node = self._node
+        recent = (
+            trade_id
+            for trade_id in node.chains.reader.trades(node.clock() - _RECENT_TRADES_MS)
+            if node.chains.author in parties_of(node.chains, trade_id)
+        )
+        ended = [node.desk.trade(trade_id) for trade_id in islice(recent, _RECENT_TRADES_MAX)]
+        # The last trade for a listing wins, so open trades come last.
+        trades = [*reversed(ended), *node.desk.open_trades()]
+        requested_ms = {trade.id: trade.propose.at_ms for trade in trades}
+        return sorted(
+            self._threads.all(trade.id for trade in trades),
+            key=lambda thread: -max(thread.at_ms, requested_ms.get(thread.trade or b"", 0)),
+        )
+
     def _find(self, thread_id: str) -> Thread:
-        matches = [
-            thread
-            for thread in self._every()
-            if thread_id and thread.id.startswith(thread_id.lower())
-        ]
+        def matching(threads: list[Thread]) -> list[Thread]:
+            return [one for one in threads if thread_id and one.id.startswith(thread_id.lower())]
+
+        matches = matching(self._every()) or matching(self._with_recent_trades())
         if len(matches) != 1:
             raise RefusedError(
                 _("The ID {text} does not match exactly one conversation.", text=thread_id[:20]),

@@ -14,6 +14,8 @@ NO_NAME: Final = frozenset({"to", "why", "how", "when", "if", "or", "whether"})
 """Words that cannot start an item's name."""
 PUBLISHING: Final = frozenset({"offer", "give", "lend", "request"})
 """Commands that publish a listing."""
+DAYS_SHOWN: Final = 6
+"""Number of upcoming days that the trade page offered before it had a date picker."""
 SUITED_NEAR: Final = 3
 """Maximum number of suggested offers shown above the other offers."""
 WANTED_BESIDE: Final = 5

@@ -188,7 +188,11 @@ def _offer_line(message: MessageJson, who: str | None, name: str) -> str:
             return _("You sent an offer: {offer}", offer=offer)
         return _("{who} sent you an offer: {offer}", who=who, offer=offer)
     if not price:
-        return _("{who} asked to have it for free", who=who) if who else _("You asked to have it for free")
+        return (
+            _("{who} asked to have it for free", who=who)
+            if who
+            else _("You asked to have it for free")
+        )
     if who is None:
         return _("You offered {price}", price=price)
     return _("{who} offered {price}", who=who, price=price)
@@ -240,7 +244,9 @@ def _trade_lines(trade: TradeJson, message_ids: set[str]) -> Iterator[ChatLine]:
     reported = set()
     for entry in trade["entries"]:
         is_mine = entry["author"] in own_keys
-        event = _step_line(trade, entry, None if is_mine else entry["author_name"] or _("a neighbour"))
+        event = _step_line(
+            trade, entry, None if is_mine else entry["author_name"] or _("a neighbour")
+        )
         if not event or event in reported:  # a step has one entry for each listing in the trade
             continue
         reported.add(event)
@@ -261,9 +267,13 @@ def _step_line(trade: TradeJson, entry: TradeEntry, who: str | None) -> str:
         case "propose":
             return _("{who} sent a request", who=who) if who else _("You sent a request")
         case "reserve" if not is_buyer:
-            return _("{who} accepted the request", who=who) if who else _("You accepted the request")
+            return (
+                _("{who} accepted the request", who=who) if who else _("You accepted the request")
+            )
         case "cancel" if not is_buyer:
-            return _("{who} declined the request", who=who) if who else _("You declined the request")
+            return (
+                _("{who} declined the request", who=who) if who else _("You declined the request")
+            )
         case "cancel" | "release" if is_seller_cancelling or entry["type"] == "cancel":
             return _("{who} cancelled", who=who) if who else _("You cancelled")
         case "handover" if any(leg["handed_over"] for leg in legs):

@@ -7,15 +7,17 @@ the code stays out of browser histories, referrers and server logs. Forms send i
 from __future__ import annotations
 
 import re
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 import msgspec
 import trio
 
+from passby.node.api.trade_types import TradeJson
 from passby.node.pictures.peer_transfer import run_image_subprocess
 from passby.node.pictures.refusals import too_many_bytes
 from passby.node.pictures.sandbox import PHOTO_MAX, SHRUNK_AT_ONCE
 from passby.node.web import qr_code
+from passby.node.web.trade_view import TradeView
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -24,12 +26,15 @@ _TRADE_ID_DIGITS: Final = 8
 _QR_TEXT: Final = re.compile(r"PASSBY CODE ([0-9A-F]{8})((?: [A-Z]+){4})", re.IGNORECASE)
 """The content of a QR code. `static/handover.js` recognises it by its first two words."""
 _decoders: Final = trio.lowlevel.RunVar[trio.CapacityLimiter]("handover code decoders")
+_Kind = Literal["pickup", "return"]
 
 
 class ShownCode(NamedTuple):
-    """A code for display: its four words in order, and the same code as a QR code."""
+    """A code for display: its four words in order, and the content and drawing of its QR code."""
 
+    kind: _Kind
     words: tuple[str, ...]
+    text: str
     qr: qr_code.QrCode
 
 
@@ -38,11 +43,21 @@ def qr_text(trade_id: str, words: str) -> str:
     return f"PASSBY CODE {trade_id[:_TRADE_ID_DIGITS]} {words}".upper()
 
 
-def shown_code(trade_id: str, words: str | None) -> ShownCode | None:
-    """Prepare a code for display, or return None if there is no code."""
+def shown_code(trade: TradeJson, kind: _Kind) -> ShownCode | None:
+    """Prepare the user's pickup code or return code for display, or return None if there is none."""
+    words = trade["code"] if kind == "pickup" else trade["return_code"]
     if not words:
         return None
-    return ShownCode(tuple(words.split()), qr_code.drawn(qr_text(trade_id, words)))
+    text = qr_text(trade["id"], words)
+    return ShownCode(kind, tuple(words.split()), text, qr_code.drawn(text))
+
+
+def code_to_show(trade: TradeJson, view: TradeView) -> ShownCode | None:
+    """Return the code that the user has to show next in a trade, or None."""
+    kinds = {turn.kind for turn in (view.turn, view.beside) if turn}
+    if "words" in kinds:
+        return shown_code(trade, "pickup")
+    return shown_code(trade, "return") if "return-words" in kinds else None
 
 
 def words_in(entered: str, trade_id: str) -> str:

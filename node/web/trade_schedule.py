@@ -64,7 +64,10 @@ def time_picker(trade: TradeJson, now_ms: int, zone: tzinfo) -> TimePicker:
     """Return the pickers' values, preset to the latest suggested or agreed time."""
     today = datetime.fromtimestamp(now_ms / 1000, zone).date()
     due_back = _local(trade["legs"][0]["back_by_ms"] or 0, zone)
-    first, last = max(today, due_back.date() if due_back else today), today + timedelta(_DAYS_AHEAD_MAX)
+    first, last = (
+        max(today, due_back.date() if due_back else today),
+        today + timedelta(_DAYS_AHEAD_MAX),
+    )
     planned = _planned_time(trade, zone)
     day = planned.date() if planned else first
     return TimePicker(
@@ -75,7 +78,9 @@ def time_picker(trade: TradeJson, now_ms: int, zone: tzinfo) -> TimePicker:
     )
 
 
-def suggested_ms(form: Mapping[str, str], trade: TradeJson, now_ms: int, zone: tzinfo) -> int | None:
+def suggested_ms(
+    form: Mapping[str, str], trade: TradeJson, now_ms: int, zone: tzinfo
+) -> int | None:
     """Return the time that a rescheduling form suggests, or None if it accepts a suggestion.
 
     The form has the pickers `date` and `time`, or the free-text field `when`. A day without a time

@@ -500,7 +500,9 @@ def _terms_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> st
         if leg["amount"] == 1 or not leg["unit"]
         else formatting.quantity(leg["amount"], leg["unit"])
     )
-    swapped = [part["name"] or _("Item") for part in trade["legs"] if part["lister"] == trade["taker"]]
+    swapped = [
+        part["name"] or _("Item") for part in trade["legs"] if part["lister"] == trade["taker"]
+    ]
     swap_text = _("Swap for {things}", things=", ".join(swapped)) if swapped else ""
     free = "" if swapped else _("Free to borrow") if leg["lent_s"] else _("Free")
     price_text = formatting.money(minor, leg["currency"] or "EUR") if minor else free
@@ -514,7 +516,9 @@ def _terms_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> st
             else current_price
         )
     loan_text = formatting.length(leg["lent_s"]) if leg["lent_s"] else ""
-    has_time = trade["state"] == "PROPOSED" and formatting.names_hour(pickup_deadline_ms(trade), zone)
+    has_time = trade["state"] == "PROPOSED" and formatting.names_hour(
+        pickup_deadline_ms(trade), zone
+    )
     when = ""
     if has_time or pickup_text(trade, now_ms, zone):
         when = _("Pickup: {when}", when=pickup_time_text(trade, now_ms, zone))
@@ -568,10 +572,14 @@ def _actions(trade: TradeJson, other: str, *, now_ms: int, zone: tzinfo) -> Iter
             for amount in (leg["received_amount"], leg["handed_amount"])
         )
         if is_giver:
-            heading = _("{who} received only {came} of {said}", who=other, came=received, said=handed)
+            heading = _(
+                "{who} received only {came} of {said}", who=other, came=received, said=handed
+            )
             yield Turn("less", heading, "")
         else:
-            yield Turn("more", _("You received only {came} of {said}", came=received, said=handed), "")
+            yield Turn(
+                "more", _("You received only {came} of {said}", came=received, said=handed), ""
+            )
         return
     if "reserve" in steps and not trade.get("queued"):
         yield _answer_turn(trade, steps["reserve"], now_ms, zone)
@@ -588,7 +596,9 @@ def _actions(trade: TradeJson, other: str, *, now_ms: int, zone: tzinfo) -> Iter
     if "handover" in steps:
         yield Turn("letters", _("Scan {who}’s pickup code", who=other), pickup)
     receipts = [
-        trade["legs"][step["number"] - 1] for step in trade["your_turn"] if step["step"] == "receipt"
+        trade["legs"][step["number"] - 1]
+        for step in trade["your_turn"]
+        if step["step"] == "receipt"
     ]
     # A borrower acknowledges receipt before returning the goods, or the trade could not be rated.
     if trade["role"] != "carrier" and any(
@@ -621,7 +631,9 @@ def _answer_turn(trade: TradeJson, step: OwnStep, now_ms: int, zone: tzinfo) -> 
         heading = _("Deliver it to {who}?", who=buyer)
     else:
         heading = _("Accept {who}’s request?", who=buyer)
-    by = _("by {when}", when=formatting.moment(step["by_ms"], now_ms, zone)) if step["by_ms"] else ""
+    by = (
+        _("by {when}", when=formatting.moment(step["by_ms"], now_ms, zone)) if step["by_ms"] else ""
+    )
     return Turn("answer", heading, by, why_not=why_not, can_wait=can_wait)
 
 

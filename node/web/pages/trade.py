@@ -7,23 +7,21 @@ from urllib.parse import quote, urlencode
 
 from starlette.responses import Response
 
-from passby.node.api.message_types import MessageJson, ThreadJson
+from passby.node.api.message_types import ThreadJson
 from passby.node.api.trade_types import PaymentDetails, TradeJson
 from passby.node.parsing.bank_transfer import epc_picture
 from passby.node.web import formatting, qr_code
-from passby.node.web.http_base import SHOWN_THREADS
 from passby.node.web.chat import chat_of
-from passby.node.web.handover_code import read_photo, shown_code, words_in
+from passby.node.web.handover_code import code_to_show, read_photo, shown_code, words_in
+from passby.node.web.http_base import SHOWN_THREADS
 from passby.node.web.recall_confirmation import acknowledged_in, confirms_recalls
 from passby.node.web.request_context import Path, RequestContext, with_code_photo
 from passby.node.web.stale_pages import COMPARED, trade_in
+from passby.node.web.trade_addresses import addresses_of
 from passby.node.web.trade_schedule import suggested_ms, time_picker
 from passby.node.web.trade_view import (
     TradeView,
     hands_of,
-    holder_at,
-    is_carried,
-    parties_of,
     trade_view,
 )
 from passby.node.web.witness_indicator import WitnessIndicator, witness_indicator
@@ -68,7 +66,6 @@ async def trade(visit: RequestContext) -> Response:
     lacks_place = trade_json["state"] in {"RESERVED", "CONFIRMED"} and not places
     lacks_place = lacks_place and (len(trade_json["legs"]) == 1 or custody is not None)
     is_at_own_address = view.is_giver if custody is None else trade_json["role"] != "carrier"
-    kinds = {turn.kind for turn in (view.turn, view.beside) if turn}
     return await visit.page(
         "trade",
         here=view.path,
@@ -76,9 +73,8 @@ async def trade(visit: RequestContext) -> Response:
         got=await visit.render_slot("trade", trade=trade_json),
         lamp=await _witness_indicator(visit, trade_json, view),
         talk=await chat_of(visit, await talk_in(visit, trade_json, view), trade_json),
-        pickup_code=shown_code(view.id, trade_json["code"] if "words" in kinds else None),
-        return_code=shown_code(view.id, trade_json["return_code"] if "return-words" in kinds else None),
-        doors=_addresses(trade_json, view, places),
+        code=code_to_show(trade_json, view),
+        doors=addresses_of(trade_json, view),
         directions=trade_json["directions"] or {},
         hands=custody,
         is_told_where=lacks_place and not is_at_own_address,
@@ -108,7 +104,7 @@ async def words_page(visit: RequestContext) -> Response:
     """Render a trade's pickup code or return code on a page of its own."""
     trade_json = await visit.node.trading.agreed_trade(visit.part("id"))
     is_return = visit.request.url.path.endswith("/return-words")
-    code = shown_code(trade_json["id"], trade_json["return_code" if is_return else "code"])
+    code = shown_code(trade_json, "return" if is_return else "pickup")
     return await visit.page(
         "trade_words", code=code, is_return=is_return, trade=_view(visit, trade_json)
     )
@@ -208,42 +204,6 @@ async def _reschedule(visit: RequestContext, trade_id: str) -> None:
     if (until_ms := suggested_ms(visit.form, trade_json, visit.now_ms, visit.zone)) is not None:
         body["until_ms"] = until_ms
     await visit.do(visit.node.trading.step, trade_id, "later", **body)
-
-
-def _addresses(trade_json: TradeJson, view: TradeView, places: list[MessageJson]) -> list[dict[str, str]]:
-    """Return the newest pickup or delivery address per party, each with a caption.
-
-    Only addresses that someone still has to go to are included.
-    """
-    if view.is_out and not view.awaits_pickup:
-        incoming = [message["text"] for message in places if message["state"] == "in"]
-        return [{"says": _("Return address"), "text": text} for text in incoming[-1:] if not view.is_giver]
-    if not view.awaits_pickup:
-        return []
-    has_carrier, party_keys = (
-        is_carried(trade_json),
-        [trade_party.author for trade_party in parties_of(trade_json)],
-    )
-    newest = {
-        (place_message["state"] == "in", place_message["other"]): place_message
-        for place_message in places
-    }
-    addresses = []
-    for (is_incoming, other), message in newest.items():
-        if has_carrier and message["author"] in party_keys[: holder_at(trade_json)]:
-            continue  # the goods have already left this address
-        name = message["other_name"] or _("a neighbour")
-        if not is_incoming:
-            caption = _("Your address")
-        elif not has_carrier:
-            caption = _("Pickup address")
-        elif other == trade_json["taker"]:
-            caption = _("Deliver to {who}", who=name)
-        else:
-            caption = _("Pick up from {who}", who=name)
-        if (address := {"says": caption, "text": message["text"]}) not in addresses:
-            addresses.append(address)
-    return addresses
 
 
 def _can_review(trade_json: TradeJson, view: TradeView) -> bool:
