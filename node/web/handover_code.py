@@ -44,7 +44,7 @@ def qr_text(trade_id: str, words: str) -> str:
 
 
 def shown_code(trade: TradeJson, kind: _Kind) -> ShownCode | None:
-    """Prepare the user's pickup code or return code for display, or return None if there is none."""
+    """Return the user's pickup code or return code for display, or None if there is none."""
     words = trade["code"] if kind == "pickup" else trade["return_code"]
     if not words:
         return None

@@ -69,7 +69,7 @@ def time_picker(trade: TradeJson, now_ms: int, zone: tzinfo) -> TimePicker:
         today + timedelta(_DAYS_AHEAD_MAX),
     )
     planned = _planned_time(trade, zone)
-    day = planned.date() if planned else first
+    day = planned.date() if planned else first + timedelta(days=1)
     return TimePicker(
         min(max(day, first), last).isoformat(),
         f"{planned:%H:%M}" if planned else "",

@@ -61,80 +61,51 @@ def test_a_thing_is_offered_asked_for_handed_over_paid_and_rated(
         bo.press("button", "Find")
         bo.press("link", thing)
         bo.press("button", "Ask for it")
-        expect(bo_page.get_by_text("Anna’s turn")).to_be_visible()
+        expect(bo_page.get_by_text("Waiting for Anna to accept")).to_be_visible()
         trade = bo_page.url.rpartition("/")[2]
 
         anna_home.wait_for_trade(trade)
         anna.press("link", "Home")
-        anna.press("button", "Say yes")
+        anna.press("button", "Accept")
 
         bo_home.wait_for_state(trade, "CONFIRMED")
-        words = _words_of_the_door(bo_page, way, anna_home)
+        words = _words_of_the_door(bo_page)
 
         anna_home.wait_for_state(trade, "CONFIRMED")
         anna_page.reload()
         anna.write(re.compile("four words"), " ".join(word[:4] for word in words))
-        anna.press("button", "Hand it over")
+        anna.press("button", "Confirm handover")
 
         bo_home.wait_for_state(trade, "IN_CUSTODY")
         bo_page.goto(re.sub("/trade/.*", f"/trade/{trade}", bo_page.url))
-        bo.press("button", "Yes, thank you")
+        bo.press("button", "Everything is OK")
 
         anna_home.wait_for_state(trade, "DELIVERED")
         anna_page.reload()
-        anna.press("button", "Yes, the money is here")
+        anna.press("button", "Confirm payment")
 
         bo_home.wait_for_state(trade, "SETTLED")
         if way == "no script":
             bo_page.reload()
         stars = bo_page.get_by_label("5 stars")
         stars.check(force=True)
-        bo.write("A word for other neighbours", "Just as she said.")
+        bo.write("Write a review", "Just as she said.")
         if way != "no script":
             # What is chosen and typed stays when a neighbour does something.
             with bo_page.expect_response(bo_page.url):
                 anna_home.post(f"/v1/trades/{trade}/rate", {"stars": 4})
             bo_page.wait_for_timeout(300)
             expect(stars).to_be_checked()
-            expect(bo_page.get_by_label("A word for other")).to_have_value("Just as she said.")
-        bo.press("button", "Leave it for others")
-        expect(bo_page.get_by_text("You gave 5 stars. Just as she said.")).to_be_visible()
-        expect(bo_page.get_by_text("How was it with")).to_have_count(0)
+            expect(bo_page.get_by_label("Write a review")).to_have_value("Just as she said.")
+        bo.press("button", "Submit review")
+        expect(bo_page.get_by_text("Your review", exact=True)).to_be_visible()
+        expect(bo_page.get_by_text("How did it go with")).to_have_count(0)
         assert 5 in [one["stars"] for one in bo_home.get(f"/v1/trades/{trade}")["ratings"]]
 
 
-def _words_of_the_door(page: Page, way: str, neighbour: LocalNode) -> list[str]:
-    """Return the four words, which a page shows only while the button is held."""
+def _words_of_the_door(page: Page) -> list[str]:
+    """Return the four words of the pickup code."""
     page.reload()
-    button, slip = page.locator("#hold"), page.locator("#slip")
-    expect(button).to_be_visible()
-    assert not slip.inner_text().strip()
-    if way == "no script":
-        button.click()
-        return slip.inner_text().split()
-    if way == "keys":
-        button.focus()
-        page.keyboard.down("Enter")
-    else:
-        box = button.bounding_box()
-        assert box is not None
-        page.mouse.move(box["x"] + box["width"] / 2, box["y"] + box["height"] / 2)
-        page.mouse.down()
-    four = re.compile(r"\w+ \w+ \w+ \w+")
-    expect(slip).to_contain_text(four)
-    # A neighbour who does something meanwhile takes them not away.
-    with page.expect_response(page.url):
-        neighbour.post(f"/v1/trades/{page.url.rpartition('/')[2]}/say", {"text": "I am here."})
-    # The browser looks anew at what is under the pointer a while after the page has changed.
-    page.wait_for_timeout(500)
-    expect(slip).to_contain_text(four)
-    if way == "clicks":
-        now = button.bounding_box()
-        assert now is not None
-        assert abs(now["y"] - box["y"]) < 2  # a button that is pressed sinks by a pixel
-    expect(slip.locator("span").first).to_have_css("background-color", "rgba(0, 0, 0, 0)")
-    words = slip.inner_text().split()
+    words = page.locator("#slip").inner_text().split()
     assert len(words) == 4
-    page.keyboard.up("Enter") if way == "keys" else page.mouse.up()
-    expect(slip).not_to_contain_text(re.compile(r"\w"))
     return words

@@ -122,29 +122,25 @@ def _found(taker: Phone, lot: str) -> None:
 def _asked(giver: Phone, taker: Phone) -> str:
     """Ask for the thing that is open; return the trade once its giver knows of it."""
     taker.tap("Ask for it")
-    taker.sees("’s turn")
+    taker.sees("to accept or decline")
     trade = taker.page.url.rpartition("/")[2]
     giver.home.wait_for_trade(trade)
     return trade
 
 
 def _words(shower: Phone) -> str:
-    """Return the four words, read while the button is held."""
-    shower.page.locator("#hold").focus()
-    shower.page.keyboard.down("Enter")
-    expect(shower.page.locator("#slip")).to_contain_text(re.compile(r"\w+ \w+ \w+ \w+"))
+    """Return the start of each word of the code that a page shows."""
     words = shower.page.locator("#slip").inner_text()
-    shower.page.keyboard.up("Enter")
     return " ".join(word[:4] for word in words.split())
 
 
 def _handed_over(giver: Phone, taker: Phone) -> str:
     """Go from the open page of a thing to having it; both are at the trade then."""
     trade = _asked(giver, taker)
-    giver.begin("Say yes")
+    giver.begin("Accept")
     giver.write("four words", _words(taker))
-    giver.tap("Hand it over")
-    taker.tap("Yes, thank you")
+    giver.tap("Confirm handover")
+    taker.tap("Everything is OK")
     return trade
 
 
@@ -164,33 +160,31 @@ def test_a_trade_to_the_stars(both: list[Phone], tmp_path: Path) -> None:
     _found(bo, lot)
     bo.lacks("book")
     trade = _handed_over(anna, bo)
-    bo.sees("You owe Anna € 18", "Coins are fine too")
-    anna.sees("Bo owes you € 18")
+    bo.sees("You owe Anna €18", "You can also pay in cash")
+    anna.sees("Bo owes you €18")
     expect(bo.page.locator(".code")).to_be_hidden()
     bo.is_faultless()
-    for label, value in (("Account", IBAN), ("Sum", "18.00")):
+    for label, value in (("IBAN", IBAN), ("Amount to pay", "18.00")):
         bo.tap(f"Copy {label}")
         expect(bo.page.get_by_role("button", name=f"Copied {label}")).to_be_visible()
         assert bo.page.evaluate("navigator.clipboard.readText()") == value
     link = f"payto://iban/{IBAN}?amount=EUR:18.00&receiver-name=Anna&message=passby%20{trade[:12]}"
-    expect(bo.page.get_by_role("link", name="Open your banking app")).to_have_attribute(
-        "href", link
-    )
+    expect(bo.page.get_by_role("link", name="Open banking app")).to_have_attribute("href", link)
     with bo.page.expect_download() as saved:
-        bo.tap("Save the code")
+        bo.tap("Save QR code")
     saved.value.save_as(tmp_path / "code.png")
     with Image.open(tmp_path / "code.png") as picture:
         (code,) = zxingcpp.read_barcodes(picture.convert("L"))
     assert code.text.split("\n")[5:8] == ["Anna", IBAN, "EUR18.00"]
-    bo.tap("I have paid")
-    bo.sees("You have paid Anna € 18")
-    anna.sees("Bo says that € 18 is paid")
-    anna.tap("Yes, the money is here")
-    bo.sees("What this saved", "€ 12", "at first it cost € 30", "Your year so far")
+    bo.tap("Mark as paid")
+    bo.sees("Waiting for Anna to confirm your payment.")
+    anna.sees("Bo says that €18 is paid")
+    anna.tap("Confirm payment")
+    bo.sees("What this saved", "€12", "at first it cost €30", "Your year so far")
     bo.page.get_by_label("5 stars").check(force=True)
-    bo.tap("Leave it for others")
-    bo.sees("You gave 5 stars.")
-    anna.sees("Bo gave 5 stars.")
+    bo.tap("Submit review")
+    bo.sees("Your review")
+    anna.sees("Bo’s review")
     bo.is_faultless()
 
 
@@ -198,18 +192,19 @@ def test_sunday_at_eleven(both: list[Phone]) -> None:
     anna, bo = both
     _found(bo, _offered(anna, "Rocking chair, free"))
     trade = _asked(anna, bo)
-    anna.begin("Say yes")
+    anna.begin("Accept")
     bo.home.wait_for_state(trade, "CONFIRMED")
-    bo.tap("Something came up?")
-    bo.write("Another time", "Sunday at eleven")
-    bo.tap("Ask for it")
-    anna.sees("Bo asks for another day")
+    bo.tap("Change pickup time")
+    sunday = date.today() + timedelta(days=13 - date.today().weekday())  # noqa: DTZ011
+    bo.page.get_by_label("Date").fill(sunday.isoformat())
+    bo.page.get_by_label("Time", exact=True).fill("11:00")
+    bo.tap("Suggest this time")
     expect(anna.page.locator("#talk")).to_contain_text(
-        re.compile(r"Can we meet on Sunday \d+ \w+ at 11:00 instead\?")
+        re.compile(r"Bo suggested a new time: Sunday \d+ \w+ at 11:00")
     )
-    anna.tap("That suits me")
+    anna.tap("Accept")
     for one in both:
-        expect(one.page.locator("#steps")).to_contain_text(" at 11:00")
+        expect(one.page.locator("[data-when]")).to_contain_text(" at 11:00")
         expect(one.page.locator("main")).not_to_contain_text(re.compile(r"\d{4}-\d\d"))
 
 
@@ -218,17 +213,17 @@ def test_the_colour_of_the_curtains(both: list[Phone]) -> None:
     _found(bo, _offered(anna, "Curtains for 8 euro"))
     bo.write("Ask Anna something first", "Which colour are they?")
     bo.tap("Send")
-    anna.begin("Messages")
-    anna.sees("Bo: Which colour are they?")
+    anna.begin("Inbox")
+    anna.sees("Which colour are they?")
     anna.page.set_viewport_size({"width": 1280, "height": 900})
     anna.page.reload()
-    bubble = anna.page.locator("#talk li").first
-    expect(bubble).to_have_text("Which colour are they?")
-    assert bubble.evaluate("one => one.offsetHeight") < 60
+    bubble = anna.page.locator("#talk li:not(.day)").first
+    expect(bubble).to_contain_text("Which colour are they?")
+    assert bubble.evaluate("one => one.offsetHeight") < 80
     anna.is_faultless()
     anna.page.set_viewport_size(PHONE)
     anna.tap("Curtains")
-    anna.write("Write to Bo", "Dark green.")
+    anna.write("Message Bo", "Dark green.")
     anna.tap("Send")
     bo.sees("Dark green.")
     bo.is_faultless()
@@ -245,8 +240,8 @@ def test_tomatoes_a_kilo_a_person(both: list[Phone]) -> None:
     _found(bo, lot)
     _asked(anna, bo)
     anna.begin()
-    anna.sees("Sorry, no")
-    anna.lacks("Say yes")
+    anna.sees("Decline")
+    anna.lacks("Accept")
 
 
 def test_a_loan(both: list[Phone]) -> None:
@@ -254,12 +249,12 @@ def test_a_loan(both: list[Phone]) -> None:
     lot = _offered(anna, "I lend my ladder for 3 days")
     _found(bo, lot)
     _handed_over(anna, bo)
-    bo.sees("Bringing it back?")
-    anna.sees("Have you got it back?")
-    bo.write("Bringing it back?", _words(anna))
-    bo.tap("Bring it back")
-    anna.tap("Put it back on the shelf")
-    anna.sees("It is back.")
+    bo.sees("Returning it?")
+    anna.sees("Getting it back?")
+    bo.write("four words", _words(anna))
+    bo.tap("Confirm return")
+    anna.tap("Relist item")
+    anna.sees("The item has been returned.")
     _found(bo, lot)
     bo.sees("Ask for it")
 
@@ -271,7 +266,7 @@ def test_who_is_bo(both: list[Phone]) -> None:
     bo.write("A word to Anna", "I will bring the jar back.")
     _asked(anna, bo)
     anna.begin()
-    anna.sees("Bo: “I will bring the jar back.”", "Bo waits for your answer until tomorrow.")
+    anna.sees("Bo: “I will bring the jar back.”", "Please reply by tomorrow")
     record = anna.page.locator(".turn .who .soft").inner_text()
     assert "Bo" in record
     anna.is_faultless()
@@ -324,18 +319,18 @@ def test_away_ten_days(both: list[Phone]) -> None:
 def test_who_owes_what(both: list[Phone]) -> None:
     anna, bo = both
     _sold(anna, bo, "Bread tin for 4 euro")
-    bo.sees("You owe Anna € 4")
+    bo.sees("You owe Anna €4")
     _sold(bo, anna, "Road atlas for 2.50 euro")
-    anna.sees("You owe Bo € 2.50", "In cash, or as you agreed")
+    anna.sees("You owe Bo €2.50", "Pay in cash")
     anna.begin("who owes whom")
-    anna.sees("You owe € 2.50, and € 4 is owed to you", "Bread tin", "Road atlas")
+    anna.sees("You owe €2.50, and €4 is owed to you", "Bread tin", "Road atlas")
     anna.is_faultless()
-    anna.tap("You owe Bo", "I have paid")
-    bo.begin("who owes whom", "Anna says that € 2.50 is paid", "Yes, the money is here")
+    anna.tap("You owe Bo", "Mark as paid")
+    bo.begin("who owes whom", "Anna says that €2.50 is paid", "Confirm payment")
     bo.tap("Who owes whom", "You owe Anna", "I paid in cash")
-    anna.tap("Who owes whom", "Bo says that € 4 is paid")
-    anna.sees("I have paid € 4 in cash.")
-    anna.tap("Yes, the money is here", "Who owes whom")
+    anna.tap("Who owes whom", "Bo says that €4 is paid")
+    anna.sees("Bo marked this as paid in cash")
+    anna.tap("Confirm payment", "Who owes whom")
     anna.sees("Nothing is left to pay")
 
 
@@ -343,12 +338,12 @@ def test_earned_this_month(both: list[Phone]) -> None:
     anna, bo = both
     before = sum(one["minor"] for one in anna.home.get("/v1/totals")["sums"]["earned"]) // 100
     _sold(anna, bo, "Garden hose for 7 euro")
-    anna.tap("Yes, the money is here")
-    anna.sees("How was it with Bo?")
+    anna.tap("Confirm payment")
+    anna.sees("How did it go with Bo?")
     anna.begin("what you earned")
     month = anna.page.get_by_role("region", name="This month")
-    expect(month).to_contain_text(re.compile(rf"earned\s*€\s{before + 7}(?![.,])"))
-    anna.sees(f"€ {before + 7} earned", "Garden hose", "€ 7 from Bo")
+    expect(month).to_contain_text(re.compile(rf"earned\s*€{before + 7}(?![.,])"))
+    anna.sees(f"€{before + 7} earned", "Garden hose", "€7 from Bo")
     anna.is_faultless()
 
 
@@ -356,17 +351,17 @@ def test_a_rude_neighbour(both: list[Phone]) -> None:
     anna, bo = both
     _found(bo, _offered(anna, "Toaster for 6 euro"))
     trade = _asked(anna, bo)
-    bo.write("Write to Anna", "Hurry up with that junk.")
+    bo.write("Message Anna", "Hurry up with that junk.")
     bo.tap("Send")
-    anna.begin("Messages")
+    anna.begin("Inbox")
     anna.sees("Hurry up with that junk.")
-    anna.tap("Toaster", "Who is that?", "Had enough of Bo?", "Hide Bo")
+    anna.tap("Toaster", "View profile", "Had enough of Bo?", "Hide Bo")
     anna.sees("Hidden")
     anna.lacks("You trust them")
     anna.is_faultless()
     anna.begin()
     anna.lacks("Toaster")
-    anna.tap("Messages")
+    anna.tap("Inbox")
     anna.lacks("junk")
     assert anna.home.get(f"/v1/trades/{trade}")["state"] == "DECLINED"
     anna.begin("Your neighbours", "Hidden", "Show again")

@@ -26,10 +26,10 @@ from passby.node.lab.demo.local_cluster import LocalNode
 
 WITHIN_S: Final = 3.0
 WAYS: Final = ("one tab", "a second tab", "a page that still loads")
-CODE: Final = "#hold"
-TOOK: Final = "button:has-text('Yes, thank you')"
+CODE: Final = "#pickup-code"
+TOOK: Final = "button:has-text('Everything is OK')"
 PAID: Final = ".stars"
-RATED: Final = "p:has-text('gave 5 stars')"
+RATED: Final = "p:has-text('’s review')"
 
 
 class Try(NamedTuple):

@@ -1,4 +1,4 @@
-"""A node of before takes no questions about offers, and holds none against who asks."""
+"""A node of before older version of passby about offers, and holds none against who asks."""
 
 from __future__ import annotations
 
@@ -36,9 +36,9 @@ async def test_a_question_costs_no_score_and_the_thread_goes_on_with_the_trade(
         (line,) = await talk_of(
             cast(RequestContext, None), talks.one(thread)
         )  # it asks for prices only
-        assert "takes no questions" in line.lost
-        page = make_environment().get_template("parts.html").module
-        assert line.lost in page.said([line], "Bo", None)
+        assert "older version of passby" in line.lost
+        page = make_environment().get_template("chat.html").module
+        assert line.lost in page.chat_lines([line], "Bo", None)
         trade = (await ann.participant.desk.propose(lot, 473)).id
         await bo.sees(trade.hex(), "PROPOSED")
         await talks.say(thread, "Is it?")

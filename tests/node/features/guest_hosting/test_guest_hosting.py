@@ -151,7 +151,7 @@ def test_a_trade_with_a_neighbour_elsewhere_outlives_the_host(ada: Operator) -> 
         hand_over = {"code": " ".join(words)}
         wait_for("her pages", lambda: nia.get(trade).status == 200)
         assert nia.post(f"{trade}/hand-over", **hand_over).status == 303
-        wait_for("the thing", lambda: "Is all as you agreed?" in browser.read(trade))
+        wait_for("the thing", lambda: "Is everything OK?" in browser.read(trade))
         assert browser.post(f"{trade}/received").status == 303
         bo.wait_for_state(trade.rpartition("/")[2], "SETTLED")
     finally:
@@ -205,7 +205,7 @@ def test_with_the_words_alone_a_guest_goes_on_elsewhere_when_the_host_is_gone(
         code = " ".join(re.findall(r"<b>(\w+)</b>", browser.get(f"{trade}/words").page))
         wait_for("her page of it", lambda: again.get(trade).status == 200)
         assert again.post(f"{trade}/hand-over", code=code).status == 303
-        wait_for("the thing", lambda: "Is all as you agreed?" in browser.read(trade))
+        wait_for("the thing", lambda: "Is everything OK?" in browser.read(trade))
     finally:
         eva.stop()
         bo.stop()

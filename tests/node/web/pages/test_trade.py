@@ -31,7 +31,7 @@ def _handed_over(anna: Browser, bo: Browser, trade: str) -> None:
     """Have Bo show his words at the door, and say that all is well."""
     words = re.findall(r"<b>(\w+)</b>", bo.get(f"{trade}/words").page)
     assert anna.post(f"{trade}/hand-over", code=" ".join(words)).status == 303
-    wait_for("the thing", lambda: "Is all as you agreed?" in bo.read(trade))
+    wait_for("the thing", lambda: "Is everything OK?" in bo.read(trade))
     assert bo.post(f"{trade}/received").status == 303
 
 
@@ -40,16 +40,16 @@ def test_the_first_yes_tells_door_and_hour(both: tuple[Browser, Browser]) -> Non
     lot = listed(anna, name="Rocking horse")
     trade = _asked(anna, bo, lot, when="tomorrow at 18:00")
     for page in ("/", trade):
-        assert "for nothing, tomorrow at 18:00" in anna.read(page)
-        assert "Where do they come to?" in anna.read(page)
+        assert "Free · Pickup: tomorrow at 18:00" in anna.read(page)
+        assert 'name="place"' in anna.get(page).page
     (now,) = re.findall(r'aria-current="step">(\w+)', bo.get(trade).page)
-    assert now == "Asked"
+    assert now == "Requested"
     anna.post(f"{trade}/yes", place="Elderstraat 14, second bell")
-    wait_for("the door", lambda: "Come to: Elderstraat 14, second bell" in bo.read(trade))
-    assert "At the door tomorrow at 18:00" in bo.read(trade)
-    assert "Bo comes to: Elderstraat 14" in anna.read(trade)
+    wait_for("the door", lambda: "Pickup address: Elderstraat 14, second bell" in bo.read(trade))
+    assert "Pickup: tomorrow at 18:00" in bo.read(trade)
+    assert "Your address: Elderstraat 14" in anna.read(trade)
     other = _asked(anna, bo, listed(anna, name="Sledge"))
-    assert "Where do they come to?" not in anna.read("/") + anna.read(other)
+    assert 'name="place"' not in anna.get("/").page + anna.get(other).page
 
 
 def test_a_yes_without_a_place_is_asked_for_it_until_it_is_told(
@@ -58,18 +58,18 @@ def test_a_yes_without_a_place_is_asked_for_it_until_it_is_told(
     anna, bo = both
     anna.home.post("/v1/settings", {"key": "place", "value": ""})
     trade = _agreed(anna, bo, listed(anna, name="Spinning top"))
-    assert "Anna tells you where." in bo.read(trade)
-    assert "Where do they come to?" in anna.read(trade)
+    assert "once Anna shares it" in bo.read(trade)
+    assert "Share address" in anna.read(trade)
     for page in ("/", trade):
         assert "Your turn" in bo.read(page)
-        assert "Have you got it?" in bo.read(page)
+        assert "Show Anna your pickup code" in bo.read(page)
     assert "You wait" not in bo.read("/")
     assert anna.post(f"{trade}/place", place="Elderstraat 14, second bell").status == 303
-    wait_for("the door", lambda: "Come to: Elderstraat 14, second bell" in bo.read(trade))
-    assert "Where do they come to?" not in anna.read(trade)
+    wait_for("the door", lambda: "Pickup address: Elderstraat 14, second bell" in bo.read(trade))
+    assert "Share address" not in anna.read(trade)
     _handed_over(anna, bo, trade)
     bo.home.wait_for_state(trade.rpartition("/")[2], "SETTLED")
-    assert "Come to:" not in bo.read(trade)
+    assert "Pickup address:" not in bo.read(trade)
 
 
 def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) -> None:
@@ -80,22 +80,22 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
     _handed_over(anna, bo, trade)
     assert "Jigsaw lent out" in anna.read("/things")
     assert f"/things/{lot}/again" not in anna.get("/things").page
-    wait_for("the money", lambda: "Bo owes you € 3" in anna.read(trade))
-    assert "You owe Anna € 3" in bo.read("/")
-    assert "Bringing it back?" in bo.read(trade)
+    wait_for("the money", lambda: "Bo owes you €3" in anna.read(trade))
+    assert "You owe Anna €3" in bo.read("/")
+    assert "Returning it?" in bo.read(trade)
     words = re.findall(r"<b>(\w+)</b>", anna.get(f"{trade}/return-words").page)
     assert bo.post(f"{trade}/bring-back", code=" ".join(words)).status == 303
-    wait_for("the return", lambda: "Is it with you again?" in anna.read("/"))
+    wait_for("the return", lambda: "Ready to list it again?" in anna.read("/"))
     assert anna.post(f"{trade}/put-back").status == 303
     assert anna.home.get(f"/v1/lots/{lot}")["remaining"] == 1
-    assert "Bo owes you € 3" in anna.read("/")
+    assert "Bo owes you €3" in anna.read("/")
     assert anna.post(f"{trade}/paid").status == 303
-    assert "Jigsaw, with Bo" not in anna.read("/")
-    assert "It is back." in anna.read(trade)
+    assert "Jigsaw for Bo" not in anna.read("/")
+    assert "The item has been returned." in anna.read(trade)
     for one, other in ((anna, "Bo"), (bo, "Anna")):
         wait_for("the stars", lambda one=one, other=other: f"with {other}?" in one.read(trade))  # type: ignore[misc]
         assert one.post(f"{trade}/rate", stars="5", text="Any time.").status == 303
-        assert "Thank you. You gave 5 stars. Any time." in one.read(trade)
+        assert "Your review 5 stars Any time." in one.read(trade)
     wait_for("her stars in the list", lambda: "★ Stars 5 (1)" in bo.read("/near", q="Jigsaw"))
     assert "★ Stars 5 (1)" in bo.read("/")
 
@@ -106,16 +106,16 @@ def test_if_less_came_both_can_settle_it(both: tuple[Browser, Browser]) -> None:
     trade = _agreed(anna, bo, listed(anna, name="Wine glasses", amount=3, price=price), amount="3")
     words = re.findall(r"<b>(\w+)</b>", bo.get(f"{trade}/words").page)
     assert anna.post(f"{trade}/hand-over", code=" ".join(words)).status == 303
-    wait_for("the thing", lambda: "Less came" in bo.read(trade))
+    wait_for("the thing", lambda: "Is everything OK?" in bo.read(trade))
     assert bo.post(f"{trade}/received", amount="two").status == 422
     assert bo.post(f"{trade}/received", amount="2").status == 303
-    assert "You said that 2 of 3 came." in bo.read(trade)
+    assert "You received only 2 of 3" in bo.read(trade)
     for page in (trade, "/"):
-        wait_for("the count", lambda page=page: "Bo got 2 of 3." in anna.read(page))  # type: ignore[misc]
+        wait_for("the count", lambda page=page: "Bo received only 2 of 3" in anna.read(page))  # type: ignore[misc]
     assert re.findall(r'name="amount_minor" value="(\d+)"', anna.get(trade).page) == ["200", "300"]
     assert anna.post(f"{trade}/paid", amount_minor="200").status == 303
     bo.home.wait_for_state(trade.rpartition("/")[2], "SETTLED")
-    assert "Bo got 2 of 3." not in anna.read("/") + anna.read(trade)
+    assert "Bo received only 2 of 3" not in anna.read("/") + anna.read(trade)
 
 
 def test_a_late_loan_is_the_turn_of_who_has_it(both: tuple[Browser, Browser]) -> None:
@@ -123,8 +123,8 @@ def test_a_late_loan_is_the_turn_of_who_has_it(both: tuple[Browser, Browser]) ->
     trade = _agreed(anna, bo, listed(anna, name="Pasta machine", lent_s=1))
     _handed_over(anna, bo, trade)
     for one in both:
-        wait_for("its time", lambda one=one: "late since" in one.read("/"))  # type: ignore[misc]
-    assert "Bringing it back? Anna has four words for you." in bo.read("/")
+        wait_for("its time", lambda one=one: "overdue since" in one.read("/"))  # type: ignore[misc]
+    assert "Returning it? Scan Anna’s return code" in bo.read("/")
 
 
 def test_another_day_is_chosen_before_the_yes(both: tuple[Browser, Browser]) -> None:
@@ -133,13 +133,13 @@ def test_another_day_is_chosen_before_the_yes(both: tuple[Browser, Browser]) -> 
     (link,) = re.findall(rf'href="({trade}\?ask=day)#day"', anna.get("/").page)
     page = anna.get(link).page
     assert '<details id="day" open>' in page
-    day = re.findall(r'name="when" value="([-\d]+)">', page)[1]
-    assert anna.post(f"{trade}/another-day", when=day).status == 303
-    wait_for("the day", lambda: "Anna asks for another day" in bo.read(trade))
-    assert "Anna asks for another day" in bo.read("/")
+    day = re.findall(r'name="date" required min="[-\d]+" max="([-\d]+)"', page)[0]
+    assert anna.post(f"{trade}/another-day", date=day, time="18:00").status == 303
+    wait_for("the day", lambda: "Suggest another time" in bo.read(trade))
+    assert "at 18:00" in bo.read("/")
     assert f'action="{trade}/another-day"' in bo.get("/messages").page
     assert bo.post(f"{trade}/another-day").status == 303
-    assert "Anna asks for another day" not in bo.read(trade)
+    assert "Suggest another time" not in bo.read(trade)
     wait_for("the yes", lambda: anna.home.get(f"/v1/trades/{trade[7:]}")["put_off_until_ms"])
     anna.post(f"{trade}/yes")
     bo.home.wait_for_state(trade[7:], "CONFIRMED")
@@ -153,9 +153,11 @@ def test_who_has_what_is_looked_for_says_so_and_it_can_be_taken(
     request = asked.partition("?")[0].rpartition("/")[2]
     seen(anna, request)
     assert anna.post("/offer", what="tin opener, 2 euro", answers=request).status == 303
-    said = "Anna has this for you: Tin opener, € 2"
+    said = "Anna sent you an offer: Tin opener · €2"
     wait_for("the answer", lambda: said in bo.read("/messages").replace("\xa0", " "))
-    (thread,) = re.findall(r'href="(/messages/\w+)">Tin opener', bo.get("/messages").page)
+    (thread,) = re.findall(
+        r'href="(/messages/\w+)">Anna <span class="about">Tin opener', bo.get("/messages").page
+    )
     page = bo.get(thread).page
     ((take, quote),) = re.findall(r'action="(/thing/\w+/take)".*name="quote" value="(\w+)"', page)
     assert bo.post(take, quote=quote).goes_to.startswith("/trade/")
@@ -171,7 +173,7 @@ def test_a_trade_shows_and_reads_all_that_was_said(both: tuple[Browser, Browser]
         return {one["name"] for one in anna.home.get("/v1/threads")["threads"] if one["unread"]}
 
     wait_for("both", lambda: asked_about() >= {"Red kite", "Blue kite"})
-    assert "1 neighbour wrote to you" in anna.read("/messages")
+    assert "Bo Red kite , unread Does it fly?" in anna.read("/messages")
     unread = anna.home.get("/v1/threads")["unread"]
     trade = _asked(anna, bo, lots[0])
     assert "Does it fly?" in anna.read(trade)
@@ -183,7 +185,7 @@ def test_no_yes_is_asked_for_that_would_be_refused(both: tuple[Browser, Browser]
     lot = listed(anna, name="Weather vane")
     first, second = _asked(anna, bo, lot), bo.home.post("/v1/trades", {"lot": lot})["id"]
     anna.home.wait_for_trade(second)
-    assert "Say yes" in anna.read(f"/trade/{second}")
+    assert f"{second}/yes" in anna.get(f"/trade/{second}").page
     assert anna.post(f"{first}/yes").status == 303
     bo.home.wait_for_state(first[7:], "CONFIRMED")
     for one in anna.home.get("/v1/trades", state="open")["trades"]:
@@ -191,26 +193,29 @@ def test_no_yes_is_asked_for_that_would_be_refused(both: tuple[Browser, Browser]
             anna.home.post(f"/v1/trades/{one['id']}/cancel")
     for path in ("/", f"/trade/{second}"):
         page = anna.read(path)
-        assert "Say yes" not in page
-        assert "Yes, once it is free" in page
+        assert "Accept Suggest" not in page
+        assert "Add to waiting list" in page
     assert anna.post(f"/trade/{second}/in-line").status == 303
-    assert "Yes, once it is free" not in anna.read(f"/trade/{second}")
+    assert "Add to waiting list" not in anna.read(f"/trade/{second}")
     assert bo.post(f"{first}/no").status == 303
     bo.home.wait_for_state(second, "CONFIRMED")
 
 
 def test_no_yes_is_asked_for_what_is_gone_or_paused(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
-    for step, why in (("pause", "This offer is paused."), ("end", "Bo cannot have it now.")):
+    for step, why in (
+        ("pause", "This offer is paused."),
+        ("end", "You can’t accept this request right now"),
+    ):
         lot = listed(anna, name="Bird cage")
         trade = _asked(anna, bo, lot)
         assert anna.post(f"/thing/{lot}/{step}").status == 303
         page = anna.read(trade)
         assert why in page
-        assert "Say yes" not in page
+        assert "Accept" not in page.replace("Accepted", "")
         refused = anna.post(f"{trade}/yes")
         assert refused.status == 409
-        assert "Say yes" not in refused.page
+        assert f"{trade}/yes" not in refused.page
         assert anna.post(f"{trade}/no").status == 303
 
 
@@ -220,22 +225,22 @@ def test_a_phone_for_the_door_pays_and_is_asked_for_no_yes(both: tuple[Browser, 
     trade = _asked(anna, bo, listed(anna, name="Cuckoo clock", price=price))
     hers, his = Browser(anna.home, "door"), Browser(bo.home, "door")
     for path in ("/", trade, "/messages"):
-        assert "Say yes" not in hers.read(path)
-    assert "This phone only helps at the door." in hers.read(trade)
+        assert "/yes" not in hers.get(path).page
+    assert "This phone can only be used for pickups." in hers.read(trade)
     assert his.post(f"{trade}/pay").status == 409
     anna.post(f"{trade}/yes")
     for one in both:
         one.home.wait_for_state(trade[7:], "CONFIRMED")
-    assert "How to pay € 18.50" in his.read(trade)
+    assert "Payment: €18.50" in his.read(trade)
     _handed_over(anna, bo, trade)
-    assert "You owe Anna € 18.50" in his.read(trade)
+    assert "You owe Anna €18.50" in his.read(trade)
     assert anna.post(f"{trade}/pay").status == 409
     assert his.post(f"{trade}/pay").status == 303
-    assert "You owe Anna € 18.50" not in bo.read("/") + bo.read("/money")
-    wait_for("his word", lambda: "Bo says that € 18.50 is paid" in anna.read("/money"))
+    assert "You owe Anna €18.50" not in bo.read("/") + bo.read("/money")
+    wait_for("his word", lambda: "Bo says that €18.50 is paid" in anna.read("/money"))
     assert anna.home.get(f"/v1/trades/{trade[7:]}")["state"] != "SETTLED"
     assert anna.post(f"{trade}/paid").status == 303
-    assert "Cuckoo clock € 18.50 from Bo" in anna.read("/money")
+    assert "Cuckoo clock €18.50 from Bo" in anna.read("/money")
 
 
 def test_the_form_sets_a_share_and_days_and_kilos_are_asked_for_in_kilos(
@@ -249,7 +254,7 @@ def test_the_form_sets_a_share_and_days_and_kilos_are_asked_for_in_kilos(
     assert 'max="2.5" step="0.001" value="1"' in bo.get(seen(bo, lot)).page
     for typed in ("2.501", "", "1e3"):
         assert bo.post(f"{path}/ask", thousands=typed).status == 422
-    assert "1.5 kg, € 3" in anna.read(_asked(anna, bo, lot, thousands="1.5"))
+    assert "1.5 kg · €3" in anna.read(_asked(anna, bo, lot, thousands="1.5"))
 
     assert anna.post("/offer", what="sander", way="lend", days="0").status == 422
     path = anna.post("/offer", what="sander", way="lend", days="3").goes_to.partition("?")[0]

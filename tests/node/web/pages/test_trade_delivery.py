@@ -22,7 +22,7 @@ def _picture(browser: Browser, trade: str) -> str:
 
 def _hand_over(giver: Browser, receiver: Browser, trade: str) -> None:
     """Have a receiver show the four words of a page, and the giver type them into another."""
-    wait_for("the words", lambda: "Hold to show the words" in receiver.read(trade))
+    wait_for("the words", lambda: "your pickup code" in receiver.read(trade))
     words = re.findall(r"<b>(\w+)</b>", receiver.get(f"{trade}/words").page)
     assert giver.post(f"{trade}/hand-over", code=" ".join(words)).status == 303
 
@@ -46,7 +46,7 @@ def test_giver_carrier_and_receiver_see_one_picture_and_hand_on_by_it(
         trade, everybody = f"/trade/{asked}", (anna, cleo, bo)
         for one in (anna, cleo):
             one.home.wait_for_trade(asked)
-        assert "Bo asks you to bring: Wall paint" in cleo.read(trade)
+        assert "Bo asked you to deliver “Wall paint”" in cleo.read(trade)
         for one in (anna, cleo):
             assert one.post(f"{trade}/yes", place="Elderstraat 14").status == 303
 
@@ -55,11 +55,11 @@ def test_giver_carrier_and_receiver_see_one_picture_and_hand_on_by_it(
                 wait_for(says, lambda one=one: says in one.read(trade))  # type: ignore[misc]
             assert len({_picture(one, trade) for one in everybody}) == 1
 
-        all_see("Anna has it, and Cleo is next.")
-        wait_for("the door", lambda: "Fetch it from Anna: Elderstraat 14" in cleo.read(trade))
+        all_see("Anna has the item and will hand it to Cleo.")
+        wait_for("the door", lambda: "Pick up from Anna: Elderstraat 14" in cleo.read(trade))
         _hand_over(anna, cleo, trade)
-        all_see("Cleo has it, and Bo is next.")
+        all_see("Cleo has the item and will hand it to Bo.")
         _hand_over(cleo, bo, trade)
-        all_see("Bo has it.")
+        all_see("Bo has the item.")
     finally:
         home.stop()

@@ -1,0 +1,206 @@
+"""Every line of the trade page, the inbox and "My trades" is true, in each state and role."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+from zoneinfo import ZoneInfo
+
+import pytest
+from tests.node.web.browsers import Browser, words
+from tests.node.web.every_state import DAY_MS, STORIES, do, listed, lot, trade
+
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.node.web.trade_view import trade_view
+from passby.protocol.trade import TradeState
+
+pytestmark = pytest.mark.e2e
+
+CLAIMS: Final = {
+    "time": "ickup: ",
+    "progress": 'class="steps"',
+    "address": "data-address",
+    "directions": "Directions in",
+    "reschedule": "Change pickup time",
+    "extend": "Change return time",
+    "cancel": "Yes, cancel",
+    "answer": "Please reply by",
+    "unanswered": "to accept or decline",
+    "suggestion": 'id="new-time"',
+    "suggested": "to accept.",
+    "code": 'data-kind="pickup"',
+    "scan": "Confirm handover",
+    "pay-later": "Due when you get the item",
+    "check": "Is everything OK?",
+    "pay": "You owe Anna",
+    "owed": "Bo owes you",
+    "short": "received only 3 of 4",
+    "due": "Return: ",
+    "overdue": "overdue since",
+    "return-code": 'data-kind="return"',
+    "return": "Confirm return",
+    "returned": "The item has been returned.",
+    "relist": "Relist item",
+    "review": "Submit review",
+    "declined": "This request was declined.",
+    "request-cancelled": "This request was cancelled.",
+    "cancelled": "This trade was cancelled.",
+    "expired": "This request has expired.",
+    "confirming": "will be confirmed as soon as",
+}
+"""Each statement that a trade page can make, and the markup or text that shows it."""
+AGREED: Final = "progress time address reschedule cancel"
+LENT: Final = "progress due extend review"
+TRUE: Final = {
+    "Zange": (
+        "Requested",
+        "progress time reschedule answer",
+        "progress time reschedule cancel unanswered",
+    ),
+    "Hammer": ("Awaiting pickup", f"{AGREED} scan", f"{AGREED} directions code pay-later"),
+    "Marmelade": (
+        "Awaiting pickup",
+        f"{AGREED} scan suggestion",
+        f"{AGREED} directions code pay-later suggested",
+    ),
+    "Kanne": ("Picked up", "progress owed review", "progress check review"),
+    "Tasse": ("Awaiting payment", "progress owed review", "progress pay review"),
+    "Teller": ("Completed", "progress review", "progress review"),
+    "Gabel": ("Issue reported", "progress short", "progress short"),
+    "Leiter": ("On loan", f"{LENT} owed return-code", f"{LENT} address pay return"),
+    "Zelt": ("Overdue", f"{LENT} overdue owed return-code", f"{LENT} overdue address return"),
+    "Schlitten": ("Returned", "progress returned relist review", "progress returned pay review"),
+    "Koffer": ("Returned", "progress returned review", "progress returned review"),
+    "Lampe": ("Cancelled", "cancelled", "cancelled"),
+    "Besen": ("Declined", "declined", "declined"),
+    "Eimer": ("Cancelled", "request-cancelled", "request-cancelled"),
+    "Uhr": ("Request expired", "expired", "expired"),
+}
+"""For each item: the trade's status, and all that the seller's and the buyer's page may say."""
+
+
+@pytest.fixture(scope="module")
+def trades(both: tuple[Browser, Browser]) -> dict[str, str]:
+    """Return the ID of the trade for each item in `TRUE`, once both nodes know all its steps."""
+    anna, bo = (browser.home for browser in both)
+    anna.post("/v1/settings", {"key": "place", "value": "Elderstraat 14"})
+    (clock,) = listed(anna, lot("Uhr"))
+    bo.wait_for_offer(clock)
+    expiring = bo.post("/v1/trades", {"lot": clock, "respond_within_s": 1})["id"]
+    ids = dict(zip((story.name for story in STORIES), trade(anna, bo), strict=True))
+    anna.wait_for_state(expiring, "LAPSED")
+    return ids | {"Uhr": expiring}
+
+
+def _claims(browser: Browser, trade_id: str) -> set[str]:
+    page = browser.get(f"/trade/{trade_id}").page
+    assert f'action="/trade/{trade_id}/say"' in page
+    state_lines = page.partition('id="talk-heading"')[0]
+    return {claim for claim, shown in CLAIMS.items() if shown in state_lines}
+
+
+def _assert_claims(browser: Browser, trade_id: str, expected: str) -> None:
+    """Wait for the other node's last step to arrive, and compare the page with `expected`."""
+    try:
+        wait_for("the page", lambda: _claims(browser, trade_id) == set(expected.split()))
+    finally:
+        assert _claims(browser, trade_id) == set(expected.split())
+
+
+@pytest.mark.parametrize("item", TRUE)
+def test_the_page_says_what_is_true_and_nothing_else(
+    both: tuple[Browser, Browser], trades: dict[str, str], item: str
+) -> None:
+    status, *expected = TRUE[item]
+    for browser, claims in zip(both, expected, strict=True):
+        _assert_claims(browser, trades[item], claims)
+        (row,) = re.findall(rf'href="/trade/{trades[item]}".*?</li>', _rows(browser), re.DOTALL)
+        assert status in row
+
+
+def _rows(browser: Browser, **query: str) -> str:
+    return browser.get("/trades", **query).page
+
+
+def test_every_trade_has_a_conversation_with_a_message_box(
+    both: tuple[Browser, Browser], trades: dict[str, str]
+) -> None:
+    for browser, other in zip(both, ("Bo", "Anna"), strict=True):
+        rows = re.findall(
+            rf'href="(/messages/\w+)">{other} <span class="about">(\w+)',
+            browser.get("/messages").page,
+        )
+        paths = {item: path for path, item in rows}
+        assert paths.keys() == trades.keys()
+        declined = browser.get(paths["Besen"])
+        assert "declined the request" in words(declined)
+        assert f'action="{paths["Besen"]}"' in declined.page
+    anna, bo = both
+    assert "Bo Zange , unread Requested" in anna.read("/messages")
+    assert bo.post(paths["Besen"], text="Schade").status == 303
+    wait_for("the message", lambda: "Schade" in anna.read(f"/trade/{trades['Besen']}"))
+
+
+def test_a_missed_pickup_is_over_unless_it_was_rescheduled(
+    both: tuple[Browser, Browser], trades: dict[str, str]
+) -> None:
+    """The deadline is a week away, so this puts the later state into the real JSON."""
+    for browser, kind in zip(both, ("letters", "words"), strict=True):
+        browser.home.wait_for_state(trades["Hammer"], "CONFIRMED")
+        missed = browser.home.get(f"/v1/trades/{trades['Hammer']}") | {"state": "NO_SHOW"}
+        now_ms, zone = missed["legs"][0]["handover_until_ms"] + 1, ZoneInfo("UTC")
+        view = trade_view(missed, now_ms, zone)
+        assert (view.status, view.turn, view.schedule, view.waits) == (
+            "Not picked up",
+            None,
+            "",
+            "",
+        )
+        view = trade_view(missed | {"put_off_until_ms": now_ms + DAY_MS}, now_ms, zone)
+        assert (view.status, view.over) == ("Awaiting pickup", "")
+        assert view.turn is not None
+        assert view.turn.kind == kind
+
+
+def test_every_state_has_a_status(both: tuple[Browser, Browser], trades: dict[str, str]) -> None:
+    shown = both[0].home.get(f"/v1/trades/{trades['Hammer']}")
+    for state in TradeState:
+        assert trade_view(shown | {"state": state}, shown["at_ms"], ZoneInfo("UTC")).status
+
+
+def test_my_trades_are_filtered_and_paged(
+    both: tuple[Browser, Browser], trades: dict[str, str]
+) -> None:
+    anna, bo = both
+
+    def ids(browser: Browser, **query: str) -> list[str]:
+        return re.findall(r'href="/trade/(\w+)"', _rows(browser, **query))
+
+    finished = {trades[item] for item in ("Teller", "Koffer", "Lampe", "Besen", "Eimer", "Uhr")}
+    wait_for("the last steps", lambda: set(ids(anna, state="finished")) == finished)
+    assert set(ids(anna, state="open", side="selling")) == set(trades.values()) - finished
+    assert ids(anna, side="buying") == ids(bo, side="selling") == []
+    assert "Older trades" not in bo.read("/trades")
+    for spoon in listed(anna.home, *(lot(f"Löffel {number}") for number in range(6))):
+        bo.home.wait_for_offer(spoon)
+        bo.home.post("/v1/trades", {"lot": spoon})
+    first, second = ids(bo, side="buying"), ids(bo, side="buying", page="2")
+    assert (len(first), second) == (20, [trades["Uhr"]])
+    assert 'href="/trades?side=buying&amp;page=2"' in _rows(bo, side="buying")
+    assert bo.get("/trades", page="9").goes_to == "/trades"
+    assert ids(bo, page="-1", side="x", state="y") == first
+
+
+def test_an_acceptance_waits_for_an_offline_buyer(
+    both: tuple[Browser, Browser], trades: dict[str, str]
+) -> None:
+    """This stops Bo's node, so it comes last."""
+    anna, bo = both
+    bo.home.stop()
+    do(anna.home, bo.home, trades["Zange"], "accept")
+    assert _claims(anna, trades["Zange"]) - {"address"} == {
+        *("progress", "time", "reschedule", "cancel", "confirming")
+    }
+    do(anna.home, bo.home, trades["Zange"], "cancel")
+    anna.home.wait_for_state(trades["Zange"], "WITHDRAWN")
+    assert _claims(anna, trades["Zange"]) == {"cancelled"}
