@@ -39,6 +39,7 @@ from passby.node.messages.message_store import (
     is_between_devices,
 )
 from passby.node.messages.retention_limits import TALK_WAITING_MAX
+from passby.node.messages.send_once import derived_receipt
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
@@ -276,11 +277,17 @@ class Messenger:
         encryption key, has not arrived yet. The message is then encrypted to the `reply_key` that
         the device has sent, or waits for the chain.
 
+        Within `sending_once`, a repeated call returns the stored message instead of a new one.
+
         Raises:
             RefusedError: the device has published no encryption key, or too many messages are
                 undelivered.
             UsageError: the message is invalid, for example too long.
         """
+        if (receipt := derived_receipt(self._box, to)) is not None:
+            for stored in self._store:
+                if (stored.message.receipt, stored.message.to) == (receipt, to):
+                    return stored.message
         if self._encryption.key_of(to) is None and not self._awaits_chain(to):
             raise RefusedError(
                 _(
@@ -294,7 +301,7 @@ class Messenger:
             )
         if isinstance(body, Enquiry) and self._may_lack_our_chain(to, about):
             body = msgspec.structs.replace(body, reply_key=self._box.public)
-        receipt, now_ms = self._chains.draw(RECEIPT_BYTES), self._clock()
+        receipt, now_ms = receipt or self._chains.draw(RECEIPT_BYTES), self._clock()
         try:
             message = compose(self._key, to, now_ms, receipt, kind, about, body)
             replaced = self._store.instead_of(message)

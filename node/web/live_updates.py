@@ -94,7 +94,7 @@ class LiveUpdates:
     def check_room(self) -> None:
         """Raise `RefusedError` if the maximum number of event streams is already open."""
         if self._streams >= LIVE_STREAMS_MAX:
-            raise RefusedError(_("Too many pages are open. Close some."))
+            raise RefusedError(_("Too many passby tabs are open. Close a few and try again."))
 
     async def stream(
         self, seen: str, hears: Callable[[], frozenset[str]] = lambda: _ALL_KINDS

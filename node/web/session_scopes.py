@@ -35,13 +35,16 @@ _LOOK: Final = Access(
         "/pictures/{id}.jpg",
         "/houses/{key}.svg",
         "/streets/{keys}.svg",
+        "/sign-out",
     ),
+    forms=("/sign-out",),
     events=("offers", "neighbours"),
     api_methods=(
         "health.identity",
         "people.reputation",
         "people.vouches",
         "people.stars",
+        "people.reviews",
         "peering.peers",
         "own_home.devices",
         "lots.lot",
@@ -52,6 +55,7 @@ _LOOK: Final = Access(
         "entries.entry",
         "witnesses.seen",
         "recounting.count",
+        "passes.revoke",
     ),
 )
 _DOOR: Final = Access(
@@ -62,6 +66,10 @@ _DOOR: Final = Access(
         "/messages",
         "/messages/{id}",
         "/person/{author}/said",
+        "/trades",
+        "/trade/{id}/pickup",
+        "/offline/trades",
+        "/worker.js",
     ),
     forms=(
         "/trade/{id}/hand-over",
@@ -72,10 +80,12 @@ _DOOR: Final = Access(
         "/trade/{id}/say",
         "/trade/{id}/another-day",
         "/messages/{id}",
+        "/outbox",
     ),
     events=("trades", "messages", "news"),
     api_methods=(
         "trading.trades",
+        "trading.trade",
         "trading.agreed_trade",
         "trading.step",
         "talking.quotes",
@@ -171,7 +181,7 @@ class _RestrictedComponent:
             return _map_result(method, _redact_private_fields)
         if getattr(method, "route", "GET").startswith("GET"):
             return _map_result(method, _empty_like)
-        raise RefusedError(_("This phone may not do that"))
+        raise RefusedError(_("This device doesn't have permission to do that."))
 
 
 def _map_result(method: Callable[..., Any], transform: Callable[[Any], Any]) -> Callable[..., Any]:

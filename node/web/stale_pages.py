@@ -91,4 +91,4 @@ def _decode_seen(form: Mapping[str, str], kind: Any) -> Any:
     try:
         return msgspec.json.decode(form["seen"], type=kind)
     except (msgspec.DecodeError, RecursionError):
-        raise UsageError(_("This page is out of date: open it again.")) from None
+        raise UsageError(_("This page is out of date. Reload it and try again.")) from None

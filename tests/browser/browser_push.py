@@ -42,8 +42,8 @@ def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[L
         }
         page.add_init_script(f"({SUBSCRIBE})({address!r})")
         page.reload()
-        page.get_by_role("button", name="Tell me here").click()
-        expect(page.get_by_text("This device tells you when something waits.")).to_be_visible()
+        page.get_by_role("button", name="Turn on notifications").click()
+        expect(page.get_by_text("Notifications are on for this device.")).to_be_visible()
         assert anna.post("/v1/notify/test")["told"] == [{"way": "phones", "fault": None}]
         (pushed,) = service.came
 
@@ -70,8 +70,8 @@ def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[L
             # Of two the newer stays; without words of the node's, those of the page.
             wanted = "You have a new notification" + ("!" if data else "")
             wait_for("the notice", lambda wanted=wanted: page.evaluate(SHOWN) == [wanted])
-        page.get_by_role("button", name="No more").click()
-        expect(page.get_by_role("button", name="Tell me here")).to_be_visible()
+        page.get_by_role("button", name="Turn off notifications").click()
+        expect(page.get_by_role("button", name="Turn on notifications")).to_be_visible()
         assert anna.get("/v1/phones")["told"] == []
 
 
@@ -86,9 +86,9 @@ def test_safari_is_told_what_it_lacks(browser: Browser, street: list[LocalNode])
         mac = page.context.new_page()
         mac.add_init_script(f"({SUBSCRIBE})({address!r})")
         mac.goto(page.url)
-        mac.get_by_role("button", name="Tell me here").click()
-        expect(mac.get_by_text("Notifications in Safari only work if")).to_be_visible()
+        mac.get_by_role("button", name="Turn on notifications").click()
+        expect(mac.get_by_text("In Safari, they only work if")).to_be_visible()
         mac.close()
         page.add_init_script("delete window.PushManager; navigator.standalone = false")
         page.reload()
-        expect(page.get_by_text("Add this page to your home screen")).to_be_visible()
+        expect(page.get_by_text("add passby to your Home Screen")).to_be_visible()

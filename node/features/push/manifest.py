@@ -31,7 +31,7 @@ FEATURE: Final = Manifest(
     templates="templates",
     static="static",
     door_access=Access(
-        pages=("/told", "/worker.js"),
+        pages=("/told",),
         forms=("/told", "/told/no-more"),
         api_methods=("PushFeature.show", "PushFeature.tell"),
     ),

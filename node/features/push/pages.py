@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from importlib.metadata import version
 from pathlib import Path as FilePath
 from typing import Final
 
@@ -40,16 +39,16 @@ async def hush(visit: RequestContext) -> Response:
 
 
 async def worker(visit: RequestContext) -> Response:
-    """Serve the service worker that displays notifications, in the browser's language.
+    """Serve the service worker. Deprecated: use `passby.node.web.pages.offline.service_worker`."""
+    from passby.node.web.pages.offline import service_worker
 
-    For a guest, the worker also serves a fallback when the host is unreachable.
-    """
+    return await service_worker(visit)
+
+
+async def _worker_script(_visit: RequestContext) -> str:
+    """Return the part of the service worker that shows notifications, in the browser's language."""
     text_json = msgspec.json.encode(something_waits()).decode()
-    script = f"const WORDS = {text_json};\n{_WORKER.read_text(encoding='utf-8')}"
-    if visit.is_hosted:
-        # A new version in the URL makes the browser fetch its offline files again.
-        script += f'importScripts("/static/host_gone.js?{version("passby")}");\n'
-    return Response(script, headers={"Cache-Control": "no-cache"}, media_type="text/javascript")
+    return f"const WORDS = {text_json};\n{_WORKER.read_text(encoding='utf-8')}"
 
 
 async def _subscribe_card(visit: RequestContext) -> Markup:
@@ -62,6 +61,5 @@ PATHS: Final[list[Path]] = [
     ("GET", "/told", key),
     ("POST", "/told", tell),
     ("POST", "/told/no-more", hush),
-    ("GET", "/worker.js", worker),
 ]
-SLOTS: Final[Slots] = {"home_end": _subscribe_card}
+SLOTS: Final[Slots] = {"home_end": _subscribe_card, "service-worker": _worker_script}

@@ -132,7 +132,7 @@ if (list) {
   const copies = await keptCopies();
   list.replaceChildren(...copies.map((copy) => {
     const item = document.createElement("li");
-    const button = Object.assign(document.createElement("button"), { className: "button", textContent: copy.label });
+    const button = Object.assign(document.createElement("button"), { className: "button", textContent: `${list.dataset.label} (${copy.label})` });
     button.addEventListener("click", async () => save(await copy.open()));
     item.append(button);
     return item;

@@ -12,6 +12,10 @@
 // While the node is down, any program could listen on its port and capture the session token. A
 // page therefore first sends a challenge without cookies, and continues only if the response
 // matches the value embedded in the page, which only the node can compute.
+//
+// Other scripts learn about the connection from events on `document`: `passby:offline`,
+// `passby:online` and `passby:signed-out`. A page saved for offline use has no `data-seen`. It gets
+// the challenge and the sign-out check, but no updates.
 "use strict";
 
 (() => {
@@ -25,28 +29,43 @@
   let isAsking = false;
   let isMore = false;
   let source;
+  let failures = 0;
+  let isBlanked = false;
+  const emit = (name) => document.dispatchEvent(new Event(`passby:${name}`));
+  const session = document.querySelector("meta[name=passby-session]")?.dataset.id;
+
+  // Pass a response on, unless it shows that this page's session has ended.
+  function signedIn(response) {
+    const current = response.headers.get("Passby-Session");
+    if (response.status !== 401 && (!current || !session || current === session)) return response;
+    emit("signed-out");
+    throw new TypeError("Failed to fetch");
+  }
 
   const [question, expected] = document.body.dataset.proof.split(" ");
   const fetchFromAnybody = fetch;
   // Resolves to whether the server passes the challenge, or to null if there is no response.
   globalThis.isOurNode = async () => {
+    if (isBlanked) return false;
     if (!expected || source?.readyState === EventSource.OPEN) return true;
     const asked = { credentials: "omit", signal: AbortSignal.timeout(ANSWER_MS) };
-    const told = fetchFromAnybody(question, asked).then((answer) => answer.text());
+    const told = fetchFromAnybody(question, asked).then(signedIn).then((answer) => answer.text());
     return told.then((text) => text === expected, () => null);
   };
   // Apply the check to the requests of every script on the page.
   globalThis.fetch = async (address, request) => {
     if (!(await isOurNode())) throw new TypeError("Failed to fetch");
-    return fetchFromAnybody(address, request);
+    return signedIn(await fetchFromAnybody(address, request));
   };
+  document.addEventListener("passby:blanked", () => { isBlanked = true; });
+  if (seen === undefined) return;
 
   // Ask for missed events, one request at a time. Events come in bursts, and one response covers
   // all.
   function ask(after = 0) {
     clearTimeout(asking);
     asking = setTimeout(async () => {
-      if (document.hidden) return;
+      if (document.hidden || isBlanked) return;
       if (isAsking) {
         isMore = true;
         return;
@@ -56,11 +75,15 @@
         const signal = AbortSignal.timeout(ANSWER_MS);
         const answer = await (await fetch(`/missed?seen=${seen}`, { signal })).json();
         seen = answer.seen;
+        if (failures) emit("online");
+        failures = 0;
         const kinds = new Set([...answer.kinds, ...failed]);
         failed.clear();
         if (kinds.size) coming.clear();
         for (const kind of kinds) htmx.trigger(document.body, kind);
       } catch {
+        failures += 1;
+        if (failures > 1) emit("offline"); // A single failure is usually a restart.
         ask(AGAIN_MS);
       }
       isAsking = false;
@@ -68,6 +91,12 @@
       isMore = false;
     }, after);
   }
+
+  // A message that this page has sent changes the chat without an event from the node.
+  document.addEventListener("passby:sent", () => {
+    coming.clear();
+    htmx.trigger(document.body, "messages");
+  });
 
   // All regions affected by a change request the same page, some only after finishing an earlier
   // update. Share one response between them until the next change.
@@ -107,7 +136,7 @@
         const isOurs = await isOurNode();
         if (isOver) return;
         if (!isOurs) {
-          again = setTimeout(open, isOurs === null ? SOON_MS : AGAIN_MS);
+          again = setTimeout(open, isOurs === null && failures < 2 ? SOON_MS : AGAIN_MS);
           return;
         }
         source = new EventSource(`/live?seen=${seen}`);
@@ -118,7 +147,8 @@
         source.onerror = () => {
           const isRefused = source.readyState === EventSource.CLOSED;
           source.close();
-          again = setTimeout(open, isRefused ? AGAIN_MS : SOON_MS);
+          if (!failures) ask(SOON_MS); // Find out whether the session or the connection has ended.
+          again = setTimeout(open, isRefused || failures > 1 ? AGAIN_MS : SOON_MS);
         };
       };
       stop = () => {
@@ -132,7 +162,7 @@
   }
 
   function follow() {
-    if (document.hidden) {
+    if (document.hidden || isBlanked) {
       waiting?.abort();
       waiting = null;
       stop();
@@ -148,6 +178,8 @@
 
   others.onmessage = () => ask();
   document.addEventListener("visibilitychange", follow);
+  document.addEventListener("passby:blanked", follow);
+  for (const change of ["offline", "online"]) addEventListener(change, () => ask());
   addEventListener("pageshow", ({ persisted }) => persisted && follow());
   follow();
 })();

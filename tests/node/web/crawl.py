@@ -216,7 +216,7 @@ class Visitor:
 
     def _try(self, form: Form, waiting: deque[str]) -> None:
         """Send a form blank and badly filled, then as its examples say, and from a second tab."""
-        if not self._may_send:
+        if not self._may_send and form.action != "/sign-out":
             if self._ask(form.action, {}, form.page).status == 403:
                 self._blame(form.page, f"offers what it may not do: {form.action}")
             return
@@ -232,7 +232,7 @@ class Visitor:
                     new or old, dict.fromkeys({one.name for one in form.texts}, text)
                 )
                 new = same_on(Page(form.page, refused.page), form)
-        if form.action == "/node/restore":  # it would end this home
+        if form.action in {"/node/restore", "/sign-out"}:  # it would end this home or this session
             return
         for typed in list(self._well_filled(form)) or [{}]:
             # Whoever was refused sends the form that has come back.

@@ -87,7 +87,7 @@ def test_every_page_shows_each_browser_what_the_table_says(
             if method == "GET" and path != "/node/copy":
                 answer = browser.get(address)
                 read += words(answer)
-            elif scope != "whole":
+            elif scope != "whole" and path != "/sign-out":
                 answer = browser.post(address)
             else:
                 continue

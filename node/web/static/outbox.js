@@ -1,0 +1,160 @@
+// Sends chat messages through a queue, so that they survive a lost connection and a reload.
+//
+// A message gets a random ID and is stored before it is sent. It leaves the queue only when the node
+// confirms it, and the node ignores an ID that it has already sent. Any tab may therefore send any
+// message any number of times, and tabs need no lock. Each message has its own `localStorage` key,
+// which also works over plain HTTP and leaves nothing for two tabs to overwrite.
+"use strict";
+
+(() => {
+  const { id: session, storage, outboxPrefix } = passbySession;
+  if (!storage) return;
+
+  const QUEUE_MAX = 100; // Far more than anyone types without a reply.
+  const TIMEOUT_MS = 20_000;
+  const AGAIN_MS = 3000;
+  const QUIET_MS = 700; // A message that is confirmed this quickly never appears as pending.
+  const CHAT_FORM = /^\/(?:trade\/[0-9a-f]+\/say|messages\/[0-9a-f]+|thing\/[0-9a-f]+\/question)$/;
+  const parts = document.getElementById("outbox-parts").content;
+  const part = (name) => parts.querySelector(`[data-part=${name}]`).cloneNode(true);
+  const targetOf = (form) => form.getAttribute("action") ?? "";
+  const formOf = ({ to }) => [...document.forms].find((form) => form.method === "post" && targetOf(form) === to);
+
+  const isQueued = ({ id }) => storage.getItem(outboxPrefix + id) !== null;
+  const store = (message) => storage.setItem(outboxPrefix + message.id, JSON.stringify(message));
+  const remove = ({ id }) => storage.removeItem(outboxPrefix + id);
+  function queue() {
+    return Object.keys(storage)
+      .filter((key) => key.startsWith(outboxPrefix))
+      .map((key) => JSON.parse(storage.getItem(key)))
+      .filter((message) => message?.session === session)
+      .sort((one, other) => one.order - other.order || one.id.localeCompare(other.id));
+  }
+
+  const quiet = new Set();
+  let isWaiting = false;
+  let lists = [];
+  let rendered = "";
+
+  function bubble(message) {
+    const item = part(message.error === undefined ? (isWaiting ? "waiting" : "sending") : "failed");
+    item.querySelector("[data-text]").textContent = message.text;
+    item.querySelector("[data-error]")?.append(message.error);
+    item.querySelector("[data-does=retry]")?.addEventListener("click", () => {
+      if (isQueued(message)) store({ ...message, error: undefined });
+      flush();
+    });
+    item.querySelector("[data-does=delete]")?.addEventListener("click", () => {
+      remove(message);
+      render();
+    });
+    return item;
+  }
+
+  // Show each message above its form. Messages of other chats go in a card at the top of the page.
+  function render() {
+    if (passbySession.isOver()) return;
+    const messages = queue().filter(({ id }) => !quiet.has(id));
+    const state = JSON.stringify([messages, isWaiting]);
+    if (state === rendered && lists.every((list) => list.isConnected)) return;
+    rendered = state;
+    for (const list of lists) list.remove();
+    const byForm = new Map();
+    for (const message of messages) {
+      const form = formOf(message);
+      if (!byForm.has(form)) byForm.set(form, part(form ? "list" : "card"));
+      byForm.get(form).querySelector("ol").append(bubble(message));
+    }
+    for (const [form, list] of byForm) {
+      if (form) form.before(list);
+      else document.querySelector("main").prepend(list);
+    }
+    lists = [...byForm.values()];
+  }
+
+  function confirmed(message, chat) {
+    remove(message);
+    render();
+    document.dispatchEvent(new Event("passby:sent"));
+    // A listing's page does not show the chat, so continue there.
+    const form = message.to.startsWith("/thing/") && formOf(message);
+    if (form && !form.elements.question.value && !queue().length) location.assign(chat);
+  }
+
+  // Try to send a message. Resolves to false if it has to be tried again.
+  async function send(message) {
+    const { id, to, text } = message;
+    const body = new URLSearchParams({ id, to, text, session });
+    try {
+      const response = await fetch("/outbox", { method: "POST", body, signal: AbortSignal.timeout(TIMEOUT_MS) });
+      if (![200, 422, 500].includes(response.status)) return false;
+      // Parsing fails for the page of a Wi-Fi login portal, which must not count as a confirmation.
+      const { chat, error = "" } = response.status === 500 ? {} : await response.json();
+      if (chat) confirmed(message, chat);
+      else if (isQueued(message)) store({ ...message, error });
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  let isFlushing = false;
+  let timer = 0;
+  async function flush() {
+    render();
+    if (isFlushing) return;
+    isFlushing = true;
+    clearTimeout(timer);
+    let next;
+    // Stop at the first message that has to wait, so that messages arrive in order.
+    while (!passbySession.isOver() && (next = queue().find(({ error }) => error === undefined))) {
+      isWaiting = !await send(next);
+      if (isWaiting || isQueued(next)) quiet.clear();
+      render();
+      if (isWaiting) {
+        timer = setTimeout(flush, AGAIN_MS);
+        break;
+      }
+    }
+    isFlushing = false;
+  }
+
+  // Capture the event, because other scripts would treat it as a page navigation.
+  document.addEventListener("submit", (event) => {
+    const form = event.target;
+    const field = form.elements.text ?? form.elements.question;
+    if (form.method !== "post" || !CHAT_FORM.test(targetOf(form)) || !field?.value) return;
+    const waiting = queue();
+    const random = crypto.getRandomValues(new Uint8Array(16));
+    const id = [...random].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+    event.preventDefault();
+    event.stopPropagation();
+    try {
+      if (waiting.length >= QUEUE_MAX) throw new RangeError("The outbox is full");
+      store({ id, session, to: targetOf(form), text: field.value, order: (waiting.at(-1)?.order ?? 0) + 1 });
+    } catch {
+      field.setCustomValidity(part("full").textContent);
+      field.reportValidity();
+      setTimeout(() => field.setCustomValidity(""), AGAIN_MS);
+      return;
+    }
+    field.value = "";
+    field.focus();
+    if (!isWaiting) quiet.add(id);
+    setTimeout(() => quiet.delete(id) && render(), QUIET_MS);
+    flush();
+  }, true);
+
+  addEventListener("storage", ({ key, newValue }) => {
+    if (!key?.startsWith(outboxPrefix) || passbySession.isOver()) return;
+    render();
+    if (newValue === null) document.dispatchEvent(new Event("passby:sent"));
+    // Take over in case the other tab is closed before it has sent the message.
+    else if (!isFlushing) timer = setTimeout(flush, AGAIN_MS);
+  });
+  addEventListener("online", flush);
+  addEventListener("pageshow", flush);
+  document.addEventListener("passby:online", flush);
+  document.addEventListener("htmx:after:swap", render);
+  flush();
+})();

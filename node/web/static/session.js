@@ -1,0 +1,80 @@
+// Ties what this browser stores to its session. When the session ends, open pages are blanked, and
+// the saved trades and unsent messages are deleted.
+//
+// A guest's encrypted backup and recovery phrase (`kept.js`) are not deleted, because they may be
+// the only copies. For the same reason the node must never send `Clear-Site-Data`.
+"use strict";
+
+const passbySession = (() => {
+  const CURRENT = "passby-session";
+  const OUTBOX = "passby-outbox-";
+  const { id = "", saved } = document.querySelector("meta[name=passby-session]")?.dataset ?? {};
+  let isOver = false;
+
+  // Browsers throw on any use of `localStorage` if the user has blocked it.
+  let storage = null;
+  try {
+    storage = localStorage;
+  } catch {
+    // The outbox then leaves its forms alone.
+  }
+
+  function forget() {
+    if (storage) {
+      for (const key of Object.keys(storage)) if (key.startsWith(OUTBOX)) storage.removeItem(key);
+      storage.removeItem(CURRENT);
+      sessionStorage.clear();
+    }
+    savedTrades.forget();
+  }
+
+  // Replace the page without navigating, which would send the cookie to whoever has the port now.
+  function blank() {
+    if (isOver) return;
+    isOver = true;
+    const notice = document.getElementById("signed-out").content.cloneNode(true);
+    document.title = `${notice.querySelector("h1").textContent} · passby`;
+    for (const { name } of [...document.body.attributes]) document.body.removeAttribute(name);
+    document.body.replaceChildren(notice);
+    document.dispatchEvent(new Event("passby:blanked"));
+  }
+
+  const isReplaced = () => storage !== null && storage.getItem(CURRENT) !== id;
+
+  if (!id) {
+    // This is the "not signed in" page. A signed-in browser gets it too when it follows a link from
+    // another site, which withholds the cookie, so ask again before deleting anything.
+    fetch("/missed").then(({ status }) => status === 401 && forget(), () => {});
+    return null;
+  }
+  if (saved === undefined && isReplaced()) {
+    if (storage.getItem(CURRENT) !== null) forget();
+    storage.setItem(CURRENT, id);
+  }
+
+  document.addEventListener("passby:signed-out", () => {
+    // If another session has signed in meanwhile, the stored data is that session's.
+    if ((storage?.getItem(CURRENT) ?? id) === id) forget();
+    blank();
+  });
+  addEventListener("storage", ({ key }) => key === CURRENT && isReplaced() && blank());
+
+  // Back can restore a page from memory despite `no-store`. Keep it invisible until the session has
+  // been checked, or the node has turned out to be unreachable.
+  const CHECK_MS = 2000;
+  const { style } = document.documentElement;
+  addEventListener("pagehide", ({ persisted }) => {
+    if (persisted) style.visibility = "hidden";
+  });
+  addEventListener("pageshow", async ({ persisted }) => {
+    if (!persisted) return;
+    if (isReplaced()) blank();
+    else {
+      const timeout = new Promise((resolve) => setTimeout(resolve, CHECK_MS));
+      await Promise.race([fetch("/missed").catch(() => {}), timeout]);
+    }
+    style.visibility = "";
+  });
+
+  return { id, storage, outboxPrefix: OUTBOX, isSavedPage: saved !== undefined, isOver: () => isOver };
+})();

@@ -1,0 +1,82 @@
+"""The pages that a browser saves for offline use."""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Any
+from urllib.request import Request, urlopen
+
+import pytest
+from tests.node.web.asking import entered
+from tests.node.web.browsers import Browser, listed
+
+from passby.node.lab.demo.local_cluster import wait_for
+
+pytestmark = pytest.mark.e2e
+
+
+def _copy(browser: Browser) -> Any:
+    return json.loads(browser.get("/offline/trades").page)
+
+
+def test_a_loan_is_saved_from_its_acceptance_until_its_return(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, bo = (browser.home for browser in both)
+    lender, borrower = both[0], Browser(bo, "door")
+    anna.post("/v1/settings", {"key": "place", "value": "<b>Elm Street 1</b>"})
+    lot = listed(lender, name="Drill", lent_s=3 * 24 * 3600)
+    bo.wait_for_offer(lot)
+    trade = bo.post("/v1/trades", {"lot": lot})["id"]
+    anna.wait_for_trade(trade)
+    assert _copy(borrower)["trades"] == {}
+
+    anna.post(f"/v1/trades/{trade}/accept")
+    anna.post(f"/v1/trades/{trade}/say", {"text": "Ring twice."})
+    wait_for("the message", lambda: "Ring twice." in _copy(borrower)["trades"].get(trade, ""))
+    wait_for("the address", lambda: "&lt;b&gt;Elm Street 1" in _copy(borrower)["trades"][trade])
+    assert bo.get("/v1/threads")["unread"], "saving a chat must not mark it as read"
+    bo.wait_for_state(trade, "CONFIRMED")
+    page, code = _copy(borrower)["trades"][trade], bo.get(f"/v1/trades/{trade}")["code"]
+    assert re.findall(r">\d\. (\w+)<", page) == code.split()
+    assert re.search(r"today|tomorrow", page) is None
+    assert "need a connection to check Bo" in _copy(lender)["trades"][trade]
+
+    anna.post(f"/v1/trades/{trade}/handover", {"code": code})
+    bo.wait_for_state(trade, "IN_CUSTODY")
+    bo.post(f"/v1/trades/{trade}/receive")
+    code = wait_for("the return code", lambda: anna.get(f"/v1/trades/{trade}")["return_code"])
+    assert re.findall(r">\d\. (\w+)<", _copy(lender)["trades"][trade]) == code.split()
+    assert re.search("Return time.*Return address", _copy(borrower)["trades"][trade], re.DOTALL)
+
+    bo.post(f"/v1/trades/{trade}/return", {"code": code})
+    assert _copy(borrower)["trades"] == {}
+    assert borrower.get(f"/trade/{trade}/pickup").goes_to == f"/trade/{trade}"
+
+
+def test_an_unchanged_copy_is_not_sent_again(both: tuple[Browser, Browser]) -> None:
+    anna = both[0]
+    wait_for(
+        "a quiet moment",
+        lambda: anna.get("/offline/trades", have=_copy(anna)["version"]).status == 204,
+    )
+    version = _copy(anna)["version"]
+    listed(anna, name="Kite")
+    wait_for("a new version", lambda: anna.get("/offline/trades", have=version).status == 200)
+
+
+def test_private_pages_are_not_stored_and_the_files_of_saved_pages_are(
+    both: tuple[Browser, Browser],
+) -> None:
+    origin, cookie = entered(both[0].home.post("/v1/page")["link"])
+
+    def cache_control(path: str) -> list[str]:
+        with urlopen(Request(origin + path, headers={"Cookie": cookie})) as response:  # noqa: S310
+            return list(response.headers.get_all("Cache-Control"))
+
+    for path in ("/", "/messages", "/things", "/node", "/offline/trades"):
+        assert cache_control(path) == ["no-store"]
+    files = _copy(both[0])["files"]
+    assert "/static/style.css" in files
+    assert all(cache_control(path) != ["no-store"] for path in files)
