@@ -17,7 +17,7 @@ from axe_playwright_python.sync_playwright import Axe
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.street import browsing
-from tests.node.web.every_state import do, listed, lot
+from tests.node.web.every_state import do, listed, lot, neighbours
 
 from passby.node.lab.demo.local_cluster import LocalNode
 
@@ -48,24 +48,32 @@ The video shows the image `inView`, and ZXing decodes its frames.
 
 
 @pytest.fixture(scope="module")
+def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]:
+    """Anna and Ben, whose nodes also let phones sign in."""
+    with neighbours(tmp_path_factory.mktemp("h"), "Anna", "Ben") as (anna, ben):
+        ben.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
+        yield [anna, ben]
+
+
+@pytest.fixture(scope="module")
 def phones(browser: Browser, street: list[LocalNode]) -> Iterator[tuple[Page, Page]]:
     street[0].post("/v1/settings", {"key": "place", "value": "Elderstraat 14"})
     with (
         browsing(browser, street[0], viewport=PHONE) as anna,
-        browsing(browser, street[1], viewport=PHONE) as bo,
+        browsing(browser, street[1], viewport=PHONE) as ben,
     ):
-        yield anna, bo
+        yield anna, ben
 
 
 def _trade(street: list[LocalNode], name: str, steps: str, **terms: Any) -> str:
-    """Have Bo request an item of Anna's, take `steps`, and return the trade's ID."""
-    anna, bo = street
+    """Have Ben request an item of Anna's, take `steps`, and return the trade's ID."""
+    anna, ben = street
     (offer,) = listed(anna, lot(name, **terms))
-    bo.wait_for_offer(offer)
-    trade = str(bo.post("/v1/trades", {"lot": offer})["id"])
+    ben.wait_for_offer(offer)
+    trade = str(ben.post("/v1/trades", {"lot": offer})["id"])
     anna.wait_for_trade(trade)
     for step in steps.split():
-        do(anna, bo, trade, step)
+        do(anna, ben, trade, step)
     return trade
 
 
@@ -89,15 +97,15 @@ def _decode(png: str) -> list[str]:
 def test_a_door_phone_reads_a_photo_of_the_code_while_the_buyer_is_offline(
     browser: Browser, street: list[LocalNode], phones: tuple[Page, Page], tmp_path: Path
 ) -> None:
-    bo, trade = phones[1], _trade(street, "Garden bench", "accept")
-    _open(bo, f"/trade/{trade}")
-    expect(bo.locator("[data-address]")).to_have_text("Elderstraat 14")
-    expect(bo.locator("#slip li")).to_have_count(4)
-    _assert_accessible(bo)
-    bo.context.set_offline(True)
-    words = bo.locator("#slip").inner_text().split()
-    bo.locator("#pickup-code").screenshot(path=tmp_path / "code.jpg")
-    bo.locator("h1").screenshot(path=tmp_path / "title.jpg")
+    ben, trade = phones[1], _trade(street, "Garden bench", "accept")
+    _open(ben, f"/trade/{trade}")
+    expect(ben.locator("[data-address]")).to_have_text("Elderstraat 14")
+    expect(ben.locator("#slip li")).to_have_count(4)
+    _assert_accessible(ben)
+    ben.context.set_offline(True)
+    words = ben.locator("#slip").inner_text().split()
+    ben.locator("#pickup-code").screenshot(path=tmp_path / "code.jpg")
+    ben.locator("h1").screenshot(path=tmp_path / "title.jpg")
 
     with browser.new_context(viewport={"width": 390, "height": 844}, locale="en-GB") as context:
         urls: list[str] = []
@@ -116,15 +124,15 @@ def test_a_door_phone_reads_a_photo_of_the_code_while_the_buyer_is_offline(
     assert logs
     assert not re.search(r"\W{1,3}".join(words[:2]), " ".join([*urls, *logs]), re.IGNORECASE)
 
-    bo.context.set_offline(False)
-    expect(bo.get_by_text("Is everything OK?")).to_be_visible()
+    ben.context.set_offline(False)
+    expect(ben.get_by_text("Is everything OK?")).to_be_visible()
     for stale in ("Elderstraat", "pickup code", "Change pickup time", "Cancel trade"):
-        expect(bo.locator("main")).not_to_contain_text(stale)
-    bo.get_by_label("4 stars").check(force=True)
-    bo.get_by_label("Write a review").fill("Solid bench.")
-    _assert_accessible(bo)
-    bo.get_by_role("button", name="Submit review").click()
-    expect(bo.get_by_text("will be published once the trade is complete")).to_be_visible()
+        expect(ben.locator("main")).not_to_contain_text(stale)
+    ben.get_by_label("4 stars").check(force=True)
+    ben.get_by_label("Write a review").fill("Solid bench.")
+    _assert_accessible(ben)
+    ben.get_by_role("button", name="Submit review").click()
+    expect(ben.get_by_text("will be published once the trade is complete")).to_be_visible()
     for step in ("<receive", "paid"):
         do(street[0], street[1], trade, step)
     _open(phones[0], f"/trade/{trade}")
@@ -137,55 +145,55 @@ def test_a_borrower_scans_the_return_code_with_the_camera(
     anna, trade = phones[0], _trade(street, "Ladder", "accept handover <receive", lent_s=86_400)
     _open(anna, f"/trade/{trade}")
     code = anna.locator("[data-kind=return] svg").screenshot()
-    with browsing(browser, street[1], viewport=PHONE) as bo:
-        bo.expose_function("decode", _decode)
-        bo.add_init_script(CAMERA)
-        _open(bo, f"/trade/{trade}")
-        bo.evaluate("window.isDenied = true")
-        bo.get_by_role("button", name="Scan QR code").click()
-        expect(bo.get_by_text("can’t access your camera")).to_be_visible()
-        bo.get_by_role("button", name="Close").click()
-        expect(bo.get_by_text("Take a photo of the QR code", exact=True)).to_be_visible()
+    with browsing(browser, street[1], viewport=PHONE) as ben:
+        ben.expose_function("decode", _decode)
+        ben.add_init_script(CAMERA)
+        _open(ben, f"/trade/{trade}")
+        ben.evaluate("window.isDenied = true")
+        ben.get_by_role("button", name="Scan QR code").click()
+        expect(ben.get_by_text("can’t access your camera")).to_be_visible()
+        ben.get_by_role("button", name="Close").click()
+        expect(ben.get_by_text("Take a photo of the QR code", exact=True)).to_be_visible()
 
-        bo.reload()
-        bo.get_by_role("button", name="Scan QR code").click()
-        bo.wait_for_function("() => window.stream?.active")
-        bo.get_by_role("button", name="Close").click()
-        bo.wait_for_function("() => !stream.active")
+        ben.reload()
+        ben.get_by_role("button", name="Scan QR code").click()
+        ben.wait_for_function("() => window.stream?.active")
+        ben.get_by_role("button", name="Close").click()
+        ben.wait_for_function("() => !stream.active")
 
-        bo.get_by_role("button", name="Scan QR code").click()
+        ben.get_by_role("button", name="Scan QR code").click()
         street[0].post(f"/v1/trades/{trade}/say", {"text": "I'm at the gate."})
-        expect(bo.locator("#talk")).to_contain_text("at the gate")
-        _assert_accessible(bo)
-        bo.evaluate(
+        expect(ben.locator("#talk")).to_contain_text("at the gate")
+        _assert_accessible(ben)
+        ben.evaluate(
             "async (png) => { inView = await createImageBitmap(new Blob([new Uint8Array(png)])); }",
             list(code),
         )
-        expect(bo.get_by_text("The item has been returned.")).to_be_visible()
+        expect(ben.get_by_text("The item has been returned.")).to_be_visible()
     expect(anna.locator("#pickup-code")).to_have_count(0)
 
 
 def test_a_new_day_keeps_the_hour_and_can_be_countered(
     street: list[LocalNode], phones: tuple[Page, Page]
 ) -> None:
-    (anna, bo), trade = phones, _trade(street, "Rocking chair", "accept")
+    (anna, ben), trade = phones, _trade(street, "Rocking chair", "accept")
     first, second = (date.today() + timedelta(days) for days in (3, 4))  # noqa: DTZ011
     for page in phones:
         _open(page, f"/trade/{trade}")
-    bo.get_by_text("Change pickup time").click()
-    bo.get_by_label("Date").fill(first.isoformat())
-    bo.get_by_label("Time", exact=True).fill("18:00")
+    ben.get_by_text("Change pickup time").click()
+    ben.get_by_label("Date").fill(first.isoformat())
+    ben.get_by_label("Time", exact=True).fill("18:00")
     street[0].post(f"/v1/trades/{trade}/say", {"text": "When suits you?"})
-    expect(bo.locator("#talk")).to_contain_text("When suits you?")
-    bo.get_by_role("button", name="Suggest this time").click()
-    expect(bo.get_by_text(f"You suggested {first:%A} at 18:00.")).to_be_visible()
+    expect(ben.locator("#talk")).to_contain_text("When suits you?")
+    ben.get_by_role("button", name="Suggest this time").click()
+    expect(ben.get_by_text(f"You suggested {first:%A} at 18:00.")).to_be_visible()
 
     anna.get_by_role("link", name="Suggest another time").click()
     expect(anna.get_by_label("Time", exact=True)).to_have_value("18:00")
     _assert_accessible(anna)
     anna.get_by_label("Date").fill(second.isoformat())
     anna.get_by_role("button", name="Suggest this time").click()
-    bo.get_by_role("button", name="Accept", exact=True).click()
+    ben.get_by_role("button", name="Accept", exact=True).click()
     for page in phones:
         expect(page.locator("[data-when]")).to_have_text(f"Pickup: {second:%A} at 18:00")
 
@@ -195,12 +203,12 @@ def test_a_request_without_a_message_is_in_the_inbox_and_in_my_trades(
 ) -> None:
     anna, trade = phones[0], _trade(street, "Toaster", "")
     _open(anna, "/messages")
-    request = anna.get_by_role("link", name="Bo Toaster")
+    request = anna.get_by_role("link", name="Ben Toaster")
     expect(request).to_be_visible()
     _assert_accessible(anna)
     request.click()
     anna.get_by_role("button", name="Decline").click()
-    anna.get_by_label("Message Bo").fill("Sorry, it broke.")
+    anna.get_by_label("Message Ben").fill("Sorry, it broke.")
     anna.get_by_role("button", name="Send").click()
     expect(anna.locator("#talk .me .stamp")).to_contain_text(re.compile(r"\d\d:\d\d"))
 
@@ -213,9 +221,9 @@ def test_a_request_without_a_message_is_in_the_inbox_and_in_my_trades(
     _assert_accessible(anna)
 
     street[1].wait_for_state(trade, "DECLINED")
-    with browsing(browser, street[1], viewport=PHONE, locale="de", color_scheme="dark") as bo:
-        _open(bo, "/messages")
-        bo.get_by_role("link", name="Anna Toaster").click()
-        expect(bo.locator("#talk .day").last).to_have_text("Heute")
-        expect(bo.locator("#talk .system").last).to_contain_text("Anna hat die Anfrage abgelehnt")
-        _assert_accessible(bo)
+    with browsing(browser, street[1], viewport=PHONE, locale="de", color_scheme="dark") as ben:
+        _open(ben, "/messages")
+        ben.get_by_role("link", name="Anna Toaster").click()
+        expect(ben.locator("#talk .day").last).to_have_text("Heute")
+        expect(ben.locator("#talk .system").last).to_contain_text("Anna hat die Anfrage abgelehnt")
+        _assert_accessible(ben)

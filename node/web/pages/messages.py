@@ -100,12 +100,13 @@ async def _row(visit: RequestContext, conversation: ThreadJson) -> _InboxRow:
     preview, at_ms, is_new = "", 0, bool(conversation["unread"])
     if last is not None:
         preview, at_ms = preview_of(last, other, name), last["at_ms"]
-    elif conversation["trade"]:
+    if conversation["trade"] and (last is None or last["about"] != conversation["trade"]):
         trade = await visit.node.trading.agreed_trade(conversation["trade"])
-        view = trade_view(trade, visit.now_ms, visit.zone)
-        notes = (entry["text"] for entry in trade["entries"] if entry["type"] == "propose")
-        preview, at_ms = formatting.joined(view.status, next(notes, None)), trade["at_ms"]
-        is_new = _awaits_answer(view)
+        if trade["at_ms"] > at_ms:  # the request is newer than any message
+            view = trade_view(trade, visit.now_ms, visit.zone)
+            notes = (entry["text"] for entry in trade["entries"] if entry["type"] == "propose")
+            preview, at_ms = formatting.joined(view.status, next(notes, None)), trade["at_ms"]
+            is_new = is_new or _awaits_answer(view)
     return _InboxRow(
         id=conversation["id"],
         path=f"/messages/{conversation['id']}",
