@@ -96,8 +96,8 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
         wait_for("the stars", lambda one=one, other=other: f"with {other}?" in one.read(trade))  # type: ignore[misc]
         assert one.post(f"{trade}/rate", stars="5", text="Any time.").status == 303
         assert "Your review 5 stars Any time." in one.read(trade)
-    wait_for("her stars in the list", lambda: "★ Stars 5 (1)" in bo.read("/near", q="Jigsaw"))
-    assert "★ Stars 5 (1)" in bo.read("/")
+    wait_for("her stars in the list", lambda: "★ Rating 5 (1)" in bo.read("/near", q="Jigsaw"))
+    assert "★ Rating 5 (1)" in bo.read("/")
 
 
 def test_if_less_came_both_can_settle_it(both: tuple[Browser, Browser]) -> None:

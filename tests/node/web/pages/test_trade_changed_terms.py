@@ -374,7 +374,7 @@ def test_a_lister_is_told_before_the_yes_that_it_costs_more_today(
     anna.home.wait_for_trade(trade)
     _changed(anna, bo, lot, {"price": {**EURO, "minor": 2000}})
     for page in ("/", f"/trade/{trade}"):
-        assert "€ 12, though it costs € 20 today" in anna.read(page)
+        assert "€12 (now listed at €20)" in anna.read(page)
     with Terminal(anna, f"accept {trade[:12]}") as typed:
         assert (
             "They pay 12.00 EUR, the price at the time of their request. The current price"
