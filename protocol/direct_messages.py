@@ -34,7 +34,7 @@ from passby.protocol.codec import decode, encode, encode_uvarint
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import KEY_BYTES, SIGNATURE_BYTES, SigningKey, verify
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX, FLOORS_MAX, ORDER_MAX, TALK_MAX
-from passby.protocol.payloads import Amount, Hash, Millis, Text, Window
+from passby.protocol.payloads import Amount, Hash, Millis, Text, Window, Word
 from passby.protocol.sealed_box import KEY_ID_BYTES, SEAL_BYTES, TAG_BYTES, BoxKey
 
 TALK_PREFIX: Final = b"\x01PT1"
@@ -95,6 +95,51 @@ class DeviceResponse(msgspec.Struct, frozen=True):
     body: Annotated[bytes, Meta(max_length=ORDER_MAX)]
 
 
+class IssueReport(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A buyer's report of a problem with delivered goods, and the remedy that they ask for.
+
+    Attributes:
+        number: counts the buyer's reports in one trade, from 1.
+        problem: `damaged`, `less` or `not_as_described`.
+        remedy: `discount` or `return`.
+        currency, discount_minor: the sum to take off the price.
+        received: for `less`, the quantity that arrived.
+        note: the buyer's comment.
+    """
+
+    number: Amount
+    problem: Word
+    remedy: Word
+    currency: Currency
+    discount_minor: Total = 0
+    received: Total | None = None
+    note: Text | None = None
+
+
+class IssueUpdate(msgspec.Struct, frozen=True, omit_defaults=True):
+    """An issue report or an answer to one. An answer repeats the report and may add a `note`.
+
+    `action` is `report`, `dispute` or `withdraw` from the buyer, or the seller's `accept` or
+    `decline`.
+    """
+
+    action: Word
+    report: IssueReport
+    note: Text | None = None
+
+
+class DepositUpdate(msgspec.Struct, frozen=True):
+    """A party's statement that the deposit for leg `number` was `paid` or `returned`.
+
+    The sum is for display only. The proposal determines the agreed sum.
+    """
+
+    number: Amount
+    event: Word
+    minor: Total
+    currency: Currency
+
+
 class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
     """Body of a chat message (SAY) or of a message that gives the meeting place (PLACE).
 
@@ -110,6 +155,11 @@ class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
         codes: the secret from which the sender derives its handover codes, shared with the same
             user's other devices.
         reply_key: the sender's box key, for a recipient that does not store the sender's chain.
+        issue: a report of a problem with the goods, or an answer to one.
+        deposit: a statement that a loan's deposit was paid or returned.
+        collected: whether the sender states that a gift was collected.
+        pickup_code: with `collected`, the receiver's handover code.
+        declined: the id of a bid or quote that the sender declines.
     """
 
     text: Annotated[str, Meta(min_length=1, max_length=1500)]
@@ -120,6 +170,11 @@ class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
     refunded_minor: Total | None = None
     paid_minor: Total | None = None
     reply_key: Hash | None = None
+    issue: IssueUpdate | None = None
+    deposit: DepositUpdate | None = None
+    collected: bool = False
+    pickup_code: Word | None = None
+    declined: Hash | None = None
 
 
 class Payment(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -15,7 +15,7 @@ from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 
-from passby.protocol.trade_model import TAKER, Leg, Trade, TradeState, uint_fact
+from passby.protocol.trade_model import TAKER, Leg, Trade, TradeState, is_closed_by_giver, uint_fact
 
 
 class MarkKind(StrEnum):
@@ -99,7 +99,8 @@ def _borrower(trade: Trade, leg: Leg) -> bytes | None:
 
 
 def _no_show_marks(trade: Trade, later_ms: int | None) -> Iterator[Mark]:
-    if trade.state in (TradeState.CONFIRMED, TradeState.NO_SHOW):
+    is_collected = all(map(is_closed_by_giver, trade.legs))
+    if trade.state in (TradeState.CONFIRMED, TradeState.NO_SHOW) and not is_collected:
         until_ms = max(leg.handover_until_ms for leg in trade.legs)
         parties = tuple(sorted(trade.parties()))
         since_ms = max(until_ms, later_ms or 0)

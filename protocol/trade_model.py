@@ -206,6 +206,23 @@ def uint_fact(entry: Entry, place: int) -> int:
     return value if isinstance(value, int) else 0
 
 
+def is_closed_by_giver(leg: Leg) -> bool:
+    """Return whether only the giver's word says that the goods of `leg` were collected.
+
+    The giver states this with a money receipt of 0 that references its commit. A handover, or any
+    goods receipt from the receiver, takes precedence.
+    """
+    receipt = leg.money_receipt
+    return (
+        receipt is not None
+        and leg.commit is not None
+        and receipt.body.refs[1] == leg.commit.id
+        and uint_fact(receipt, 1) == 0
+        and leg.handover is None
+        and leg.goods_receipt is None
+    )
+
+
 def causes(entry: Entry) -> tuple[bytes, ...]:
     """Return the ids of the entries that a release or cancel cites as its justification."""
     tag = call_off_tag(entry.body.refs[0], entry.author)

@@ -24,6 +24,8 @@ class _MessageHeader(Authored):
             `unsaid` (withdrawn, but not yet erased from the mailbox).
         delay: Why a `waiting` message was not delivered: your node has no connection, it found no
             path to the recipient, or the recipient cannot accept the message yet.
+        event: For a message that the sender's node generated about a deposit, an issue or a
+            collected gift, its text in your language.
     """
 
     id: str
@@ -34,6 +36,7 @@ class _MessageHeader(Authored):
     at_ms: int
     state: Literal["in", "waiting", "held", "sent", "refused", "unsaid"]
     delay: NotRequired[Literal["no_peers", "unreachable", "deferred"]]
+    event: NotRequired[str]
 
 
 class MessageContent(TypedDict, total=False):
@@ -44,6 +47,7 @@ class MessageContent(TypedDict, total=False):
         until_ms: A new handover deadline that the sender requests.
         paid_minor: The sum that the sender reports as paid.
         refunded_minor: The total that the sender reports as refunded in this trade.
+        declined: The id of the bid or quote that the sender declines.
         name: For payment details, the account holder. For a bid or quote, the name of the offer.
         iban: The account into which the sender wants to be paid.
         lot: The id of the offer that a quote is for.
@@ -60,6 +64,7 @@ class MessageContent(TypedDict, total=False):
     until_ms: int
     paid_minor: int
     refunded_minor: int
+    declined: str
     name: str | None
     iban: str
     lot: str

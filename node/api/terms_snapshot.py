@@ -43,6 +43,8 @@ def seen_in_lot(lot: OfferTerms, amount: int, at_ms: int) -> list[SeenTerms]:
         "total_minor": min(price_from(price).total_minor(amount, at_ms), AMOUNT_MAX),
         "currency": price["currency"],
     }
+    if deposit_minor := lot.get("deposit_minor"):
+        seen["deposit_minor"] = deposit_minor
     return [seen]
 
 

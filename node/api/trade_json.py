@@ -21,6 +21,7 @@ from passby.ledger.open_lots import said_in
 from passby.ledger.witness_policy import readable
 from passby.node.api.ledger import type_name
 from passby.node.api.lots import shown_way, shown_window
+from passby.node.api.terms_json import negotiated_terms
 from passby.node.api.trade_text import TradeWords, amount_in, answer_to_less, shown_marks
 from passby.node.api.trade_types import (
     AwaitedStep,
@@ -37,7 +38,9 @@ from passby.node.api.trade_types import (
 )
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import lent_s, parties_of, priced_in, receipts_for, terms_in
+from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.failed_trade_detection import warnings_of
+from passby.node.trade.issues import Issue
 from passby.node.trade.outstanding_payments import (
     Debt,
     debts_in,
@@ -83,12 +86,17 @@ class _NextStep(NamedTuple):
 def _next_steps(node: Participant, trade: Trade) -> list[_NextStep]:
     """Return the actions that a trade's parties may take next, except those irrelevant to users."""
     steps = []
+    issue = node.follow_ups.issue(trade)
+    is_returning = issue is not None and issue.is_return_agreed
     for turn in node.desk.steps(trade):
         if node.desk.is_gift(trade, turn) or node.desk.is_smaller_gift(trade, turn):
             continue  # the seller's node writes a gift's receipt automatically
         leg = trade.legs[turn.number - 1]
+        if issue is not None and _is_suspended(turn, trade, issue):
+            continue
         due_ms = node.another_day.back_by_ms(trade, leg) if turn.back else None
-        if turn.back and due_ms is None and trade.taker in (turn.party, leg.lister):
+        is_agreed_return = due_ms is not None or is_returning
+        if turn.back and not is_agreed_return and trade.taker in (turn.party, leg.lister):
             continue  # do not suggest returning goods that were not lent
         step = turn._replace(by_ms=due_ms) if turn.back else turn
         # In a swap, the buyer agreed to their own part by proposing, and reserves it last.
@@ -98,7 +106,7 @@ def _next_steps(node: Participant, trade: Trade) -> list[_NextStep]:
         ):
             continue
         is_unclaimed = _is_unclaimed(trade, step)
-        is_optional = step.type in _OPTIONAL_TYPES or (step.back and due_ms is None)
+        is_optional = step.type in _OPTIONAL_TYPES or (step.back and not is_agreed_return)
         steps.append(
             _NextStep(
                 step,
@@ -108,6 +116,15 @@ def _next_steps(node: Participant, trade: Trade) -> list[_NextStep]:
             )
         )
     return steps
+
+
+def _is_suspended(step: Step, trade: Trade, issue: Issue) -> bool:
+    """Return whether a receipt is not asked for, because of the trade's issue."""
+    if step.type != EntryType.RECEIPT:
+        return False
+    if issue.holds_payment:
+        return trade.legs[0].returned is None
+    return issue.state == "agreed" and step.party == trade.taker
 
 
 def _is_unclaimed(trade: Trade, step: Step) -> bool:
@@ -150,6 +167,7 @@ def own_debts(node: Participant, trade: Trade) -> list[Debt]:
         node.chains.reader.record,
         is_put_off=is_postponed,
         refunds=refunds_of(node.messenger, trade),
+        issue=node.follow_ups.issue(trade),
     )
     return [debt for debt in debts if (debt.debtor in own) != (debt.creditor in own)]
 
@@ -227,7 +245,10 @@ class _TradeJsonBuilder:
         me = self._chains.author if self._chains.is_closed(self._party) else self._party
         request = node.fulfilled_requests.request_of(trade.id)
         steps = _next_steps(node, trade)
+        issue = node.follow_ups.issue(trade)
+        is_returning = issue is not None and issue.is_return_agreed
         return {
+            **negotiated_terms(node, trade, self._party, issue),
             "id": trade.id.hex(),
             "state": str(trade.state),
             "fulfilled": is_fulfilled(trade),
@@ -285,7 +306,7 @@ class _TradeJsonBuilder:
             "request": request.hex() if request else None,
             "keep": node.brought(trade),
             "code": node.desk.code(trade),
-            "return_code": node.desk.return_code(trade),
+            "return_code": node.desk.return_code(trade, also_kept=is_returning),
             "may_leave": node.desk.may_leave(trade, me),
             "witnesses": self._witnesses_json(),
             "pickup_ms": pickup_before(self._postponed_until_ms or trade.legs[0].handover_until_ms),
@@ -374,6 +395,7 @@ class _TradeJsonBuilder:
             "disputed": leg.disputed,
             "lent_s": lent_s(self._chains, leg),
             "back_by_ms": self._node.another_day.back_by_ms(self._trade, leg),
+            "deposit_minor": agreed_deposit_minor(self._chains, self._trade, leg),
             "code": self._node.desk.code_for(self._trade, leg),
         }
 
@@ -491,7 +513,7 @@ class _TradeJsonBuilder:
                 "seq": record.entry.seq,
                 "type": type_name(record.entry),
                 "at_ms": record.entry.at_ms,
-                "words": self._text.done(record.entry),
+                "words": self._text.done(record.entry, record.payload),
                 "text": self._node.desk.words(record),
                 "after_fork": self._is_after_fork(record.entry),
             }

@@ -21,9 +21,9 @@ from passby.node.storage.trade_queries import owed_minor, priced_in, terms_in
 from passby.node.trust.display_names import Names
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType, Receipted
-from passby.protocol.errors import UsageError
+from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.payloads import Terms
+from passby.protocol.payloads import Note, Terms, decode_payload
 from passby.protocol.trade import TAKER, Leg, Trade
 from passby.protocol.trade_incidents import Mark, MarkKind
 from passby.protocol.trade_model import Custody, brought_to, says_call_off
@@ -272,7 +272,7 @@ class TradeWords:
         giver, receiver = self._party_name(leg.number), self._party_name(leg.to)
         if step.back:
             return _("to return it to {giver}", giver=giver) + (
-                _(", if nobody takes it") if step.by_ms is None else ""
+                _(", if nobody takes it") if step.by_ms is None and len(trade.legs) > 1 else ""
             )
         if step.type == EntryType.HANDOVER:
             is_last = leg.to == TAKER or leg.lister == trade.taker
@@ -326,9 +326,16 @@ class TradeWords:
             again=again,
         )
 
-    def done(self, entry: Entry) -> str:
+    def done(self, entry: Entry, payload: bytes | None = None) -> str:
         """Describe a trade entry, starting with its author's name, such as "Anna hands over"."""
-        return f"{self._names.shown(entry.author)} {self._describe_entry(entry)}"
+        author = self._names.shown(entry.author)
+        if entry.body.type == EntryType.HANDOVER and _is_collected(payload):
+            return _(
+                "{giver}'s device recorded the pickup after {who} marked it as collected",
+                giver=author,
+                who=self._party_name(TAKER),
+            )
+        return f"{author} {self._describe_entry(entry)}"
 
     def _describe_entry(self, entry: Entry) -> str:
         entry_type = entry.body.type
@@ -351,6 +358,8 @@ class TradeWords:
         if leg is None or lot_terms is None:
             return _("received {what}", what=subject)
         received = amount_in(receipt) or 0
+        if not (is_goods or received) and leg.commit and receipt.body.refs[1] == leg.commit.id:
+            return _("marked it as collected, without a pickup code")
         goods, unit = self.goods(leg)
         agreed = goods if is_goods else lot_terms.total_minor
         if received == agreed:
@@ -416,6 +425,13 @@ class TradeWords:
     def _party_name(self, number: int) -> str:
         key = self._trade.party(number)
         return self._names.shown(key) if key else _("someone whose offer hasn't synced yet")
+
+
+def _is_collected(payload: bytes | None) -> bool:
+    try:
+        return payload is not None and decode_payload(payload, Note).collected
+    except RemoteError:
+        return False
 
 
 def amount_in(entry: Entry | None) -> int | None:

@@ -8,6 +8,7 @@ from typing import Literal, NotRequired, Required, TypedDict
 from passby.node.api.common_types import Authored
 from passby.node.api.listing_types import WayJson
 from passby.node.api.message_types import MessageJson
+from passby.node.api.terms_types import NegotiatedTerms
 from passby.node.parsing.listing_types import WindowJson
 from passby.node.trade.json_types import PendingRating, ProvenViolation, ReceivedGoods, SeenTerms
 from passby.protocol.errors import Recall
@@ -28,6 +29,14 @@ StepName = Literal[
     "rate",
     "later",
     "queue",
+    "collected",
+    "deposit-paid",
+    "deposit-returned",
+    "issue",
+    "accept-issue",
+    "decline-issue",
+    "dispute",
+    "close-issue",
 ]
 
 
@@ -66,6 +75,7 @@ class LegJson(TypedDict):
         refunded_minor: The sum that has been refunded.
         disputed: True if the parties dispute this leg.
         lent_s, back_by_ms: For a loan, its duration and when the goods are due back.
+        deposit_minor: For a loan, the deposit that the borrower has agreed to.
         code: The secret handover code. Tell it to the person who gives you these goods.
     """
 
@@ -105,6 +115,7 @@ class LegJson(TypedDict):
     disputed: bool
     lent_s: int | None
     back_by_ms: int | None
+    deposit_minor: int | None
     code: str | None
 
 
@@ -291,7 +302,7 @@ class DebtJson(TypedDict):
         to_you: True if the money is owed to you.
         author, author_name: The other party's key and name.
         minor, currency: The sum.
-        due: True if the goods have arrived, so that payment is due.
+        due: True if the goods have arrived and no issue has put the payment on hold.
         refund: True if the money is owed as a refund.
         said_paid_ms: When the debtor reported having paid, or null if they have not.
     """
@@ -358,11 +369,11 @@ class TradeRating(Authored):
     text: str | None
 
 
-class TradeJson(TypedDict):
+class TradeJson(NegotiatedTerms):
     """A trade as your node sees it.
 
     The fields from `entries` on are present in `GET /v1/trades/{id}`, and after the steps `say`,
-    `pay`, `refund`, `rate`, `later` and `queue`.
+    `pay`, `refund`, `rate`, `later` and `queue`, and those for deposits, issues and collection.
 
     Attributes:
         id, at_ms: The trade's id and the time of the proposal.
@@ -510,3 +521,6 @@ class StepFields(TypedDict, total=False):
     until_ms: int | None
     seen: list[SeenTerms]
     acknowledged_recalls: list[str]
+    problem: str | None
+    remedy: str | None
+    report: int | None

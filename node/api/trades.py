@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Annotated, Final, NamedTuple
 
 import msgspec
@@ -23,6 +24,7 @@ from passby.node.api.limits import ANSWER_AWAITED_MAX_S, API_LIST_MAX
 from passby.node.api.messages import MessagesApi
 from passby.node.api.paused_offers import pause_if_damaged
 from passby.node.api.route_registration import ApiComponent
+from passby.node.api.terms_json import ISSUE_STEPS
 from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.api.trade_json import own_debts, pending_receipts, shown_trade
 from passby.node.api.trade_step_waiting import ConfirmationWaiter
@@ -31,6 +33,7 @@ from passby.node.api.trade_types import StepName, TradeId, TradeJson, TradeList
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
 from passby.node.idle_scheduling import collect_when_idle, run_when_idle
+from passby.node.market.listing_edit_entries import first_id
 from passby.node.market.market import shared_out
 from passby.node.parsing.display_formatting import show_money
 from passby.node.parsing.json_value import SchemaOf
@@ -38,7 +41,9 @@ from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import offer_of, parties_of
 from passby.node.trade.accept_lowered_price import LoweredPriceError
+from passby.node.trade.deposits import DepositEvent
 from passby.node.trade.directions import directions_links
+from passby.node.trade.issues import IssueAction, IssueProblem, IssueRemedy
 from passby.node.trade.limits import RESPOND_WITHIN_S
 from passby.node.trade.outstanding_payments import refunds_of
 from passby.node.trade.recall_guard import ACKNOWLEDGEMENTS_MAX
@@ -48,6 +53,7 @@ from passby.node.trade.shown_terms_check import (
     TradeCheck,
     as_seen,
     check_seen,
+    shown_deposits,
 )
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.customary_units import fit_to_stock
@@ -141,8 +147,9 @@ class StepBody(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
 
     Attributes:
         code: For `handover` and `return`, the code that the recipient of the goods told you.
-        amount: For `handover`, `receive` and `putback`, the amount of goods.
-        amount_minor: For `paid` and `refund`, the sum received or refunded.
+        amount: For `handover`, `receive`, `putback` and `issue`, the amount of goods.
+        amount_minor: For `paid` and `refund`, the sum received or refunded. For `issue`, the
+            discount.
         reason: For `cancel`, your reason.
         text: A message to the other parties, or the comment of a rating.
         stars: For `rate`, your rating from 1 to 5.
@@ -150,6 +157,9 @@ class StepBody(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
         seen: The terms that you showed to the user, one element per listing. The request fails with
             status 412 if they have become worse.
         acknowledged_recalls: For `accept`, the ids of the recalls that the user has accepted.
+        problem, remedy: For `issue`, what is wrong and what you ask for.
+        report: For an answer to an issue, the `number` of the report that you showed to the user.
+            The request fails with status 412 if there is a newer one.
     """
 
     code: str | None = None
@@ -161,6 +171,9 @@ class StepBody(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     until_ms: int | None = None
     seen: SeenLots = []
     acknowledged_recalls: _RecallIds = []
+    problem: IssueProblem | None = None
+    remedy: IssueRemedy | None = None
+    report: int | None = None
 
 
 class _ProposedLots(NamedTuple):
@@ -181,6 +194,11 @@ class _ProposedLots(NamedTuple):
     more: tuple[tuple[bytes, int], ...] = ()
 
 
+def _check_unanswered(trade: Trade) -> None:
+    if trade.state is not TradeState.PROPOSED:
+        raise RefusedError(_("The status of this trade has changed since you last saw it."))
+
+
 class TradesApi(ApiComponent):
     """Routes for proposing, advancing and viewing the user's trades.
 
@@ -194,7 +212,7 @@ class TradesApi(ApiComponent):
     ) -> None:
         super().__init__(participant)
         self._messages_api = talking
-        trade_service = participant.desk
+        trade_service, follow_ups = participant.desk, participant.follow_ups
         self._confirmations = ConfirmationWaiter(participant)
         self._steps: dict[str, Callable[[bytes, StepBody], Awaitable[Trade]]] = {
             "accept": lambda trade, body: self._accept(
@@ -206,9 +224,7 @@ class TradesApi(ApiComponent):
             "return": lambda trade, body: trade_service.give_back(trade, body.code or ""),
             "putback": lambda trade, body: trade_service.put_back(trade, body.amount),
             "receive": self._receive,
-            "paid": lambda trade, body: trade_service.paid(
-                trade, body.amount_minor, self._terms_check("paid", body)
-            ),
+            "paid": self._paid,
             "check": lambda trade, _: witnesses.check(trade),
             "cancel": self._cancel,
         }
@@ -221,6 +237,11 @@ class TradesApi(ApiComponent):
             "rate": self._rate,
             "later": self._reschedule,
             "queue": self._queue,
+            "collected": lambda trade, _: follow_ups.mark_collected(trade_service.trade(trade)),
+            "deposit-paid": partial(self._report_deposit, "paid"),
+            "deposit-returned": partial(self._report_deposit, "returned"),
+            "issue": self._report_issue,
+            **{step: partial(self._answer_issue, action) for action, step in ISSUE_STEPS.items()},
         }
 
     # --- proposing ---------------------------------------------------------------------
@@ -263,10 +284,14 @@ class TradesApi(ApiComponent):
         if seen and body.quote is None and wanted.amount and seen[0].amount == body.amount:
             # The amount may have been fitted to the stock. The total is still compared.
             seen = [replace(seen[0], amount=wanted.amount), *seen[1:]]
+        replaced = self._replaced_proposal(body.quote, wanted) if body.quote else None
+        until_ms = body.handover_until_ms
+        if replaced is not None and until_ms is None:
+            until_ms = replaced.legs[0].handover_until_ms  # keep the requested pickup time
         trade = await self._node.desk.propose(
             wanted.lot,
             wanted.amount,
-            handover_until_ms=body.handover_until_ms,
+            handover_until_ms=until_ms,
             respond_within_s=within_s,
             text=body.text,
             more=[*wanted.more, *more],
@@ -277,11 +302,13 @@ class TradesApi(ApiComponent):
             backup=body.backup,
             check=as_seen(seen, given=len(given)),
             acknowledged=body.acknowledged_recalls,
+            shown_deposits=shown_deposits(seen),
         )
         if wanted.request is not None:
             self._node.fulfilled_requests.note(wanted.request, trade.id, 1 + len(wanted.more))
-        if body.quote is not None:
-            await self._cancel_replaced_proposal(body.quote)
+        if replaced is not None:
+            with suppress(RefusedError):
+                await self._node.desk.cancel(replaced.id, check=_check_unanswered)
         return trade
 
     async def _resolve_lots(self, body: ProposeBody) -> _ProposedLots:
@@ -315,12 +342,20 @@ class TradesApi(ApiComponent):
             amount if offer is None or code is None else fit_to_stock(amount, offer.remaining, code)
         )
 
-    async def _cancel_replaced_proposal(self, quote: str) -> None:
-        """Cancel any pending trade proposal that the seller's accepted price `quote` replaces."""
-        previous = self._node.quotes.asked_before(self._node.messenger.find(quote))
-        if previous is not None and previous.state is TradeState.PROPOSED:
-            with suppress(RefusedError):  # the seller has responded in the meantime
-                await self._node.desk.cancel(previous.id)
+    def _replaced_proposal(self, quote: str, wanted: _ProposedLots) -> Trade | None:
+        """Return the user's unanswered proposal that a trade at the price `quote` replaces."""
+        node = self._node
+        previous = node.quotes.asked_before(node.messenger.find(quote))
+        listing = first_id(node.chains, wanted.lot)
+        same_goods = (
+            trade
+            for trade in node.desk.open_trades()
+            if trade.taker == node.chains.author
+            and [(first_id(node.chains, leg.lot), leg.amount) for leg in trade.legs]
+            == [(listing, wanted.amount)]
+        )
+        candidates = same_goods if previous is None else [previous]
+        return next((trade for trade in candidates if trade.state is TradeState.PROPOSED), None)
 
     def _own_request(self, text: str) -> bytes:
         request = self._find_lot_id(text)
@@ -448,6 +483,15 @@ class TradesApi(ApiComponent):
         - `say`: send a message to the other parties. Fields: `text` (required).
         - `rate`: rate the trade once the goods are handed over. The rating is published when the
           trade is settled. Fields: `stars` (required), `text`.
+        - `collected`: either party marks a gift as collected, without exchanging the code in person.
+        - `deposit-paid`, `deposit-returned`: either party reports that a loan's deposit was paid, or
+          was paid back.
+        - `issue`: after the handover, the buyer reports a problem and asks for a discount or a
+          return. This also signs the receipt for the goods. Fields: `problem` and `remedy` (both
+          required), `amount_minor`, `amount`, `text`.
+        - `accept-issue`, `decline-issue`: the seller's answer. Fields: `report`, `text`.
+        - `dispute`, `close-issue`: the buyer contests a refusal, or withdraws the issue. Fields:
+          `report`, `text`.
 
         Args:
             id: The trade's id, or a unique prefix of it.
@@ -574,6 +618,36 @@ class TradesApi(ApiComponent):
         trade = await self._node.desk.receive(trade_id, body.amount, check)
         await self._node.fulfilled_requests.see_goods(trade.id)
         return trade
+
+    async def _paid(self, trade_id: bytes, body: StepBody) -> Trade:
+        """Confirm a payment. The default sum takes an agreed discount or return into account."""
+        node, amount_minor = self._node, body.amount_minor
+        trade = node.desk.trade(trade_id)
+        issue = node.follow_ups.issue(trade)
+        if amount_minor is None and issue is not None and issue.state == "agreed":
+            amount_minor = node.follow_ups.price_minor(trade, issue)
+        return await node.desk.paid(trade_id, amount_minor, self._terms_check("paid", body))
+
+    async def _report_deposit(self, event: DepositEvent, trade_id: bytes, _body: StepBody) -> None:
+        await self._node.follow_ups.report_deposit(self._node.desk.trade(trade_id), event)
+
+    async def _report_issue(self, trade_id: bytes, body: StepBody) -> None:
+        if body.problem is None:
+            raise UsageError(_("Choose what's wrong."))
+        if body.remedy is None:
+            raise UsageError(_("Choose a discount or a return."))
+        await self._node.follow_ups.report_issue(
+            self._node.desk.trade(trade_id),
+            body.problem,
+            body.remedy,
+            discount_minor=body.amount_minor,
+            received=body.amount,
+            note=body.text,
+        )
+
+    async def _answer_issue(self, action: IssueAction, trade_id: bytes, body: StepBody) -> None:
+        trade = self._node.desk.trade(trade_id)
+        await self._node.follow_ups.answer_issue(trade, action, body.report, body.text)
 
     async def _rate(self, trade_id: bytes, body: StepBody) -> None:
         await self._node.kept_ratings.give(trade_id, body.stars or 0, body.text)

@@ -23,12 +23,15 @@ from passby.node.market.passing_requests import is_passing_request
 from passby.node.messages.message_store import is_between_devices
 from passby.node.notifications.notice_store import Kind, Notice, NoticeStore, notice_id, shortened
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import moment, show_amount, show_money
+from passby.node.parsing.display_formatting import moment, money_with_sign, show_amount, show_money
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
+from passby.node.storage.trade_queries import owed_minor, terms_in
 from passby.node.trade.conversations import Threads
 from passby.node.trade.failed_trade_detection import TradeFailure
 from passby.node.trade.limits import LOT_SETTLES_S
+from passby.node.trade.replaced_trades import is_negotiated
+from passby.node.trade.terms_text import event_text
 from passby.protocol.direct_messages import Bid, Message, MessageKind, MessageText, Quote
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import EntryType
@@ -149,7 +152,21 @@ class NotificationProducer:
             who=seller_name,
             thing=title,
         )
+        if price := self._negotiated_price(trade):
+            text = _(
+                "{who} accepted at {price}. {thing} is reserved for you.",
+                who=seller_name,
+                price=price,
+                thing=title,
+            )
         self._notify_step("yes", lot, reserve, text, trade)
+
+    def _negotiated_price(self, trade: Trade) -> str:
+        """Return the formatted price of a trade if it was negotiated, or else ""."""
+        terms = terms_in(self._node.chains, trade)
+        if terms is None or not is_negotiated(self._node.chains, trade):
+            return ""
+        return money_with_sign(terms.lots[0].total_minor, terms.lots[0].currency)
 
     def _notify_proposal(self, trade: Trade, lot: bytes, *, is_agreed: bool) -> None:
         buyer_name, title = self._node.names.shown(trade.taker), quoted_title(self._node, lot)
@@ -162,6 +179,10 @@ class NotificationProducer:
             if is_agreed
             else _("{who} requested {thing}.", who=buyer_name, thing=title)
         )
+        if is_agreed and (price := self._negotiated_price(trade)):
+            text = _(
+                "{who} agreed to {price} for {thing}.", who=buyer_name, price=price, thing=title
+            )
         propose = self._node.chains.reader.record(trade.id)
         if propose is not None and (note := self._node.desk.words(propose)):
             text = f"{text} {note}"
@@ -214,6 +235,13 @@ class NotificationProducer:
                     thing=title,
                     day=day,
                 )
+            case MessageText() as body if event := event_text(body):
+                return "message", _(
+                    "Update from {who} about {thing}: {text}",
+                    who=sender_name,
+                    thing=title,
+                    text=event,
+                )
             case MessageText(text=text) if message.kind is MessageKind.SAY:
                 return "message", _(
                     "Message from {who} about {thing}: {text}",
@@ -235,6 +263,8 @@ class NotificationProducer:
                 return "price", f"{summary} {note}" if note else summary
             case Quote(total_minor=minor, currency=currency):
                 fields = {"who": sender_name, "thing": title, "price": show_money(minor, currency)}
+                if self._is_taken_automatically(message):
+                    return None  # the acceptance of the new request follows
                 if self._reports_offer_change(message):
                     return "price", _(
                         "{who} updated {thing} after you requested it. The price is now {price}.",
@@ -261,7 +291,19 @@ class NotificationProducer:
         Only a proposal that has not been accepted counts.
         """
         earlier_trade = self._node.quotes.asked_before(quote)
-        return earlier_trade is not None and not any(leg.reserves for leg in earlier_trade.legs)
+        return earlier_trade is not None and not any(
+            leg.reserves or (isinstance(quote.body, Quote) and leg.lot == quote.body.lot)
+            for leg in earlier_trade.legs
+        )
+
+    def _is_taken_automatically(self, quote: Message) -> bool:
+        """Return whether a quote only lowers the price of the user's unanswered proposal."""
+        request, body = self._node.quotes.asked_before(quote), quote.body
+        if request is None or not isinstance(body, Quote) or body.text is not None:
+            return False
+        leg = request.legs[0]
+        is_same = len(request.legs) == 1 and (leg.lot, leg.amount) == (body.lot, body.amount)
+        return is_same and body.total_minor < owed_minor(self._node.chains, request, leg)
 
     def _confirms_new_deadline(self, message: Message, until_ms: int) -> bool:
         """Return whether another party to the trade also requested the deadline in this message."""

@@ -81,6 +81,7 @@ class _OptionalFields(TypedDict, total=False):
         radius_m: How far you are willing to travel for the handover.
         swap: Up to eight kinds of goods that you would accept instead of money.
         lent_s: The loan period, if the goods are lent instead of sold.
+        deposit_minor: For a loan, the refundable deposit, in the price's currency.
         carry_to: For seats or cargo space on a journey, the H3 cell of the destination.
         trusted_until_ms: Until this time, only people you have vouched for can take the offer.
         lowest: The lowest price that you would accept from a bidder. It is never published.
@@ -112,6 +113,7 @@ class _OptionalFields(TypedDict, total=False):
     radius_m: int | None
     swap: list[SwapGoods]
     lent_s: int | None
+    deposit_minor: int | None
     carry_to: str | None
     trusted_until_ms: int | None
     lowest: PriceJson | None

@@ -11,11 +11,13 @@ the buyer the "taker", and each offer in a trade a "lot" or "leg".
 - `shown_terms_check`: verify that the terms to be signed are those that the user saw.
 - `recall_guard`: refuse to commit to a recalled item unless the user acknowledges the recall.
 - `handover`: handover codes, handovers, returns and receipts.
-- `quotes`: negotiate a price with bids and quotes before a proposal.
+- `price_negotiation`, `price_offers`: send bids and quotes, and track whose turn it is.
+- `replaced_trades`: link a request to the one that replaced it at another price.
+- `follow_ups`, `deposits`, `issues`: deposits, issues after the handover, and collected gifts.
 - `automation_rules`: the user's automation rules in `rules.toml`.
 - `reschedule`: agree on a new deadline for a handover or a loan.
 - `lost_device_trades`: continue the trades of a lost device.
-- `balances`: outstanding payments and refunds.
+- `outstanding_payments`: outstanding payments and refunds.
 - `fulfilled_requests`: close a request once its full amount has been received.
 - `pending_ratings`: publish a rating once its trade is finished.
 - `conversations`: group messages into chat threads.

@@ -11,8 +11,9 @@ steps:
    buyer has already agreed to the same goods at a higher price.
 3. The seller's node accepts the new proposal, because it matches the quote.
 
-If anything other than the price has changed, the buyer must approve the quote like any other. Older
-nodes also leave the quote for the user to approve.
+A seller who accepts a pending buyer's offer, or names a lower price for one request, sends the same
+kind of quote. If anything other than the price has changed, the buyer must approve the quote like
+any other. Older nodes also leave the quote for the user to approve.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of, terms_in
+from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.fulfilled_requests import FulfilledRequests
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.trade.price_negotiation import Quotes
@@ -99,9 +101,19 @@ class LoweredPriceAcceptor:
         Raises:
             LoweredPriceError: the offer is cheaper now, and the lower price has been quoted.
         """
-        if self._quote_lower_price(trade):
-            raise LoweredPriceError("You have made it cheaper since they asked, and they pay that.")
+        if self._quote_lower_price(trade) or self._has_promised_less(trade):
+            raise LoweredPriceError("You lowered the price, so they pay the lower price.")
         await self._offers.restock_replaced(trade)
+
+    def _has_promised_less(self, trade: Trade) -> bool:
+        """Return whether we have accepted `trade` at a lower price, without editing the offer."""
+        proposed, now_ms = self._single_lot_terms(trade), self._clock()
+        return proposed is not None and any(
+            quote.lot == proposed.lot
+            and quote.total_minor < proposed.total_minor
+            and quote.valid_until_ms > now_ms
+            for quote in self._lower_quotes(trade)
+        )
 
     def _quote_lower_price(self, trade: Trade) -> bool:
         """Quote the current price if it is lower than the proposed one, and return whether it is.
@@ -204,12 +216,15 @@ class LoweredPriceAcceptor:
             self._find_new_proposal(old_trade, quote.lot) is None
         ):  # may exist already after a restart
             agreed = seen_of(leg.lot, offer_of(old_offer), old_terms.amount, old_terms.total_minor)
+            deposit_minor = agreed_deposit_minor(self._chains, old_trade, leg)
+            agreed = msgspec.structs.replace(agreed, deposit_minor=deposit_minor)
             new_trade = await self._trade_service.propose(
                 quote.lot,
                 quote.amount,
                 handover_until_ms=leg.handover_until_ms,
                 quoted_minor=quote.total_minor,
                 check=as_seen([agreed]),
+                shown_deposits=[deposit_minor or 0],
             )
             if (request := self._fulfilled_requests.request_of(old_trade.id)) is not None:
                 self._fulfilled_requests.note(request, new_trade.id, 1)

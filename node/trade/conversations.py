@@ -18,7 +18,8 @@ from passby.node.market.market import Market
 from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
-from passby.node.storage.trade_queries import speaks_for
+from passby.node.storage.trade_queries import fold_of, speaks_for
+from passby.node.trade.replaced_trades import replacement_of
 from passby.protocol.direct_messages import Message, Quote
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
@@ -92,12 +93,23 @@ class Threads:
                 thread.other = other
             if is_trade:
                 thread.trade = message.about
+        for thread in threads.values():
+            thread.trade = thread.trade and self._live_trade(thread.trade)
         for trade in trades:
             for party in self._other_parties(trade):
                 self._get_or_create_thread(threads, trade, party).trade = trade
         return sorted(
             threads.values(), key=lambda thread: (thread.unread > 0, thread.at_ms), reverse=True
         )
+
+    def _live_trade(self, trade_id: bytes) -> bytes:
+        """Return the id of the trade that has replaced a trade, or else `trade_id` itself."""
+        propose = self._propose_entry(trade_id)
+        steps = self._chains.reader.steps(trade_id, propose.author, 2) if propose else ()
+        if all(step.entry.body.type != EntryType.CANCEL for step in steps):
+            return trade_id  # avoids computing the state of every trade
+        replacement = replacement_of(self._chains, fold_of(self._chains, trade_id, 0))
+        return replacement.id if replacement else trade_id
 
     def about(self, lot: bytes, other: bytes) -> str:
         """Return the id of the thread with the device `other` about a listing or trade id."""

@@ -27,6 +27,7 @@ from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of
 from passby.node.trade.json_types import ProvenViolation
 from passby.node.trade.limits import LOT_SETTLES_S, TRADES_WATCHED_MAX
+from passby.node.trade.replaced_trades import replacement_of
 from passby.node.trade.trade_service import TradeService
 from passby.node.trust.display_names import Names
 from passby.protocol.entry import Entry, Record
@@ -198,6 +199,9 @@ class FailedTrades:
             case TradeState.WITHDRAWN if released is not None:
                 return self._withdrawal(trade, released, "withdrawn")
             case TradeState.CANCELLED if trade.cancel is not None:
+                if replacement_of(self._chains, trade) is not None:
+                    self._ended.pop(trade.id, None)
+                    return None  # it continues at another price
                 if _is_cleanup_cancel(trade, trade.cancel):
                     return self._lapsed(trade)
                 why: Why = "withdrawn" if trade.confirm is None else "called-off"

@@ -23,6 +23,7 @@ class SeenTerms(TypedDict, total=False):
     carry_to: str | None
     until_ms: int | None
     state: str
+    deposit_minor: int | None
 
 
 class ReceivedGoods(TypedDict):

@@ -27,6 +27,7 @@ from passby.node.market.listing_edit_entries import first_of
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import parties_of, speaks_for, terms_in
+from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.fulfilled_requests import FulfilledRequests
 from passby.node.trade.price_negotiation import Quotes
 from passby.node.trade.trade_service import TradeService
@@ -125,6 +126,7 @@ class DeviceTakeover:
                     text=_TAKEOVER_NOTE,
                     quoted_minor=terms.total_minor,
                     backup=True,
+                    shown_deposits=[agreed_deposit_minor(self._chains, trade, leg) or 0],
                 )
                 request = self._fulfilled_requests.request_of(trade.id)
                 if request is not None and (new_request := listed.get(request)) is not None:
@@ -201,6 +203,9 @@ class DeviceTakeover:
                 quote.amount,
                 handover_until_ms=old_trade.legs[0].handover_until_ms,
                 quoted_minor=quote.total_minor,
+                shown_deposits=[
+                    agreed_deposit_minor(self._chains, old_trade, old_trade.legs[0]) or 0
+                ],
             )
             if (request := self._fulfilled_requests.request_of(old_trade.id)) is not None:
                 self._fulfilled_requests.note(request, new_trade.id, 1)

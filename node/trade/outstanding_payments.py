@@ -10,6 +10,7 @@ from passby.ledger.open_lots import said_in
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import priced_in, speaks_for
+from passby.node.trade.issues import Issue
 from passby.protocol.direct_messages import MessageText
 from passby.protocol.entry import Record
 from passby.protocol.payloads import Offer, Terms
@@ -34,8 +35,8 @@ class Debt(NamedTuple):
         debtor: the key of the device that owes the money.
         creditor: the key of the device that is owed the money.
         minor: the amount in minor units of `currency`.
-        is_due: whether payment is due now. If False, it becomes due at the handover.
-        is_refund: whether this is a refund of a payment for goods that were returned.
+        is_due: whether payment is due now. If False, it awaits the handover or an issue's outcome.
+        is_refund: whether this is a refund of a payment for returned or discounted goods.
     """
 
     trade: bytes
@@ -71,6 +72,7 @@ def debts_in(
     *,
     is_put_off: bool = False,
     refunds: Mapping[bytes, int] = MappingProxyType({}),
+    issue: Issue | None = None,
 ) -> Iterator[Debt]:
     """Yield the unconfirmed payments and the refunds owed in a trade.
 
@@ -83,10 +85,12 @@ def debts_in(
         record: looks up a ledger record by its id.
         is_put_off: whether the handover has been rescheduled and is still expected.
         refunds: the total that each seller has already refunded, in minor units.
+        issue: the trade's issue. It can reduce the price or put the payment on hold.
     """
     retained = kept_money(trade, refunds)
     is_open = trade.state in _AWAITING_GOODS or is_put_off
-    if terms is None or not (is_open or trade.state in COUNTED):
+    is_agreed = issue is not None and issue.state == "agreed"
+    if terms is None or not (is_open or is_agreed or trade.state in COUNTED):
         return
     for leg in trade.legs:
         lot_terms, payer = priced_in(terms, leg), payer_of(trade, leg)
@@ -95,18 +99,21 @@ def debts_in(
         is_handed_over = leg.handover is not None or leg.received
         is_expected = is_open and leg.commit is not None and leg.release is None
         is_returned_sale = leg.returned is not None and not is_lent(leg, record)
-        if is_returned_sale and retained[leg.number]:
-            money = (retained[leg.number], lot_terms.currency)
+        price_minor = lot_terms.total_minor - (issue.discount_minor if issue else 0)
+        refund_minor = retained[leg.number] - (0 if is_returned_sale else price_minor)
+        if refund_minor > 0 and (is_returned_sale or is_agreed):
+            money = (refund_minor, lot_terms.currency)
             yield Debt(trade.id, leg.lot, leg.lister, payer, *money, is_due=True, is_refund=True)
-        if leg.money_receipt is None and (is_handed_over or is_expected) and not is_returned_sale:
+        is_unpaid = leg.money_receipt is None and price_minor > 0 and not is_returned_sale
+        if is_unpaid and (is_handed_over or is_expected):
             yield Debt(
                 trade.id,
                 leg.lot,
                 payer,
                 leg.lister,
-                lot_terms.total_minor,
+                price_minor,
                 lot_terms.currency,
-                is_handed_over,
+                is_handed_over and not (issue and issue.holds_payment),
             )
 
 

@@ -130,7 +130,29 @@ class Quotes:
             plain_text(text) if text else None,
             None if at is None else _microdegrees(at),
         )
-        return self._messenger.send(to, MessageKind.QUOTE, about.entry.id, body)
+        subject = about.entry.id
+        if subject == lot.entry.id and self._is_bid_price(to, body):
+            # The bidder may already have requested the goods at a higher price. Their node then
+            # replaces that request without asking again (see `accept_lowered_price`).
+            subject = self._dearer_proposal(to, body) or subject
+        return self._messenger.send(to, MessageKind.QUOTE, subject, body)
+
+    def _is_bid_price(self, bidder: bytes, quote: Quote) -> bool:
+        return quote.text is None and any(
+            (bid.author, bid.about) == (bidder, quote.lot)
+            and isinstance(bid.body, Bid)
+            and (bid.body.amount, bid.body.total_minor) == (quote.amount, quote.total_minor)
+            for bid in self._messenger.heard(MessageKind.BID)
+        )
+
+    def _dearer_proposal(self, buyer: bytes, quote: Quote) -> bytes | None:
+        for trade in pending_proposals(self._chains, quote.lot, self._clock()):
+            terms = terms_in(self._chains, trade)
+            if trade.taker == buyer and terms is not None and len(terms.lots) == 1:
+                asked = terms.lots[0]
+                if asked.amount == quote.amount and asked.total_minor > quote.total_minor:
+                    return trade.id
+        return None
 
     def bid(
         self,
@@ -285,7 +307,7 @@ class Quotes:
         return sorted(received, key=lambda message: (-message.at_ms, message.id))
 
     def refuse(self, bid: Message) -> None:
-        """Mark a bid as rejected by the user. Later bids from the same bidder are unaffected."""
+        """Mark a bid or quote as declined. Later ones from the same person are unaffected."""
         self._messenger.carried_out(bid)
 
     def refused(self) -> set[bytes]:

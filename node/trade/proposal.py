@@ -158,6 +158,7 @@ def proposal_entry(
     salt: bytes,
     seal: Callable[[bytes], Sealed | None],
     check: Callable[[Terms], None] = lambda _terms: None,
+    shown_deposits: Sequence[int] = (),
 ) -> Draft:
     """Build the unsigned ledger entry that proposes a trade for the offers in `parts`.
 
@@ -170,17 +171,23 @@ def proposal_entry(
         seal: takes the hash of the terms and returns the buyer's note encrypted and bound to that
             hash, or None if there is no note.
         check: raises an error if the terms are not those that the user agreed to.
+        shown_deposits: the deposit that the user was shown for each part. The proposal agrees to an
+            offer's deposit only if it is no higher.
     """
     offers = [(part.lot, part.offer, part.amount) for part in parts]
     terms = at_quoted(terms_of(offers, at_ms, None), totals)
     check(terms)
     digest = terms_hash(salt, terms)
     legs = ((part.amount, part.to, part.handover_until_ms) for part in parts)
+    listed = [(part.offer.lent_s and part.offer.deposit_minor) or 0 for part in parts]
+    deposits = tuple(
+        minor if minor <= shown else 0 for minor, shown in zip(listed, shown_deposits, strict=False)
+    )
     return Draft(
         EntryType.PROPOSE,
         tuple(part.lot for part in parts),
         (digest, respond_by_ms, *(fact for leg in legs for fact in leg)),
-        encode_payload(Propose(terms, salt, seal(digest))),
+        encode_payload(Propose(terms, salt, seal(digest), deposits if any(deposits) else ())),
     )
 
 

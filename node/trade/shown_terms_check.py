@@ -5,14 +5,15 @@ user's approval. The node compares these with the exact values that it is about 
 has changed for the worse, it signs nothing and raises a `ChangedError`, which describes the changes
 and includes the current values so that the user can approve them again.
 
-Values that were not shown are not compared. "Guarding against changed terms" in
-docs/reference/api/trades.md gives the rule for each value.
+Values that were not shown are not compared, except that a proposal requires any deposit to have been
+shown. "Guarding against changed terms" in docs/reference/api/trades.md gives the rule for each value.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextvars import copy_context
+from itertools import zip_longest
 from typing import Annotated, TypeAlias
 
 import msgspec
@@ -48,12 +49,13 @@ class DisplayedTerms(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     Attributes:
         lot: the listing's original id in hex, or a prefix of it.
         name: the listing's title.
-        text: the description, which may contain conditions such as a deposit. Null means that there
-            is none.
+        text: the description, which may contain conditions. Null means that there is none.
         amount, unit: the quantity.
         total_minor, currency: the price of the whole quantity.
         window: the pickup window, or null for any time.
         lent_s: the loan period in seconds, or null if it is not a loan.
+        deposit_minor: the deposit of a loan, or null for none. A proposal for an offer with a
+            deposit fails unless this field is at least that sum.
         cell: the H3 cell of the listing.
         carry_to: the destination cell of a ride or transport, or null for ordinary goods.
         until_ms: the handover deadline, or the new deadline that a party has suggested.
@@ -73,6 +75,7 @@ class DisplayedTerms(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     carry_to: str | UnsetType | None = UNSET
     until_ms: AtMs | UnsetType | None = UNSET
     state: str | UnsetType = UNSET
+    deposit_minor: WholeAmount | UnsetType | None = UNSET
 
 
 SeenLots: TypeAlias = Annotated[list[DisplayedTerms], Meta(max_length=LOTS_PER_PROPOSE_MAX)]
@@ -148,8 +151,31 @@ def as_seen(seen: Sequence[DisplayedTerms] | None, *, given: int = 0) -> TermsCh
                 msgspec.to_builtins(current),
             )
         context.run(lambda: check_seen(seen, current, given=given))
+        context.run(lambda: _check_deposits_shown(seen, current, given))
 
     return check
+
+
+def shown_deposits(seen: Sequence[DisplayedTerms] | None) -> list[int]:
+    """Return the deposit that was displayed for each lot, or 0 where none was."""
+    return [terms.deposit_minor or 0 for terms in seen or ()]
+
+
+def _check_deposits_shown(
+    seen: Sequence[DisplayedTerms], current: Sequence[DisplayedTerms], given: int
+) -> None:
+    missing = [
+        _deposit_text(terms)
+        for terms, shown in zip_longest(current[: len(current) - given], shown_deposits(seen))
+        if terms is not None and (terms.deposit_minor or 0) > (shown or 0)
+    ]
+    if missing:
+        raise ChangedError(" ".join(missing), "Nothing was sent.", msgspec.to_builtins(current))
+
+
+def _deposit_text(terms: DisplayedTerms) -> str:
+    money = show_money(terms.deposit_minor or 0, terms.currency or "EUR")
+    return _("“{name}” requires a deposit of {money}.", name=terms.name or "?", money=money)
 
 
 def seen_of(lot: bytes, said: Offer | Request, amount: int, total_minor: int) -> DisplayedTerms:
@@ -167,6 +193,8 @@ def seen_of(lot: bytes, said: Offer | Request, amount: int, total_minor: int) ->
         lent_s=said.lent_s if isinstance(said, Offer) else None,
         cell=cell_text(said.cell),
         carry_to=cell_text(said.carriage.to) if said.carriage else None,
+        # Left unset without a deposit, because older nodes reject this field in `seen`.
+        deposit_minor=(isinstance(said, Offer) and said.lent_s and said.deposit_minor) or UNSET,
     )
 
 
@@ -194,6 +222,8 @@ def _describe_changes(
     if seen.state and current.state and seen.state != current.state:
         yield _("The status of this trade has changed since you last saw it.")
     yield from _amount_and_price_changes(seen, current, name, is_given=is_given)
+    if seen.deposit_minor is not UNSET and (current.deposit_minor or 0) > (seen.deposit_minor or 0):
+        yield _deposit_text(current)
     yield from _time_changes(seen, current, name)
     yield from _place_changes(seen, current, name)
 

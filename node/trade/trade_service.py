@@ -20,7 +20,7 @@ from typing import Final
 
 import trio
 
-from passby.ledger.entry_drafts import Draft
+from passby.ledger.entry_drafts import Change, Draft
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only
@@ -28,8 +28,9 @@ from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, offer_of, parties_of, receipts_for
 from passby.node.trade.accept import AvailableStock, ProposalAcceptor
+from passby.node.trade.deposits import lacks_deposit
 from passby.node.trade.entry_drafts import commit_entry, confirm_entry, ending_entries
-from passby.node.trade.handover import HandoverCodes, Handovers, OfferAgain
+from passby.node.trade.handover import HandoverCodes, Handovers, OfferAgain, offer_seq
 from passby.node.trade.limits import HANDOVER_GRACE_S, RESPOND_WITHIN_S
 from passby.node.trade.open_trades import OpenSteps, OpenTrades, is_gift, is_smaller_gift
 from passby.node.trade.proposal import Carriers, ProposedLots, ends_of, parts_of, proposal_entry
@@ -43,7 +44,7 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, encode_payload
 from passby.protocol.trade import TAKER, Leg, Trade
-from passby.protocol.trade_model import TradeState, call_off_tag, may_hold_goods
+from passby.protocol.trade_model import TradeState, call_off_tag, is_closed_by_giver, may_hold_goods
 from passby.protocol.trade_next_steps import Step, call_off_steps
 
 REASON_CHANGED_MIND: Final = 1
@@ -138,6 +139,20 @@ class TradeService:
         `is_offered_again` returns whether a leg's returned goods have been dealt with.
         """
         self._relist, self._steps.is_offered_again = again, is_offered_again
+
+    def on_unfinished(self, is_unfinished: Callable[[Trade], bool]) -> None:
+        """Set a predicate that keeps a trade open although its ledger entries are complete."""
+        self._open.is_unfinished = is_unfinished
+
+    def refresh(self, trade_id: bytes) -> bool:
+        """Re-evaluate whether a trade is open, after a message about it.
+
+        Returns False if the id is not that of one of this device's trades.
+        """
+        is_own = self._open.concerns_me(trade_id)
+        if is_own:
+            self._open.update_needs_user(self.trade(trade_id))
+        return is_own
 
     def on_asked(self, accepts: Callable[[Trade], bool]) -> None:
         """Register a predicate that selects proposals to accept without prompting the user.
@@ -275,6 +290,7 @@ class TradeService:
         backup: bool = False,
         check: TermsCheck = lambda _parts, _terms: None,
         acknowledged: Acknowledged = None,
+        shown_deposits: Sequence[int] = (),
     ) -> Trade:
         """Propose to take `amount` of an offer at its current price, and return the new trade.
 
@@ -295,6 +311,8 @@ class TradeService:
             check: raises an error if the terms to be signed are not those that the user approved.
             acknowledged: the ids of the recalls that the user has accepted. An automatic caller
                 must leave this None, so that the user is notified of a recall.
+            shown_deposits: the deposit that the user was shown for each lot. The proposal does not
+                agree to any other or higher deposit.
 
         Raises:
             RecalledError: an offer has a recall that is not in `acknowledged`.
@@ -340,6 +358,7 @@ class TradeService:
                     self._salt(16),
                     lambda terms: self._encryption.seal(text, listers, terms) if text else None,
                     partial(check, parts),
+                    shown_deposits,
                 )
             ]
 
@@ -437,16 +456,25 @@ class TradeService:
             if record and record.entry.author == taker
         ]
 
-    async def handover(self, trade_id: bytes, code: str, amount: int | None) -> Trade:
+    async def handover(
+        self, trade_id: bytes, code: str, amount: int | None, *, is_collected: bool = False
+    ) -> Trade:
         """Record a handover using the receiver's `code`. Pass `amount` if less than agreed.
+
+        `is_collected` notes in the entry that the receiver sent the code by message.
 
         Raises:
             RefusedError: it is not this device's turn, the code is wrong, or `amount` is more than
                 agreed.
         """
         return await self._run_step(
-            trade_id, lambda trade: self._handovers.handover(trade, code, amount)
+            trade_id,
+            lambda trade: self._handovers.handover(trade, code, amount, is_collected=is_collected),
         )
+
+    async def close_gift(self, trade_id: bytes) -> Trade:
+        """State as the giver that a gift was collected. This writes no handover entry."""
+        return await self._run_step(trade_id, self._handovers.close_gift)
 
     async def give_back(self, trade_id: bytes, code: str) -> Trade:
         """Record the return of goods to the party who gave them, using that party's `code`.
@@ -662,6 +690,8 @@ class TradeService:
     def _is_preapproved(self, trade: Trade) -> bool:
         """Return whether the user approved this proposal in advance, e.g. by a rule or quote."""
         for leg in trade.legs:
+            if leg.lister == self.me and lacks_deposit(self._chains, trade, leg):
+                return False  # the user decides whether to lend without the deposit
             record = leg.lister == self.me and self._chains.reader.record(leg.lot)
             if record and is_restricted_for(
                 self._chains, trade.taker, self.me, offer_of(record), self._clock()
@@ -686,10 +716,23 @@ class TradeService:
                 await self._append_before_deadline(
                     trade, commit_entry(trade, trade.legs[step.number - 1])
                 )
+            case EntryType.RELEASE if is_closed_by_giver(trade.legs[step.number - 1]):
+                await self._write_off(trade, step)
             case EntryType.RELEASE | EntryType.CANCEL:
                 await self._write_exit(trade, [step], REASON_LAPSED, None)
             case _:
                 raise AssertionError(f"an automatic {step.type.name} that no desk takes")
+
+    async def _write_off(self, trade: Trade, step: Step) -> None:
+        """End the reservation of a gift that we marked as collected, without offering it again."""
+        leg = trade.legs[step.number - 1]
+        stock = self._chains.reader.lot(leg.lot)
+        assert stock is not None
+        drafts = [
+            *ending_entries(trade, [step], REASON_LAPSED, None),
+            Draft(EntryType.ADJUST, (leg.lot,), move=Change(offer_seq(leg), stock.remaining)),
+        ]
+        await self._chains.append(lambda _at_ms: drafts)
 
     async def _append_before_deadline(self, trade: Trade, entry_draft: Draft) -> None:
         def draft(at_ms: int) -> list[Draft]:

@@ -1,0 +1,334 @@
+"""Builds the JSON for price offers, deposits, issues and collected gifts."""
+
+from __future__ import annotations
+
+from typing import Final, assert_never
+
+from passby.ledger.open_lots import said_in
+from passby.node.api.terms_types import (
+    CollectionJson,
+    DepositJson,
+    IssueJson,
+    NegotiatedTerms,
+    PriceOfferJson,
+)
+from passby.node.market.listing_edit_entries import first_id
+from passby.node.parsing.display_formatting import money_with_sign
+from passby.node.participant import Participant
+from passby.node.storage.trade_queries import priced_in, terms_in
+from passby.node.trade.deposits import Deposit
+from passby.node.trade.follow_ups import Collection
+from passby.node.trade.issues import Issue, IssueAction
+from passby.node.trade.price_offers import PriceOffer, price_offers
+from passby.node.trade.replaced_trades import is_negotiated, replaced_by, replacement_of
+from passby.protocol.direct_messages import Quote
+from passby.protocol.i18n import gettext as _
+from passby.protocol.limits import AMOUNT_MAX
+from passby.protocol.payloads import Offer
+from passby.protocol.trade import Trade, TradeState
+
+ISSUE_STEPS: Final[dict[IssueAction, str]] = {
+    "accept": "accept-issue",
+    "decline": "decline-issue",
+    "dispute": "dispute",
+    "withdraw": "close-issue",
+}
+"""The name of the API's trade step for each action on an issue."""
+_BEFORE_HANDOVER: Final = frozenset(
+    {TradeState.PROPOSED, TradeState.RESERVED, TradeState.CONFIRMED}
+)
+
+
+def price_offer_json(node: Participant, offer: PriceOffer) -> PriceOfferJson:
+    """Return a price offer as JSON, from this device's point of view."""
+    me, price, listing = node.chains.author, offer.price, offer.offer
+    other = offer.buyer if offer.seller == me else offer.seller
+    by_you = offer.message.author == me
+    return {
+        "id": offer.message.id.hex(),
+        "at_ms": offer.message.at_ms,
+        "lot": first_id(node.chains, offer.lot).hex(),
+        "name": listing.name,
+        "selling": offer.seller == me,
+        "other": other.hex(),
+        "other_name": node.names.of(other),
+        "state": offer.state,
+        "by_you": by_you,
+        "your_turn": not by_you and offer.state != "declined",
+        "amount": price.amount,
+        "unit": str(listing.unit),
+        "total_minor": price.total_minor,
+        "currency": listing.price.currency,
+        "asking_minor": min(listing.price.total_minor(price.amount, node.clock()), AMOUNT_MAX),
+        "lent_s": listing.lent_s,
+        "deposit_minor": listing.deposit_minor if listing.lent_s else None,
+        "text": price.text,
+        "valid_until_ms": price.valid_until_ms if isinstance(price, Quote) else None,
+        "trade": offer.request.id.hex() if offer.request else None,
+        "recalls": node.desk.recalls.of_offers([offer.lot]),
+    }
+
+
+def is_negotiable(node: Participant, trade: Trade) -> bool:
+    """Return whether this device can offer another price for a request."""
+    leg = trade.legs[0]
+    if trade.state is not TradeState.PROPOSED or len(trade.legs) != 1 or leg.reserves:
+        return False
+    terms = priced_in(terms_in(node.chains, trade), leg)
+    is_listed = isinstance(said_in(node.chains.reader.record(leg.lot)), Offer)
+    return node.chains.author in trade.parties() and is_listed and bool(terms and terms.total_minor)
+
+
+def negotiated_terms(
+    node: Participant, trade: Trade, party: bytes, issue: Issue | None
+) -> NegotiatedTerms:
+    """Return a trade's fields about offers, deposits, its issue and collection, for `party`."""
+    follow_ups = node.follow_ups
+    replacement = replacement_of(node.chains, trade)
+    has_new_price = is_negotiated(node.chains, trade)
+    replaced = replaced_by(node.chains, trade) if has_new_price else None
+    can_negotiate = is_negotiable(node, trade)
+    offer = _offer_for(node, trade) if can_negotiate else None
+    collection = follow_ups.collection(trade)
+    remedies = follow_ups.remedies(trade, party, issue)
+    is_noted = has_new_price and trade.state in _BEFORE_HANDOVER and trade.legs[0].reserve
+    fields: NegotiatedTerms = {
+        "replaced_by": None
+        if replacement is None
+        else {"id": replacement.id.hex(), "words": _price_note(node, replacement, party)},
+        "replaces": replaced.id.hex() if replaced else None,
+        "price_note": _price_note(node, trade, party) if is_noted else None,
+        "price_offer": price_offer_json(node, offer) if offer else None,
+        "can_negotiate": can_negotiate,
+        "deposits": [
+            _deposit_json(node, trade, deposit, party) for deposit in follow_ups.deposits(trade)
+        ],
+        "issue": _issue_json(node, trade, issue, party) if issue else None,
+        "can_report_issue": bool(remedies),
+        "issue_remedies": [*remedies],
+        "collected": _collection_json(node, trade, collection, party) if collection else None,
+        "can_mark_collected": follow_ups.may_mark_collected(trade, party),
+        "status_note": None,
+        "needs_reply": False,
+    }
+    fields["status_note"] = _status_note(fields, trade)
+    fields["needs_reply"] = _needs_reply(fields, trade, party)
+    return fields
+
+
+def _offer_for(node: Participant, trade: Trade) -> PriceOffer | None:
+    listing = first_id(node.chains, trade.legs[0].lot)
+    offers = price_offers(node.chains, node.messenger, node.clock(), listing)
+    return next((offer for offer in offers if offer.request and offer.request.id == trade.id), None)
+
+
+def _other_name(node: Participant, trade: Trade, party: bytes, number: int = 1) -> str:
+    return node.names.shown((trade.party(number) if party == trade.taker else trade.taker) or b"")
+
+
+def _price_note(node: Participant, trade: Trade, party: bytes) -> str:
+    leg = trade.legs[0]
+    terms = priced_in(terms_in(node.chains, trade), leg)
+    price = money_with_sign(terms.total_minor, terms.currency) if terms else "?"
+    if leg.reserve is None:
+        return _("Requested again at {price}", price=price)
+    if party == leg.lister:
+        return _("You accepted at {price}", price=price)
+    return _("{who} accepted at {price}", who=node.names.shown(leg.reserve.author), price=price)
+
+
+def _status_note(fields: NegotiatedTerms, trade: Trade) -> str | None:
+    issue, offer = fields["issue"], fields["price_offer"]
+    if fields["replaced_by"]:
+        return fields["replaced_by"]["words"]
+    if fields["collected"]:
+        return _("Marked as collected")
+    if offer and offer["state"] != "declined":
+        labels = {
+            "pending": _("Offer pending"),
+            "countered": _("Counter-offer pending"),
+            "accepted": _("Offer accepted"),
+        }
+        return labels[offer["state"]]
+    if issue and issue["state"] in ("open", "declined", "disputed"):
+        return _("In dispute") if issue["state"] == "disputed" else _("Issue reported")
+    if issue and issue["state"] == "agreed":
+        if issue["remedy"] == "return" and trade.legs[0].returned is None:
+            return _("Return accepted")
+        if issue["refund_minor"]:
+            return _("Refund due")
+        if trade.state is TradeState.DISPUTED:
+            return _("Issue resolved")
+    if any(deposit["state"] == "to_return" for deposit in fields["deposits"]):
+        return _("Deposit to be paid back")
+    return None
+
+
+def _needs_reply(fields: NegotiatedTerms, trade: Trade, party: bytes) -> bool:
+    issue, offer, is_buyer = fields["issue"], fields["price_offer"], party == trade.taker
+    if (offer and offer["your_turn"]) or (fields["collected"] and fields["can_mark_collected"]):
+        return True
+    if is_buyer or party not in trade.parties():
+        return is_buyer and issue is not None and issue["state"] == "declined"
+    if issue and (issue["state"] == "open" or issue["refund_minor"]):
+        return True
+    return any(deposit["state"] == "to_return" for deposit in fields["deposits"])
+
+
+def _deposit_json(node: Participant, trade: Trade, deposit: Deposit, party: bytes) -> DepositJson:
+    other = _other_name(node, trade, party, deposit.leg.number)
+    describe = _borrowers_deposit if party == trade.taker else _lenders_deposit
+    is_confirmed = deposit.is_confirmed(trade)
+    money = money_with_sign(deposit.minor, deposit.currency)
+    return {
+        "number": deposit.leg.number,
+        "minor": deposit.minor,
+        "currency": deposit.currency,
+        "state": deposit.state,
+        "confirmed": is_confirmed,
+        "steps": [f"deposit-{event}" for event in deposit.events_for(trade, party)],
+        "words": describe(deposit, other, money, is_confirmed=is_confirmed),
+    }
+
+
+def _borrowers_deposit(deposit: Deposit, who: str, money: str, *, is_confirmed: bool) -> str:
+    match deposit.state:
+        case "not_agreed":
+            return _("You haven't agreed to the {money} deposit, so you don't owe it.", money=money)
+        case "due":
+            return _(
+                "Pay {who} a {money} deposit at pickup. You get it back when you return the item.",
+                who=who,
+                money=money,
+            )
+        case "paid" if is_confirmed:
+            return _("{who} has your {money} deposit.", who=who, money=money)
+        case "paid":
+            return _(
+                "You marked the {money} deposit as paid. {who} hasn't confirmed it yet.",
+                who=who,
+                money=money,
+            )
+        case "to_return":
+            return _("{who} still has to pay back your {money} deposit.", who=who, money=money)
+        case "returned" if is_confirmed:
+            return _("You got your {money} deposit back.", money=money)
+        case "returned":
+            return _("{who} marked your {money} deposit as paid back.", who=who, money=money)
+        case "void":
+            return _("The {money} deposit was never marked as paid.", money=money)
+        case _:
+            assert_never(deposit.state)
+
+
+def _lenders_deposit(deposit: Deposit, who: str, money: str, *, is_confirmed: bool) -> str:
+    match deposit.state:
+        case "not_agreed":
+            return _(
+                "{who} hasn't agreed to your {money} deposit, probably because their app is too old"
+                " to show it. This loan has no deposit unless you arrange one in the chat.",
+                who=who,
+                money=money,
+            )
+        case "due":
+            return _("{who} pays you a {money} deposit at pickup.", who=who, money=money)
+        case "paid" if is_confirmed:
+            return _("You have {who}'s {money} deposit.", who=who, money=money)
+        case "paid":
+            return _("{who} marked the {money} deposit as paid.", who=who, money=money)
+        case "to_return":
+            return _("Pay the {money} deposit back to {who}.", who=who, money=money)
+        case "returned" if is_confirmed:
+            return _("{who} got the {money} deposit back.", who=who, money=money)
+        case "returned":
+            return _("You marked the {money} deposit as paid back.", money=money)
+        case "void":
+            return _("The {money} deposit was never marked as paid.", money=money)
+        case _:
+            assert_never(deposit.state)
+
+
+def _issue_json(node: Participant, trade: Trade, issue: Issue, party: bytes) -> IssueJson:
+    report, terms = issue.report, priced_in(terms_in(node.chains, trade), trade.legs[0])
+    fields: IssueJson = {
+        "number": report.number,
+        "at_ms": issue.at_ms,
+        "problem": report.problem,
+        "remedy": report.remedy,
+        "discount_minor": report.discount_minor,
+        "currency": terms.currency if terms else report.currency,
+        "received": report.received,
+        "text": report.note,
+        "state": issue.state,
+        "price_minor": node.follow_ups.price_minor(trade, issue),
+        "refund_minor": node.follow_ups.refund_due_minor(trade, issue),
+        "steps": [ISSUE_STEPS[action] for action in issue.actions(trade, party)],
+        "words": "",
+    }
+    who, is_buyer = _other_name(node, trade, party), party == trade.taker
+    fields["words"] = (
+        _agreement_words(fields, trade, who, is_buyer=is_buyer)
+        if issue.state == "agreed"
+        else _issue_words(fields, who, is_buyer=is_buyer)
+    )
+    return fields
+
+
+def _issue_words(issue: IssueJson, who: str, *, is_buyer: bool) -> str:
+    money = money_with_sign(issue["discount_minor"], issue["currency"])
+    match issue["state"], issue["remedy"], is_buyer:
+        case "open", "return", True:
+            return _("You asked to return the item. Waiting for {who} to reply.", who=who)
+        case "open", "return", False:
+            return _("{who} wants to return the item.", who=who)
+        case "open", _, True:
+            return _("You asked for {money} off. Waiting for {who} to reply.", money=money, who=who)
+        case "open", _, False:
+            return _("{who} is asking for {money} off.", who=who, money=money)
+        case "declined", _, True:
+            return _("{who} declined your request. The original price applies.", who=who)
+        case "declined", _, False:
+            return _("You declined {who}'s request. The original price applies.", who=who)
+        case "disputed", _, True:
+            return _("You opened a dispute. Try to sort it out with {who} in the chat.", who=who)
+        case "disputed", _, False:
+            return _("{who} opened a dispute. Try to sort it out together in the chat.", who=who)
+        case _:
+            return _("This issue is closed. The original price applies.")
+
+
+def _agreement_words(issue: IssueJson, trade: Trade, who: str, *, is_buyer: bool) -> str:
+    currency = issue["currency"]
+    if issue["remedy"] == "discount":
+        outcome = _(
+            "You agreed on {money} off. The new price is {price}.",
+            money=money_with_sign(issue["discount_minor"], currency),
+            price=money_with_sign(issue["price_minor"], currency),
+        )
+    elif trade.legs[0].returned is not None:
+        outcome = _("The item has been returned.")
+    elif is_buyer:
+        outcome = _("{who} accepted the return. Arrange a time to bring the item back.", who=who)
+    else:
+        outcome = _("You accepted the return. {who} will bring the item back.", who=who)
+    if not issue["refund_minor"]:
+        return outcome
+    money = money_with_sign(issue["refund_minor"], currency)
+    refund = (
+        _("{who} owes you a refund of {money}.", who=who, money=money)
+        if is_buyer
+        else _("You owe {who} a refund of {money}.", who=who, money=money)
+    )
+    return f"{outcome} {refund}"
+
+
+def _collection_json(
+    node: Participant, trade: Trade, collection: Collection, party: bytes
+) -> CollectionJson:
+    who = _other_name(node, trade, party)
+    is_own = (collection.by == "recipient") == (party == trade.taker)
+    if not is_own:
+        words = _("{who} marked this as collected.", who=who)
+    else:
+        words = _("You marked this as collected. {who} hasn't confirmed it.", who=who)
+    return {"by": collection.by, "at_ms": collection.at_ms, "words": words}

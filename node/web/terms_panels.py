@@ -1,0 +1,202 @@
+"""The panels for price offers, deposits, issues and collected gifts, for other pages to include.
+
+Their forms are handled in `pages.terms`.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from markupsafe import Markup
+
+from passby.node.api.listing_types import LotJson
+from passby.node.api.message_types import MessageJson, ThreadJson
+from passby.node.api.terms_types import PriceOfferJson
+from passby.node.api.trade_types import TradeJson
+from passby.node.parsing.region import currency_sign
+from passby.node.trade.terms_text import problem_text
+from passby.node.web import formatting
+from passby.node.web.request_context import RequestContext
+from passby.protocol.i18n import gettext as _
+
+
+class TradePanels(NamedTuple):
+    """The panels of a trade's page.
+
+    Attributes:
+        main: the current offer, deposit, issue or collection, shown above the user's next step.
+        more: optional actions, shown below it.
+        replaces_turn: whether `main` takes the place of the next step.
+    """
+
+    main: Markup
+    more: Markup
+    replaces_turn: bool
+
+
+class _OfferCard(NamedTuple):
+    """A price offer, with its values formatted for `price_offer.html`."""
+
+    json: PriceOfferJson
+    heading: str
+    price: str
+    terms: str
+    hint: str
+    sign: str
+
+
+def for_trade(visit: RequestContext, trade: TradeJson) -> TradePanels:
+    """Render the panels of a trade's page."""
+    leg, issue, offer = trade["legs"][0], trade["issue"], trade["price_offer"]
+    is_buyer = trade["role"] == "taker"
+    # After a short receipt, the seller's usual step offers sums that ignore the agreement.
+    must_confirm = (
+        issue is not None
+        and issue["state"] == "agreed"
+        and leg["disputed"]
+        and any(step["step"] == "receipt" for step in trade["your_turn"])
+    )
+    currency = leg["currency"] or ""
+    values = {
+        "visit": visit,
+        "trade": trade,
+        "path": f"/trade/{trade['id']}",
+        "is_buyer": is_buyer,
+        "other": (leg["lister_name"] if is_buyer else trade["taker_name"]) or _("a neighbour"),
+        "offer": _offer_card(visit, offer) if offer else None,
+        "problem": problem_text(issue["problem"]) if issue else "",
+        "received": formatting.amount(issue["received"], leg["unit"] or "")
+        if issue and issue["received"] is not None
+        else "",
+        "agreed": formatting.amount(leg["amount"], leg["unit"] or ""),
+        "must_confirm": must_confirm,
+        "money": lambda minor: formatting.money(minor, currency),
+        "sign": currency_sign(currency) if trade["can_negotiate"] else "",
+    }
+    is_on_hold = issue is not None and issue["state"] in {"open", "disputed"}
+    is_negotiating = offer is not None and offer["state"] != "declined"
+    return TradePanels(
+        Markup(visit.piece("terms_main", **values).strip()),  # noqa: S704 - rendered by Jinja
+        Markup(visit.piece("terms_more", **values).strip()),  # noqa: S704
+        replaces_turn=is_negotiating
+        or must_confirm
+        or trade["collected"] is not None
+        # The return of a loan does not wait for an answer about its fee.
+        or (is_on_hold and (not leg["lent_s"] or leg["disputed"])),
+    )
+
+
+def for_listing(visit: RequestContext, lot: LotJson) -> Markup:
+    """Render the offers on a listing, and for a buyer the form to make one."""
+    if lot["side"] != "offer" or not visit.may("POST", "/price-offers"):
+        return Markup()
+    offers = visit.node.price_offers.offers(lot["id"])["offers"]
+    is_own = lot["own"] or lot["other_device"]
+    if is_own:
+        offers = [offer for offer in offers if offer["state"] != "declined"]
+    is_available = lot["remaining"] > 0 and lot["until_ms"] > visit.now_ms
+    is_awaiting_user = any(offer["your_turn"] for offer in offers)
+    has_choice = lot["remaining"] > lot["minimum"]
+    usual_amount = min(
+        filter(None, (lot["remaining"], lot["per_person"], lot["per_day"])), default=0
+    )
+    return visit.piece(
+        "terms_listing",
+        visit=visit,
+        back=f"/thing/{lot['id']}",
+        offers=[_offer_card(visit, offer) for offer in offers],
+        lot=lot
+        if is_available and lot["total_minor"] and not (is_own or is_awaiting_user)
+        else None,
+        amount=formatting.typed_amount(usual_amount, lot["unit"]) if has_choice else "",
+        sign=currency_sign(lot["currency"]),
+    )
+
+
+def for_thread(visit: RequestContext, thread: ThreadJson) -> Markup:
+    """Render the current price offer of a conversation."""
+    offers = [offer for offer in _offers_in(visit, thread) if offer["state"] != "declined"]
+    return visit.piece(
+        "terms_listing",
+        visit=visit,
+        back=f"/messages/{thread['id']}",
+        offers=[_offer_card(visit, offer) for offer in offers],
+        lot=None,
+    )
+
+
+def handled_quotes(visit: RequestContext, thread: ThreadJson) -> set[str]:
+    """Return the ids of a conversation's quotes that belong to a negotiation shown in a panel."""
+    if not _offers_in(visit, thread):
+        return set()
+    return {message["id"] for message in thread.get("messages", ()) if message["kind"] == "quote"}
+
+
+def event_line(message: MessageJson, _other_name: str = "") -> str:
+    """Return the text of a generated chat message in the reader's language, or else ""."""
+    return message.get("event", "")
+
+
+def _offers_in(visit: RequestContext, thread: ThreadJson) -> list[PriceOfferJson]:
+    if not any(message["kind"] in {"bid", "quote"} for message in thread.get("messages", ())):
+        return []
+    return [
+        offer
+        for offer in visit.node.price_offers.offers()["offers"]
+        if (offer["lot"], offer["other"]) == (thread["lot"], thread["other"])
+    ]
+
+
+def _offer_card(visit: RequestContext, offer: PriceOfferJson) -> _OfferCard:
+    currency, who = offer["currency"], offer["other_name"] or _("a neighbour")
+    price = formatting.money(offer["total_minor"], currency)
+    terms = [
+        _("Quantity: {amount}", amount=formatting.amount(offer["amount"], offer["unit"]))
+        if offer["amount"] > 1
+        else "",
+        _("Listed at {price}", price=formatting.money(offer["asking_minor"], currency)),
+        _("{money} deposit", money=formatting.money(offer["deposit_minor"], currency))
+        if offer["deposit_minor"]
+        else "",
+    ]
+    return _OfferCard(
+        offer,
+        _offer_heading(offer, who, price),
+        price,
+        " · ".join(filter(None, terms)),
+        _offer_hint(visit, offer, who),
+        currency_sign(currency),
+    )
+
+
+def _offer_heading(offer: PriceOfferJson, who: str, price: str) -> str:
+    match offer["state"], offer["by_you"]:
+        case "pending", True:
+            return _("You offered {price}", price=price)
+        case "pending", False:
+            return _("{who} offered {price}", who=who, price=price)
+        case "countered", True:
+            return _("Your counter-offer: {price}", price=price)
+        case "countered", False:
+            return _("Counter-offer from {who}: {price}", who=who, price=price)
+        case "accepted", True:
+            return _("You accepted at {price}", price=price)
+        case "accepted", False:
+            return _("{who} accepted at {price}", who=who, price=price)
+        case _, True:
+            return _("{who} declined your offer of {price}", who=who, price=price)
+        case _:
+            return _("You declined the offer of {price}", price=price)
+
+
+def _offer_hint(visit: RequestContext, offer: PriceOfferJson, who: str) -> str:
+    if offer["state"] == "declined":
+        return _("The request is still open at its original price.") if offer["trade"] else ""
+    if offer["by_you"]:
+        if offer["state"] == "accepted":
+            return _("It isn't reserved until {who} confirms.", who=who)
+        return _("Waiting for {who} to reply.", who=who)
+    if offer["valid_until_ms"] is None:
+        return _("The price in your listing stays the same.")
+    when = formatting.moment(offer["valid_until_ms"], visit.now_ms, visit.zone)
+    return _("This price expires {when}.", when=when)

@@ -1,0 +1,126 @@
+"""An issue leads to a discount, a return or a dispute, and the amounts due follow."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+
+import pytest
+from tests.node.trade.two_traders import Pair, Trader, two_traders
+
+from passby.node.api.trade_types import TradeJson
+from passby.node.trade.issues import ISSUE_OPEN_FOR_S
+from passby.protocol.direct_messages import IssueReport, IssueUpdate, MessageKind, MessageText
+from passby.protocol.errors import ChangedError, RefusedError, UsageError
+
+
+@pytest.fixture
+async def pair() -> AsyncIterator[Pair]:
+    async with two_traders() as traders:
+        yield traders
+
+
+async def _delivered(pair: Pair, minor: int = 4000, amount: int = 1) -> str:
+    return await pair.hand_over(await pair.agreed(await pair.listed(minor, amount)))
+
+
+async def _sees_issue(trader: Trader, trade: str, state: str, number: int = 1) -> TradeJson:
+    return await trader.sees(
+        trade,
+        lambda shown: (
+            (issue := shown["issue"]) and (issue["state"], issue["number"]) == (state, number)
+        ),
+    )
+
+
+async def test_an_accepted_discount_reduces_the_payment(pair: Pair) -> None:
+    anna, ben, __ = pair
+    trade = await _delivered(pair)
+    for minor in (None, 0, 4001):
+        with pytest.raises(UsageError, match="discount"):
+            await ben.step(trade, "issue", problem="damaged", remedy="discount", amount_minor=minor)
+    with pytest.raises(RefusedError, match="Only the buyer"):
+        await anna.step(trade, "issue", problem="damaged", remedy="return")
+    await ben.step(trade, "issue", problem="damaged", remedy="discount", amount_minor=500)
+    await ben.step(trade, "issue", problem="damaged", remedy="discount", amount_minor=1000)
+    assert (await _sees_issue(anna, trade, "open", 2))["needs_reply"]
+    assert ben.debts(trade) == [(4000, False, False)]
+    with pytest.raises(ChangedError):
+        await anna.step(trade, "accept-issue", report=1)
+    await anna.step(trade, "accept-issue", report=2)
+    assert not (await _sees_issue(ben, trade, "agreed", 2))["can_report_issue"]
+    assert ben.debts(trade) == anna.debts(trade) == [(3000, True, False)]
+    await anna.step(trade, "paid")
+    assert (await ben.sees_state(trade, "SETTLED"))["legs"][0]["paid_minor"] == 3000
+    assert ben.debts(trade) == ben.open_trades() == []
+
+
+async def test_a_discount_after_the_payment_becomes_a_refund(pair: Pair) -> None:
+    anna, ben, __ = pair
+    trade = await _delivered(pair)
+    await ben.step(trade, "receive")
+    await anna.step(trade, "paid")
+    await anna.sees_state(trade, "SETTLED")
+    await ben.step(trade, "issue", problem="not_as_described", remedy="discount", amount_minor=900)
+    await _sees_issue(anna, trade, "open")
+    assert anna.open_trades() == [trade]
+    await anna.step(trade, "accept-issue")
+    await _sees_issue(ben, trade, "agreed")
+    assert ben.debts(trade) == anna.debts(trade) == [(900, True, True)]
+    await anna.step(trade, "refund", amount_minor=900, text="Here you are")
+    await ben.sees(trade, lambda shown: not shown["debts"])
+    assert anna.open_trades() == ben.open_trades() == []
+
+
+async def test_a_short_delivery_is_signed_and_priced_pro_rata(pair: Pair) -> None:
+    anna, ben, __ = pair
+    trade = await _delivered(pair, 50, amount=6)
+    with pytest.raises(UsageError, match="how much"):
+        await ben.step(trade, "issue", problem="less", remedy="discount", amount=6)
+    await ben.step(trade, "issue", problem="less", remedy="discount", amount=4)
+    await anna.sees_state(trade, "DISPUTED")
+    await _sees_issue(anna, trade, "open")
+    await anna.step(trade, "accept-issue")
+    await _sees_issue(ben, trade, "agreed")
+    assert ben.debts(trade) == [(200, True, False)]
+    await anna.step(trade, "paid")
+    leg = (await ben.sees_state(trade, "SETTLED"))["legs"][0]
+    assert (leg["handed_amount"], leg["received_amount"], leg["paid_minor"]) == (6, 4, 200)
+
+
+async def test_an_accepted_return_refunds_the_payment(pair: Pair) -> None:
+    anna, ben, __ = pair
+    trade = await _delivered(pair)
+    await anna.step(trade, "paid")
+    await ben.step(trade, "issue", problem="damaged", remedy="return")
+    assert (await _sees_issue(anna, trade, "open"))["return_code"] is None
+    await anna.step(trade, "accept-issue")
+    steps = (await _sees_issue(ben, trade, "agreed"))["your_turn"]
+    assert [(step["step"], step["awaited"]) for step in steps] == [("return", True)]
+    await pair.give_back(trade)
+    assert anna.debts(trade) == ben.debts(trade) == [(4000, True, True)]
+
+
+async def test_a_declined_issue_can_be_disputed_and_closes_when_nobody_writes(pair: Pair) -> None:
+    anna, ben, street = pair
+    trade = await _delivered(pair)
+    await ben.step(trade, "issue", problem="damaged", remedy="return")
+    with pytest.raises(RefusedError, match="once the seller has declined"):
+        await ben.step(trade, "dispute")
+    with pytest.raises(RefusedError, match="isn't possible"):
+        await ben.step(trade, "accept-issue")
+    own_acceptance = IssueUpdate("accept", IssueReport(1, "damaged", "return", "EUR"))
+    body = MessageText("Accepted", issue=own_acceptance)
+    ben.node.messenger.send(anna.household.author, MessageKind.SAY, bytes.fromhex(trade), body)
+    await anna.sees(
+        trade, lambda shown: any(line.get("event") == "Return accepted." for line in shown["talk"])
+    )
+    await _sees_issue(anna, trade, "open")
+    await anna.step(trade, "decline-issue")
+    await _sees_issue(ben, trade, "declined")
+    assert ben.debts(trade) == [(4000, True, False)]
+    await ben.step(trade, "dispute")
+    assert (await _sees_issue(anna, trade, "disputed"))["status_note"] == "In dispute"
+    assert anna.debts(trade) == [(4000, False, False)]
+    street.clock.ahead_ms += (ISSUE_OPEN_FOR_S + 1) * 1000
+    assert not (await _sees_issue(ben, trade, "closed"))["can_report_issue"]
+    assert anna.debts(trade) == [(4000, True, False)]
