@@ -19,7 +19,7 @@ from passby.node.api.trade_types import TradeEntry, TradeJson
 from passby.node.i18n.catalogue import LOCALE, catalogue
 from passby.node.messages.delay_wording import delay_text, last_delayed
 from passby.node.parsing.times import local_zone
-from passby.node.web import formatting
+from passby.node.web import formatting, terms_panels
 from passby.node.web.request_context import RequestContext
 from passby.protocol.errors import Recall
 from passby.protocol.i18n import gettext as _
@@ -31,6 +31,7 @@ _TRADE_PAGE_KINDS: Final = frozenset({"place", "payment"})
 """Message kinds that the trade page shows instead of the chat: pickup address and bank details."""
 _ACCEPTS_TIME: Final = "Yes, {day} suits me."
 _SUGGESTS_TIME: Final = ("Can we meet on {day} instead?", "Can we move the return date to {day}?")
+_DECLINES: Final = "No, thank you."
 _PAID: Final = "I have paid {money}."
 _PAID_IN_CASH: Final = "I have paid {money} in cash."
 _PLACEHOLDERS: Final = {
@@ -91,7 +92,8 @@ async def talk_of(visit: RequestContext, found: ThreadJson) -> list[ChatLine]:
         message["kind"] == "quote" and message["state"] == "in" for message in shown_messages
     )
     quotes = visit.node.talking.quotes()["quotes"] if has_quote else []
-    open_quotes = {quote["id"]: quote["recalls"] for quote in quotes}
+    in_panel = terms_panels.handled_quotes(visit, found) if quotes else set()
+    open_quotes = {quote["id"]: quote["recalls"] for quote in quotes if quote["id"] not in in_panel}
     other, name = found["other_name"] or _("a neighbour"), found["name"] or _("Item")
     lines = []
     for message in shown_messages:
@@ -171,6 +173,12 @@ def _split(message: MessageJson, other: str, name: str) -> tuple[str, str]:
     who = None if message["state"] != "in" else other
     if message["kind"] in {"quote", "bid"}:
         return _offer_line(message, who, name), text
+    if event := terms_panels.event_line(message):
+        return f"{who}: {event}" if who else _("You: {text}", text=event), ""
+    if "declined" in message:
+        added = _text_after(text, _DECLINES)
+        event = _("{who} declined the offer", who=who) if who else _("You declined the offer")
+        return event, text if added is None else added
     if until_ms := message.get("until_ms"):
         return _time_line(named_day(until_ms, local_zone()), who, text)
     if message.get("paid_minor"):

@@ -24,7 +24,8 @@ def addresses_of(trade: TradeJson, view: TradeView) -> list[Address]:
     places = [message for message in trade["talk"] if message["kind"] == "place"]
     if not view.awaits_pickup:
         received = [message["text"] for message in places if message["state"] == "in"]
-        has_to_return = view.is_out and not view.is_giver
+        is_returning = any(turn.kind == "return" for turn in (view.turn, view.beside) if turn)
+        has_to_return = is_returning or (view.is_out and not view.is_giver)
         return [Address(_("Return address"), received[-1])] if has_to_return and received else []
     has_carrier = is_carried(trade)
     passed = [party.author for party in parties_of(trade)][: holder_at(trade)]

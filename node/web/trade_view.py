@@ -211,7 +211,8 @@ class Turn(NamedTuple):
     """The next action that the user can take in a trade.
 
     Attributes:
-        kind: selects the form that the page shows. See `templates/trade_turn.html`.
+        kind: selects the form that the page shows. See `templates/trade_turn.html`. The form for
+            "terms" is in one of the `terms_panels`.
         heading: the question or prompt shown to the user.
         by: the deadline, as display text.
         is_late: whether the deadline has passed, so that the other party is waiting.
@@ -270,6 +271,7 @@ class TradeView(NamedTuple):
         schedule: a line that says when the pickup or the return is due, or "" if neither is.
         suggested_day: a new time that the user has suggested and others have yet to accept, or "".
         suggested_by: the name of the party who suggested `asks_day`.
+        payment_note: whether `owes` is paid or when it is due, or "" if it is on hold.
     """
 
     id: str
@@ -307,6 +309,7 @@ class TradeView(NamedTuple):
     schedule: str = ""
     suggested_day: str = ""
     suggested_by: str = ""
+    payment_note: str = ""
 
 
 def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
@@ -323,13 +326,16 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
         others = [party for party in parties_of(trade) if party.author != _own_key(trade)]
     state, suggestion = _state(trade, now_ms), trade["day_asked"]
     is_over, owed = _is_over(state), _debts(trade, to_you=False)
-    turns = [] if is_over else list(_actions(trade, other, now_ms=now_ms, zone=zone))
-    due = [debt for debt in owed if debt["due"] and not debt["said_paid_ms"]]
+    is_paused = _is_paused(trade)
+    turns = [] if is_over or is_paused else list(_actions(trade, other, now_ms=now_ms, zone=zone))
+    due = [debt for debt in owed if debt["due"] and not debt["said_paid_ms"] and not is_paused]
     if due and not (turns and turns[0].is_awaited):
         turns.insert(0, Turn("pay", formatting.owing(due), ""))
+    if trade["needs_reply"] and not (turns and turns[0].is_awaited):
+        turns.insert(0, Turn("terms", _status(trade, leg, now_ms), ""))
     turn = next(iter(turns), None)
     secondary_turn = next(
-        (later for later in turns[1:] if later.kind in _CODE_KINDS or turns[0].kind == "pay"), None
+        (later for later in turns[1:] if later.kind in _CODE_KINDS or not later.is_awaited), None
     )
     new_time = deadline_text(suggestion["until_ms"], now_ms, zone) if suggestion else ""
     return TradeView(
@@ -349,7 +355,9 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
         schedule=_schedule_text(trade, leg, now_ms, zone),
         stations=_progress_stages(trade, leg, now_ms, zone),
         turn=turn,
-        waits=_waiting_text(trade, other) if not (is_over or (turn and turn.is_awaited)) else "",
+        waits=_waiting_text(trade, other)
+        if not (is_over or is_paused or (turn and turn.is_awaited))
+        else "",
         over=_ended_text(trade, state),
         is_back=trade["state"] == "RETURNED",
         can_come_back=is_giver and bool(trade["return_code"]),
@@ -366,15 +374,39 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
         recalls=tuple(trade.get("recalls", ())),
         needs_acknowledgement=trade.get("needs_acknowledgement", False),
         asks_day=new_time if suggestion and not suggestion["said"] else "",
+        payment_note=_payment_note(trade, now_ms),
         suggested_by=(suggestion["name"] if suggestion else None) or other,
         suggested_day=new_time if suggestion and suggestion["said"] else "",
     )
 
 
 def _state(trade: TradeJson, now_ms: int) -> str:
-    """Return a trade's state. The ledger knows nothing of a later pickup time, but users do."""
+    """Return a trade's state. A rescheduled or collected trade does not count as a no-show."""
     is_rescheduled = trade["state"] == "NO_SHOW" and (trade["put_off_until_ms"] or 0) > now_ms
-    return "CONFIRMED" if is_rescheduled else trade["state"]
+    return "CONFIRMED" if is_rescheduled or trade["collected"] else trade["state"]
+
+
+def _is_paused(trade: TradeJson) -> bool:
+    """Return whether a price offer, an issue or a collection takes the place of the next step."""
+    leg, issue, offer = trade["legs"][0], trade["issue"], trade["price_offer"]
+    if trade["collected"] or (offer and offer["state"] != "declined"):
+        return True
+    if issue and issue["state"] == "agreed":  # the usual step would offer sums that ignore it
+        return leg["disputed"] and any(step["step"] == "receipt" for step in trade["your_turn"])
+    # The return of a loan does not wait for an answer about its fee.
+    is_on_hold = issue is not None and issue["state"] in {"open", "disputed"}
+    return is_on_hold and (not leg["lent_s"] or leg["disputed"])
+
+
+def _payment_note(trade: TradeJson, now_ms: int) -> str:
+    owed = _debts(trade, to_you=False)
+    if not owed or _is_paused(trade) or _is_over(_state(trade, now_ms)):
+        return ""
+    if any(debt["said_paid_ms"] for debt in owed):
+        return _("Marked as paid")
+    if awaits_pickup(trade, now_ms):
+        return _("Due when you get the item")
+    return _("Due now") if any(debt["due"] for debt in owed) else ""
 
 
 def _is_over(state: str) -> bool:
@@ -384,6 +416,8 @@ def _is_over(state: str) -> bool:
 
 def awaits_pickup(trade: TradeJson, now_ms: int) -> bool:
     """Return whether a trade is going ahead and any of its goods have yet to be handed over."""
+    if trade["collected"]:
+        return False
     state = _state(trade, now_ms)
     has_goods_to_come = not all(
         leg["handed_over"] or leg["received"] or leg["released"] for leg in trade["legs"]
@@ -392,7 +426,7 @@ def awaits_pickup(trade: TradeJson, now_ms: int) -> bool:
 
 
 def _ended_text(trade: TradeJson, state: str) -> str:
-    if state not in _ENDED_TEXTS or _is_short_delivery(trade["legs"][0]):
+    if state not in _ENDED_TEXTS or trade["issue"] or _is_short_delivery(trade["legs"][0]):
         return ""
     if state == "CANCELLED" and not any(leg["reserved"] for leg in trade["legs"]):
         return _("This request was cancelled.")
@@ -401,6 +435,8 @@ def _ended_text(trade: TradeJson, state: str) -> str:
 
 def _status(trade: TradeJson, leg: LegJson, now_ms: int) -> str:
     state = _state(trade, now_ms)
+    if trade["status_note"]:
+        return trade["status_note"]
     if state == "PROPOSED" and trade.get("queued"):
         return _("On the waiting list")
     if state == "IN_CUSTODY" and awaits_pickup(trade, now_ms):
@@ -522,7 +558,9 @@ def _terms_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> st
     when = ""
     if has_time or pickup_text(trade, now_ms, zone):
         when = _("Pickup: {when}", when=pickup_time_text(trade, now_ms, zone))
-    return formatting.joined(amount_text, price_text, loan_text, swap_text, when)
+    deposit = formatting.money(leg["deposit_minor"] or 0, leg["currency"] or "EUR")
+    deposit_text = _("{money} deposit", money=deposit) if leg["deposit_minor"] else ""
+    return formatting.joined(amount_text, price_text, loan_text, deposit_text, swap_text, when)
 
 
 def _progress_stages(

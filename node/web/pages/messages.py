@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from starlette.responses import Response
 
 from passby.node.api.message_types import ThreadJson
-from passby.node.web import formatting
+from passby.node.web import formatting, terms_panels
 from passby.node.web.chat import SHOWN_SAID, ChatLine, chat_of, line_of, preview_of, talk_of
 from passby.node.web.http_base import SHOWN_THREADS
 from passby.node.web.lot_view import picture_of
@@ -86,6 +86,7 @@ async def _render_inbox(visit: RequestContext, opened: ThreadJson | None) -> Res
         opened=row,
         talk=[] if selected is None else await chat_of(visit, selected, trade),
         trade=view,
+        price_offer="" if selected is None else terms_panels.for_thread(visit, selected),
         asks_place=_awaits_answer(view) and not visit.own_place(),
     )
 
@@ -106,7 +107,7 @@ async def _row(visit: RequestContext, conversation: ThreadJson) -> _InboxRow:
             view = trade_view(trade, visit.now_ms, visit.zone)
             notes = (entry["text"] for entry in trade["entries"] if entry["type"] == "propose")
             preview, at_ms = formatting.joined(view.status, next(notes, None)), trade["at_ms"]
-            is_new = is_new or _awaits_answer(view)
+            is_new = is_new or _awaits_answer(view) or trade["needs_reply"]
     return _InboxRow(
         id=conversation["id"],
         path=f"/messages/{conversation['id']}",

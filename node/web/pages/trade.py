@@ -10,7 +10,7 @@ from starlette.responses import Response
 from passby.node.api.message_types import ThreadJson
 from passby.node.api.trade_types import PaymentDetails, TradeJson
 from passby.node.parsing.bank_transfer import epc_picture
-from passby.node.web import formatting, qr_code
+from passby.node.web import formatting, qr_code, terms_panels
 from passby.node.web.chat import chat_of
 from passby.node.web.handover_code import code_to_show, read_photo, shown_code, words_in
 from passby.node.web.http_base import SHOWN_THREADS
@@ -55,6 +55,8 @@ _DIGITS_MAX: Final = 15
 async def trade(visit: RequestContext) -> Response:
     """Render the page of a trade, with the user's next step, the chat and any payment details."""
     trade_json = await visit.node.trading.agreed_trade(visit.part("id"))
+    if replacement := trade_json["replaced_by"]:
+        return visit.redirect(f"/trade/{replacement['id']}")
     view = _view(visit, trade_json)
     places = [message for message in trade_json["talk"] if message["kind"] == "place"]
     own_ratings = [
@@ -63,7 +65,9 @@ async def trade(visit: RequestContext) -> Response:
     own_review = own_ratings[0] if own_ratings else trade_json["kept_rating"]
     custody = hands_of(trade_json, visit.now_ms, visit.zone)
     # A handover needs an address. A carrier needs the addresses of both the seller and the buyer.
-    lacks_place = trade_json["state"] in {"RESERVED", "CONFIRMED"} and not places
+    lacks_place = (
+        trade_json["state"] in {"RESERVED", "CONFIRMED"} and view.awaits_pickup and not places
+    )
     lacks_place = lacks_place and (len(trade_json["legs"]) == 1 or custody is not None)
     is_at_own_address = view.is_giver if custody is None else trade_json["role"] != "carrier"
     return await visit.page(
@@ -75,7 +79,9 @@ async def trade(visit: RequestContext) -> Response:
         talk=await chat_of(visit, await talk_in(visit, trade_json, view), trade_json),
         code=code_to_show(trade_json, view),
         doors=addresses_of(trade_json, view),
-        directions=trade_json["directions"] or {},
+        directions=(view.awaits_pickup and trade_json["directions"]) or {},
+        panels=terms_panels.for_trade(visit, trade_json),
+        can_report_issue=trade_json["can_report_issue"],
         hands=custody,
         is_told_where=lacks_place and not is_at_own_address,
         tells_where=lacks_place and is_at_own_address and not visit.own_place(),

@@ -43,6 +43,7 @@ async def _trades(visit: RequestContext) -> Response:
                 formatting.ago(trade["at_ms"], visit.now_ms, visit.zone),
             )
             for trade in trades[:_TRADES_PER_PAGE]
+            if not trade["replaced_by"]
         ],
         sides=[_Filter(label, _path(key, state), key == side) for key, label in sides.items()],
         states=[_Filter(label, _path(side, key), key == state) for key, label in states.items()],

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Final
+from typing import Any, Final
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -24,6 +24,7 @@ CLAIMS: Final = {
     "reschedule": "Change pickup time",
     "extend": "Change return time",
     "cancel": "Yes, cancel",
+    "decline": "Yes, decline",
     "answer": "Please reply by",
     "unanswered": "to accept or decline",
     "suggestion": 'id="new-time"',
@@ -46,6 +47,11 @@ CLAIMS: Final = {
     "request-cancelled": "This request was cancelled.",
     "cancelled": "This trade was cancelled.",
     "expired": "This request has expired.",
+    "offer": 'id="make-offer"',
+    "report": "I have an issue",
+    "issue": 'data-issue="open"',
+    "collected": 'id="collected"',
+    "deposit": "data-deposit",
     "confirming": "will be confirmed as soon as",
 }
 """Each statement that a trade page can make, and the markup or text that shows it."""
@@ -54,8 +60,8 @@ LENT: Final = "progress due extend review"
 TRUE: Final = {
     "Zange": (
         "Requested",
-        "progress time reschedule answer",
-        "progress time reschedule cancel unanswered",
+        "progress time reschedule answer offer",
+        "progress time reschedule cancel unanswered offer",
     ),
     "Hammer": ("Awaiting pickup", f"{AGREED} scan", f"{AGREED} directions code pay-later"),
     "Marmelade": (
@@ -63,7 +69,7 @@ TRUE: Final = {
         f"{AGREED} scan suggestion",
         f"{AGREED} directions code pay-later suggested",
     ),
-    "Kanne": ("Picked up", "progress owed review", "progress check review"),
+    "Kanne": ("Picked up", "progress owed review", "progress check report review"),
     "Tasse": ("Awaiting payment", "progress owed review", "progress pay review"),
     "Teller": ("Completed", "progress review", "progress review"),
     "Gabel": ("Issue reported", "progress short", "progress short"),
@@ -189,6 +195,60 @@ def test_my_trades_are_filtered_and_paged(
     assert 'href="/trades?side=buying&amp;page=2"' in _rows(bo, side="buying")
     assert bo.get("/trades", page="9").goes_to == "/trades"
     assert ids(bo, page="-1", side="x", state="y") == first
+
+
+def _new_trade(anna: Browser, bo: Browser, item: str, steps: str, **terms: Any) -> str:
+    (offer,) = listed(anna.home, lot(item, **terms))
+    bo.home.wait_for_offer(offer)
+    trade_id = str(bo.home.post("/v1/trades", {"lot": offer})["id"])
+    anna.home.wait_for_trade(trade_id)
+    for step in steps.split():
+        do(anna.home, bo.home, trade_id, step)
+    return trade_id
+
+
+def test_a_request_that_is_accepted_at_a_lower_price_leads_to_the_new_trade(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, bo = both
+    first = _new_trade(anna, bo, "Vase", "")
+    assert bo.post("/price-offers", trade=first, price="1", back=f"/trade/{first}").status == 303
+    _assert_claims(anna, first, "progress time reschedule decline")
+    (accept,) = re.findall(r'action="(/price-offers/\w+/accept)"', anna.get(f"/trade/{first}").page)
+    assert anna.post(accept).status == 303
+    second = wait_for("the new trade", lambda: bo.get(f"/trade/{first}").goes_to)
+    wait_for("the acceptance", lambda: "Anna accepted at €1" in bo.read(second))
+    assert first not in _rows(bo)
+
+
+def test_an_issue_holds_the_payment_and_an_accepted_return_has_a_code(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, bo = both
+    trade_id = _new_trade(anna, bo, "Krug", "accept handover")
+    bo.home.wait_for_state(trade_id, "IN_CUSTODY")
+    bo.home.post(f"/v1/trades/{trade_id}/issue", {"problem": "damaged", "remedy": "return"})
+    for browser in both:
+        _assert_claims(browser, trade_id, "progress issue review")
+    assert "Issue reported · Your turn" in anna.read("/trades")
+    do(anna.home, bo.home, trade_id, "accept-issue")
+    _assert_claims(anna, trade_id, "progress return-code review")
+    _assert_claims(bo, trade_id, "progress address return review")
+
+
+def test_a_collected_gift_shows_no_pickup_details(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    free = {"minor": 0, "per_amount": 1, "currency": "EUR"}
+    trade_id = _new_trade(anna, bo, "Kiste", "accept collected", price=free)
+    for browser in both:
+        _assert_claims(browser, trade_id, "progress collected cancel")
+
+
+def test_a_deposit_is_among_the_terms_of_a_loan(both: tuple[Browser, Browser]) -> None:
+    trade_id = _new_trade(*both, "Bohrer", "accept", lent_s=86_400, deposit_minor=2000)
+    for browser in both:
+        assert "€2 · 1 day · €20 deposit" in browser.read(f"/trade/{trade_id}")
+        assert "deposit" in _claims(browser, trade_id)
 
 
 def test_an_acceptance_waits_for_an_offline_buyer(
