@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import io
-import os
 import re
 from collections.abc import Iterator
 from datetime import date, timedelta
@@ -85,8 +84,6 @@ def _assert_accessible(page: Page) -> None:
     assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["width"]
     violations = Axe().run(page).response["violations"]
     assert [(one["id"], one["nodes"][0]["html"][:200]) for one in violations] == []
-    if folder := os.environ.get("SHOTS"):  # TMP
-        page.screenshot(path=f"{folder}/{len(os.listdir(folder)):02}.png", full_page=True)  # TMP
 
 
 def _decode(png: str) -> list[str]:
@@ -120,8 +117,7 @@ def test_a_door_phone_reads_a_photo_of_the_code_while_the_buyer_is_offline(
         anna.get_by_label("Take a photo of the QR code").set_input_files(tmp_path / "code.jpg")
         expect(anna.get_by_text("You handed it over")).to_be_visible()
     street[1].wait_for_state(trade, "IN_CUSTODY")
-    logs = [path.read_text() for node in street for path in node.home.path.rglob("*.log")]
-    assert logs
+    logs = [node.home.log_path.read_text() for node in street]
     assert not re.search(r"\W{1,3}".join(words[:2]), " ".join([*urls, *logs]), re.IGNORECASE)
 
     ben.context.set_offline(False)

@@ -65,7 +65,6 @@ def test_accepting_a_bid_asks_for_the_address_and_both_see_the_pickup_time(
 
     clock = f"{datetime.fromtimestamp(pickup_s).astimezone():%H:%M}"
     for party in both:
-        assert re.search(rf"pickup \w+ at about {clock}", party.read(trade))
         assert re.search(rf"Pickup: \w+ at about {clock}", party.read(trade))
         ((label, text),) = _pickup_facts(party.home.get(f"/v1/trades/{trade_id}"))
         assert (label, clock in text) == ("pickup", True)

@@ -10,6 +10,7 @@ import pytest
 from tests.node.web.browsers import Browser, words
 from tests.node.web.every_state import DAY_MS, STORIES, do, listed, lot, trade
 
+from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.web.trade_view import trade_view
 from passby.protocol.trade import TradeState
@@ -70,11 +71,15 @@ TRUE: Final = {
         f"{AGREED} directions code pay-later suggested",
     ),
     "Kanne": ("Picked up", "progress owed review", "progress check report review"),
-    "Tasse": ("Awaiting payment", "progress owed review", "progress pay review"),
-    "Teller": ("Completed", "progress review", "progress review"),
-    "Gabel": ("Issue reported", "progress short", "progress short"),
-    "Leiter": ("On loan", f"{LENT} owed return-code", f"{LENT} address pay return"),
-    "Zelt": ("Overdue", f"{LENT} overdue owed return-code", f"{LENT} overdue address return"),
+    "Tasse": ("Awaiting payment", "progress owed review", "progress pay report review"),
+    "Teller": ("Completed", "progress review", "progress report review"),
+    "Gabel": ("Issue reported", "progress short", "progress short report"),
+    "Leiter": ("On loan", f"{LENT} owed return-code", f"{LENT} address pay return report"),
+    "Zelt": (
+        "Overdue",
+        f"{LENT} overdue owed return-code",
+        f"{LENT} overdue address return report",
+    ),
     "Schlitten": ("Returned", "progress returned relist review", "progress returned pay review"),
     "Koffer": ("Returned", "progress returned review", "progress returned review"),
     "Lampe": ("Cancelled", "cancelled", "cancelled"),
@@ -200,7 +205,9 @@ def test_my_trades_are_filtered_and_paged(
 def _new_trade(anna: Browser, bo: Browser, item: str, steps: str, **terms: Any) -> str:
     (offer,) = listed(anna.home, lot(item, **terms))
     bo.home.wait_for_offer(offer)
-    trade_id = str(bo.home.post("/v1/trades", {"lot": offer})["id"])
+    shown = bo.home.get(f"/v1/lots/{offer}")
+    seen = seen_in_lot(shown, 1, shown["at_ms"])
+    trade_id = str(bo.home.post("/v1/trades", {"lot": offer, "seen": seen})["id"])
     anna.home.wait_for_trade(trade_id)
     for step in steps.split():
         do(anna.home, bo.home, trade_id, step)
