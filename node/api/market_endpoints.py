@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from passby.node.api.message_types import BidFields, QuoteFields
     from passby.node.api.messages import MessagesApi, ThreadsApi
     from passby.node.api.parsing_types import SuggestPriceFields, UnderstandFields
+    from passby.node.api.price_offers import PriceOffersApi
     from passby.node.api.pricing import PricingApi
     from passby.node.api.resolve_names import ResolveApi
     from passby.node.api.sentence_preview import ParsePreviewApi, SentenceApi
@@ -39,6 +40,7 @@ list_quotes = endpoint("GET /v1/quotes", lambda: MessagesApi.quotes)
 send_quote = body_endpoint("POST /v1/quotes", lambda: (MessagesApi.quote, QuoteFields))
 send_bid = body_endpoint("POST /v1/bids", lambda: (MessagesApi.bid, BidFields))
 refuse_bid = endpoint("POST /v1/bids/{id}/refuse", lambda: MessagesApi.refuse)
+make_price_offer = endpoint("POST /v1/price-offers", lambda: PriceOffersApi.make)
 list_threads = endpoint("GET /v1/threads", lambda: ThreadsApi.all)
 get_thread = endpoint("GET /v1/threads/{id}", lambda: ThreadsApi.one)
 ask_question = endpoint("POST /v1/questions", lambda: ThreadsApi.ask)

@@ -11,7 +11,7 @@ import click
 from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
-from passby.node.cli.deposit import deposit_of
+from passby.node.cli.deposit import deposit_argument, deposit_of
 from passby.node.cli.framework import Session, agree, clean, command, run_instead
 from passby.node.cli.option_parsers import (
     TypedDeal,
@@ -171,6 +171,8 @@ def _buy_once(
         seen = _confirm_terms(lot, quantity, quote, line, text, dates)
         if quote is None:  # a quote's terms cannot change
             body["seen"] = seen
+        elif lot.get("deposit_minor"):
+            body["seen"] = [{"deposit_minor": lot["deposit_minor"]}]
     elif quote is None:
         body["seen"] = []
         if deal.price is not None and named_minor is not None:
@@ -492,7 +494,8 @@ def _asking(
     text_argument = f" --text {shlex.quote(text)}" if text else ""
     if quote is not None:
         line = f"propose {formatting.short(lot['id'])} --quote {formatting.short(quote['id'])}"
-        return session.line(line + text_argument)
+        deposit = deposit_argument(lot.get("deposit_minor"), lot["currency"])
+        return session.line(line + text_argument + deposit)
     amount = (
         "" if quantity is None else f' --amount "{formatting.typed_amount(quantity, lot["unit"])}"'
     )

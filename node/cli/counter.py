@@ -8,6 +8,7 @@ import click
 
 from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
+from passby.node.cli.deposit import money_option
 from passby.node.cli.framework import Session, agree, clean, command
 from passby.node.cli.option_parsers import (
     amount_option,
@@ -58,7 +59,8 @@ def counter_command(
 ) -> None:
     """Make a counter-offer, as a buyer or as a seller.
 
-    A seller's price is binding for a day. A buyer's price is not binding.
+    A seller's price is binding for a day. A buyer's price is not binding. Given the id of an
+    unanswered request, this offers another price for it, and leaves the listing unchanged.
     """
     from passby.node.parsing.amounts import TypedAmount
     from passby.node.parsing.prices import parse_price
@@ -68,6 +70,8 @@ def counter_command(
         has_id = is_id(tokens[0])
         if not has_id or price_in(session, tokens[1:], bare=True).price:
             tokens, price = split_price(session, tokens, None)
+    if price is not None and amount is None and _reprice_request(session, tokens, price, text):
+        return
     theirs = _message_to_answer(session, tokens)
     typed = parse_price(price or session.ask("Your price", "--price 52"), theirs["currency"])
     if typed.currency != theirs["currency"]:
@@ -117,6 +121,27 @@ def counter_command(
             "currency": typed.currency,
         }
         send_price(session, "bids", bid)
+
+
+def _reprice_request(session: Session, words: Sequence[str], price: str, text: str | None) -> bool:
+    """If `words` are the id of an open trade, offer `price` for it and return True."""
+    if len(words) != 1 or not is_id(words[0]):
+        return False
+    prefix = session.identity(words[0])
+    trades = api.list_trades(session, state="open")["trades"]
+    trade = next((trade for trade in trades if trade["id"].startswith(prefix)), None)
+    if trade is None:
+        return False
+    currency = trade["legs"][0]["currency"] or ""
+    total_minor = money_option(price, currency)
+    outcome = api.make_price_offer(session, total_minor=total_minor, trade=trade["id"], text=text)
+    line = _(
+        "Sent your price of {price}. To see the outcome: {command}",
+        price=formatting.money(total_minor, currency),
+        command=session.line(f"trade show {formatting.short(trade['id'])}"),
+    )
+    session.out(outcome, lambda: [line])
+    return True
 
 
 def _message_to_answer(session: Session, words: Sequence[str]) -> MessageJson:

@@ -1,4 +1,4 @@
-"""The deposit of a loan, which a listing states in its description."""
+"""The deposit of a loan. Listings from older nodes can state it only in their description."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from passby.node.api import admin_endpoints
+from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean
-from passby.protocol.errors import LocalError
+from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -23,17 +24,46 @@ _DEPOSIT: Final = re.compile(
 )
 
 
+def money_option(text: str, currency: str) -> int:
+    """Parse a sum of money into minor units, raising `UsageError` unless it is in `currency`."""
+    from passby.node.parsing.prices import parse_money
+
+    minor, typed = parse_money(text, currency)
+    if typed != currency:
+        raise UsageError(
+            _("This offer is priced in {currency}, not {typed}.", currency=currency, typed=typed)
+        )
+    return minor
+
+
+def deposit_argument(minor: int | None, currency: str) -> str:
+    """Return the `--deposit` option with a leading space, or "" if there is no deposit."""
+    from passby.node.parsing.prices import show_money
+
+    return f" --deposit {show_money(minor, currency).replace(' ', '')}" if minor else ""
+
+
 def deposit_of(lot: Mapping[str, Any]) -> str:
-    """Return the deposit as the lender wrote it, such as "20.00 EUR", or "" if there is none."""
+    """Return a listing's deposit, such as "20.00 EUR", or "" if there is none."""
+    if lot.get("deposit_minor"):
+        return formatting.money(lot["deposit_minor"], lot["price"]["currency"])
     match = _DEPOSIT.search(lot["text"] or "") if lot["lent_s"] else None
     return clean(match[1] or match[2]) if match else ""
 
 
 def deposit_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     """Return a labelled line for each loan in a trade that has a deposit, saying when it is due."""
-    facts = []
+    facts, deposits = [], trade.get("deposits", [])
+    for deposit in deposits:
+        facts.append((_("deposit"), clean(deposit["words"])))
+        for step in deposit["steps"]:
+            option = step.removeprefix("deposit-")
+            line = session.line(f"trade deposit {formatting.short(trade['id'])} --{option}")
+            facts.append(("", _("to record the payment: {command}", command=line)))
     for leg in trade["legs"]:
         if not leg["lent_s"] or (leg["released"] and not leg["handed_over"]):
+            continue
+        if any(deposit["number"] == leg["number"] for deposit in deposits):
             continue
         try:
             # The entry is the version that was agreed on. The listing may have been edited since.

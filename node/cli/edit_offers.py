@@ -19,6 +19,7 @@ from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.command_suggestions import ALIASES, no_command
+from passby.node.cli.deposit import money_option
 from passby.node.cli.file_arguments import photo_option, taken_photos
 from passby.node.cli.framework import (
     Session,
@@ -100,6 +101,9 @@ if TYPE_CHECKING:
     "--trusted-until", metavar="TIME", help="Offer it only to people you trust until this time."
 )
 @click.option("--lend", metavar="TIME", help='Lend it for this long, such as "1 day".')
+@click.option(
+    "--deposit", metavar="PRICE", help="The refundable deposit for a loan, or 0 for none."
+)
 @relative_options
 @photo_option
 @click.option(
@@ -153,6 +157,8 @@ def edit_command(
         close_if_sure(session, str(listing["id"]))
         return
     changes = {**update.changes, **new_price, **relative, **_changes(session, listing, given)}
+    if given.get("deposit"):
+        changes["deposit_minor"] = money_option(given["deposit"], listing["currency"])
     if photo:
         changes["pictures"] = taken_photos(session, photo)
     if not changes and not update.every_s:
@@ -422,7 +428,7 @@ def _price(session: Session, lot: LotJson, amount: TypedAmount, text: str) -> di
 _PAGE: Final = 1000
 """Maximum number of the user's most recent ledger entries to search for an offer to relist."""
 _COPIED_FIELDS: Final = ("name", "category", "unit", "brand", "condition", "gtin", "text", "lent_s")
-_COPIED_TERMS: Final = ("per_person", "per_day", "minimum", "step", "fits", "pay")
+_COPIED_TERMS: Final = ("per_person", "per_day", "minimum", "step", "fits", "pay", "deposit_minor")
 
 
 def offer_again(session: Session, words: tuple[str, ...]) -> bool:

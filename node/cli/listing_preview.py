@@ -24,7 +24,7 @@ _AMOUNT_FIELDS: Final = ("per_person", "per_day", "minimum", "step")
 _TEXT_FIELDS: Final = ("brand", "condition", "gtin", "category", "text")
 _LIST_FIELDS: Final = ("fits", "pay")
 _FIELDS_WITH_OPTIONS: Final = frozenset(
-    {"side", "name", "unit", "amount", "price", "window", "lent_s", "radius_m"}
+    {"side", "name", "unit", "amount", "price", "window", "lent_s", "deposit_minor", "radius_m"}
     | {*_TIME_OPTIONS, *_AMOUNT_FIELDS, *_TEXT_FIELDS, *_LIST_FIELDS}
 )
 
@@ -93,7 +93,7 @@ def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None
     yet, a falling price, or a place whose name is no longer known.
     """
     from passby.node.parsing.amounts import TypedAmount, show_amount
-    from passby.node.parsing.prices import show_price
+    from passby.node.parsing.prices import show_money, show_price
     from passby.node.parsing.sentence_parts import every_said
     from passby.node.parsing.times import local_zone, show_span, show_until, show_window
     from passby.protocol.i18n import use_catalogue, use_formats
@@ -116,6 +116,8 @@ def listing_arguments(lot: Json, every_s: int | None = None) -> list[str] | None
             options["window"] = show_window(Window(**lot["window"]), zone)
         if lot.get("lent_s"):
             options["lend"] = show_span(lot["lent_s"] * 1000)
+        if lot.get("deposit_minor"):
+            options["deposit"] = show_money(lot["deposit_minor"], price["currency"])
         for field in filter(lot.get, _TIME_OPTIONS):
             options[_TIME_OPTIONS[field].removeprefix("--")] = show_until(lot[field], zone)
         options["every"] = every_said(every_s).removeprefix("every ") if every_s else None

@@ -14,6 +14,7 @@ import click
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.cli import formatting
+from passby.node.cli.deposit import money_option
 from passby.node.cli.framework import clean, command_hooks
 from passby.node.cli.option_parsers import (
     amount_option,
@@ -157,7 +158,13 @@ def read_lot(
         from passby.geo.categories import parse_category
 
         category = parse_category(category)
-    text = joined_text(sentence.description, _flag_remarks(session, given), given["text"])
+    # A request has no field for a loan.
+    loan_remark = _("to borrow") if given.get("borrow") else ""
+    text = joined_text(sentence.description, loan_remark, given["text"])
+    if given.get("deposit"):
+        lot["deposit_minor"] = money_option(given["deposit"], terms["currency"])
+    elif sentence.deposit is not None and sentence.deposit.currency != terms["currency"]:
+        raise UsageError(_("The price and the deposit must be in the same currency."))
     lot |= {
         "category": category,
         "price": terms,
@@ -178,16 +185,6 @@ def read_lot(
         (*sentence.notes, *loan_notes(side, sentence)),
         sentence.is_lent or bool(given.get("borrow")),
     )
-
-
-def _flag_remarks(session: Session, options: dict[str, Any]) -> str:
-    """Return the description for `--borrow` and `--deposit`, which a listing has no fields for."""
-    from passby.node.parsing.prices import parse_price, show_money
-
-    if options.get("deposit"):
-        deposit = parse_price(options["deposit"], session.home.config().currency)
-        return _("Deposit: {money}", money=show_money(deposit.minor, deposit.currency))
-    return _("to borrow") if options.get("borrow") else ""
 
 
 # --- parsing the sentence ----------------------------------------------------------------
@@ -500,6 +497,8 @@ def typed_fields(session: Session, given: dict[str, Any], amount: TypedAmount) -
                 fields[field.name] = _parse_portion(session, field.option, given, amount)
             case "moment" if field.name == "best_before_ms":
                 fields[field.name] = best_before_option(value)
+            case "money":
+                continue  # the caller knows the listing's currency
             case "place":
                 fields[field.name] = published_place(session, value)
             case "swap":

@@ -133,6 +133,7 @@ def offer_options(function: F) -> F:
             help='What you would accept in exchange, such as "6 pieces of food/eggs".',
         ),
         click.option("--lend", metavar="TIME", help='Lend it for this long, such as "1 day".'),
+        click.option("--deposit", metavar="PRICE", help="A refundable deposit for a loan."),
         click.option(
             "--fits",
             multiple=True,
@@ -291,7 +292,6 @@ def give_command(session: Session, **given: Any) -> None:
 @offer_options
 @_repeat_option
 @click.option("--price", metavar="PRICE", help="The price for the whole loan. Default: free.")
-@click.option("--deposit", metavar="PRICE", help="A deposit, which is shown in the description.")
 @lot_options
 def lend_command(session: Session, *, price: str | None, **given: Any) -> None:
     """Lend something. It is due back at the end of the loan period."""

@@ -388,6 +388,8 @@ def _qr_code(text: str) -> list[str]:
 
 
 def _text(message: MessageJson) -> str:
+    if event := message.get("event"):
+        return event
     match message["kind"]:
         case "place":
             return _("pickup at {text}", text=message["text"])

@@ -11,6 +11,7 @@ import click
 from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
+from passby.node.cli.deposit import deposit_argument
 from passby.node.cli.framework import Session, clean
 from passby.protocol.i18n import gettext as _
 
@@ -66,9 +67,15 @@ def loan(lot: _AnyListing) -> str:
     from passby.node.parsing.sentence_to_lot import lent_until_ms
 
     until_ms = lent_until_ms(lot, formatting.now_ms())
-    if until_ms is not None:
-        return _("to borrow until {day}", day=formatting.hour(until_ms))
-    return _("to borrow for {span}", span=formatting.span(lot["lent_s"]))
+    period = (
+        _("to borrow for {span}", span=formatting.span(lot["lent_s"]))
+        if until_ms is None
+        else _("to borrow until {day}", day=formatting.hour(until_ms))
+    )
+    if not lot.get("deposit_minor") or not lot.get("price"):
+        return period
+    money = formatting.money(lot["deposit_minor"], lot["price"]["currency"])
+    return f"{period}, " + _("{money} deposit", money=money)
 
 
 def listed_by(lot: LotJson) -> str:
@@ -119,7 +126,7 @@ def taking(session: Session, lot: LotJson, options: str = "", amount: int | None
         )
         money = formatting.money(seen["total_minor"], seen["currency"])
         line += f" --most {shlex.quote(money.replace(' ', ''))}"
-    return session.line(line)
+    return session.line(line + deposit_argument(lot.get("deposit_minor"), price["currency"]))
 
 
 def _give_argument(session: Session, swap: list[SwapGoods]) -> str:

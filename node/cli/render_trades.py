@@ -32,6 +32,7 @@ from passby.node.cli.trade_state_text import (
     state_words,
     step_line,
 )
+from passby.node.cli.trade_terms_text import reply_line, terms_facts
 from passby.node.i18n.catalogue import ENGLISH
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
@@ -135,6 +136,8 @@ def _is_swap_leg(trade: TradeJson, leg: LegJson) -> bool:
 def _next_step(session: Session, trade: TradeJson) -> str:
     if trade.get("queued"):
         return _("queued: {queued}", queued=_(_QUEUED))
+    if line := reply_line(session, trade):
+        return click.style(_("you: {line}", line=line), fg="yellow")
     if (requested_ms := day_to_agree(trade)) is not None:
         line = session.line(agreeing(trade, requested_ms))
         until = day(requested_ms)
@@ -166,6 +169,8 @@ def _next_step(session: Session, trade: TradeJson) -> str:
 def trade_lines(session: Session, trade: TradeJson) -> list[str]:
     """Return the detail view of a trade: terms, state, next steps, history and messages."""
     is_swap = any(_is_swap_leg(trade, leg) for leg in trade["legs"])
+    # The protocol's name for the state is English, and is misleading for a replaced request.
+    is_state_shown = current_language() == ENGLISH and not trade.get("replaced_by")
     return [
         _title(trade),
         *trade_recall_lines(session, trade),
@@ -174,9 +179,9 @@ def trade_lines(session: Session, trade: TradeJson) -> list[str]:
             [
                 *_goods_facts(trade),
                 *_pickup_facts(trade),
-                # The protocol's name for the state is English, so omit it in other languages.
-                ("state", clean(trade["state"]) if current_language() == ENGLISH else ""),
+                ("state", clean(trade["state"]) if is_state_shown else ""),
                 *(("cancelled", mark) for mark in called_off(trade)),
+                *terms_facts(session, trade),
                 *mark_facts(session, trade),
                 *_step_facts(session, trade),
                 *keep_facts(session, trade),

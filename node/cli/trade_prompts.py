@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import shlex
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.cli import formatting
+from passby.node.cli.deposit import deposit_argument
 from passby.node.cli.framework import Session, agree, clean, command_hooks
 from passby.node.cli.recall_prompts import confirm_recalls
 from passby.node.cli.render_lots import loan
@@ -132,8 +134,9 @@ def post_as_seen(
             body = {**body, "acknowledged_recalls": [*shown, *ids]}
         except ChangedError as changed:
             if not session.can_ask:
+                changed.hint = _deposit_hint(session, body, changed.now) or changed.hint
                 raise
-            if body["seen"] is not None:
+            if body.get("seen", []) is not None:
                 click.echo(clean(changed.message))
             import msgspec
 
@@ -144,6 +147,22 @@ def post_as_seen(
             body = {**body, "seen": current}
         else:
             return trade
+
+
+def _deposit_hint(session: Session, body: ProposeFields, now: list[dict[str, Any]]) -> str:
+    """Return a hint with the command that agrees to a single offer's deposit, or else ""."""
+    if len(now) != 1 or not now[0].get("deposit_minor"):
+        return ""
+    terms = now[0]
+    line = f"trade propose {formatting.short(terms['lot'])}"
+    if quote := body.get("quote"):
+        line += f" --quote {formatting.short(quote)}"
+    elif terms["amount"] > 1 or "amount" in body:
+        line += f' --amount "{formatting.typed_amount(terms["amount"], terms["unit"])}"'
+    if text := body.get("text"):
+        line += f" --text {shlex.quote(text)}"
+    line += deposit_argument(terms["deposit_minor"], terms["currency"])
+    return _("To request it: {asking}", asking=session.line(line))
 
 
 def question(seen: list[SeenTerms], when: str | None = None, *, given: int = 0) -> str:
@@ -159,6 +178,9 @@ def question(seen: list[SeenTerms], when: str | None = None, *, given: int = 0) 
         phrases.append(much_of(terms, is_named=has_several))
         if terms["total_minor"]:
             phrases.append(formatting.money(terms["total_minor"], terms["currency"]))
+        if deposit_minor := terms.get("deposit_minor"):
+            money = formatting.money(deposit_minor, terms["currency"])
+            phrases.append(_("{money} deposit", money=money))
     wanted = ", ".join([*phrases, *([when] if when else [])])
     if not given:
         return _("Request {what}?", what=wanted)

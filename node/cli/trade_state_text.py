@@ -43,6 +43,8 @@ def seen(trade: TradeJson) -> tuple[list[LegJson], tuple[str | None, str | None]
 def state_words(trade: TradeJson) -> str:
     """Return a translated label for a trade's state, such as "agreed" or "handed over"."""
     state = trade["state"]
+    if note := trade.get("status_note"):
+        return clean(note)
     if state == "SETTLED" and _is_lent_out(trade):
         return _("not returned yet")
     if state == "SETTLED" and any(leg["paid_minor"] for leg in trade["legs"]):

@@ -15,7 +15,7 @@ from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
 from passby.node.cli import formatting
 from passby.node.cli.cancel_listing import cancel_listing
-from passby.node.cli.deposit import deposit_facts
+from passby.node.cli.deposit import deposit_facts, money_option
 from passby.node.cli.framework import Session, agree, command
 from passby.node.cli.lot_input import until_clear
 from passby.node.cli.no_show import says_nobody_came, tell_nobody_came
@@ -122,6 +122,7 @@ HANDOVER_WORDS = 4
 @click.option(
     "--most", metavar="PRICE", help="Send the request only if the total is at most this price."
 )
+@click.option("--deposit", metavar="PRICE", help="Agree to a loan's deposit of up to this sum.")
 @click.option(
     "--backup", is_flag=True, help="Join the waiting list if the item is reserved for someone else."
 )
@@ -146,6 +147,7 @@ def propose_command(
     room: str | None,
     quote: str | None,
     most: str | None,
+    deposit: str | None = None,
     backup: bool,
     wait: str | None,
     by: str | None,
@@ -188,6 +190,11 @@ def propose_command(
         )
     if most is not None:
         body["seen"] = at_most(session, most)
+    if deposit is not None and lot_id:
+        given = body.get("given", ())
+        minor = money_option(deposit, api.get_lot(session, lot_id)["currency"])
+        first, *others = body.get("seen") or [{} for __ in (lot_id, *more, *carriers, *given)]
+        body["seen"] = [{**first, "deposit_minor": minor}, *others]
     if backup:
         body["backup"] = True
     if wait is not None:

@@ -10,7 +10,7 @@ import click
 
 from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
-from passby.node.cli import formatting
+from passby.node.cli import formatting, trade_follow_ups
 from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.option_parsers import amount_option, in_unit, known_unit, measure_option
 from passby.node.cli.render_trades import kept_lines, rating_lines, trade_lines, trade_row
@@ -87,6 +87,7 @@ def trade_check(session: Session, *, trade: tuple[str, ...]) -> None:
     )
 
 
+trade_follow_ups.add_to(trade_command)
 for _manifest in manifests():
     for _command in _manifest.trade_subcommands() if _manifest.trade_subcommands else ():
         trade_command.add_command(_command)
@@ -196,6 +197,14 @@ def _remedy_lines(session: Session, trade: TradeJson, leg: LegJson, text: str) -
     )
     return_line = session.line(f"trade return {short_id}")
     lines = [_("Sent to {who}: {text}", who=seller, text=clean(text)), _("Ways to settle this:")]
+    if trade.get("can_report_issue"):
+        request = f"trade issue {short_id} --problem damaged"
+        if "return" in trade["issue_remedies"]:
+            line = session.line(f"{request} --return")
+            lines.append(_("  ask to return it: {line}", line=line))
+        if "discount" in trade["issue_remedies"]:
+            line = session.line(f"{request} --discount PRICE")
+            lines.append(_("  ask for a discount: {line}", line=line))
     lines.append(_("  return the item: {line}", line=return_line))
     if not leg["total_minor"]:
         return lines

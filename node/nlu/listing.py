@@ -192,7 +192,11 @@ def _with_side_terms(listing: Listing, terms: SideTerms, now: Now, known: KnownH
         currency = sentence.price.currency if sentence.price else known.currency
         deposit = parse_price(terms.deposit, currency, known.measure, known.habits.mark)
         values["deposit"] = deposit.minor
-        remarks.append(_("Deposit: {money}", money=show_money(deposit.minor, deposit.currency)))
+        remark = _("Deposit: {money}", money=show_money(deposit.minor, deposit.currency))
+        if sentence.is_lent and listing.command != "request" and deposit.currency == currency:
+            sentence = sentence._replace(deposit=deposit, understood=(*sentence.understood, remark))
+        else:
+            remarks.append(remark)  # such as the deposit on a bottle
     if sentence.to is not None:
         values["place"] = sentence.to
     if sentence.best_before_ms is not None:

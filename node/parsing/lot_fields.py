@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 Kind = Literal[
     "text", "gtin", "names", "words", "part", "share", "moment", "length", "window", "place",
-    "distance", "swap", "days",
+    "distance", "swap", "days", "money",
 ]  # fmt: skip
 
 
@@ -25,7 +25,7 @@ class LotField(NamedTuple):
         name: the key in JSON and, except for `carry_to`, in an entry's payload.
         kind: the type of the value. "words" is a list of single words, and "names" is a list of
             phrases. "part" is a quantity that defaults to 1, and "share" is a quantity limit that
-            is unset by default.
+            is unset by default. "money" is in minor units of the price's currency.
         option: the name of the CLI option, or "" if commands read the field in another way.
         column: the column name in tables, also used for schema.org's additional properties.
         label: the text shown before the value in terminal output.
@@ -52,6 +52,7 @@ FIELDS: Final = (
         "trusted_until_ms", "moment", "trusted_until", "trusted_until", label="open to all from"
     ),
     LotField("lent_s", "length", "lend", "lend", label="loan period"),
+    LotField("deposit_minor", "money", "deposit", "deposit_minor", label="deposit"),
     LotField("carry_to", "place", "carry", "carry_to", label="going to"),
     LotField("window", "window", "window", "window", label="when"),
     LotField("best_before_ms", "moment", "best_before", "best_before", label="best before"),

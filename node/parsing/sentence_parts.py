@@ -43,6 +43,7 @@ class Sentence(NamedTuple):
         original_price: what the goods cost new. Only `read_offer` sets it.
         container: the size of the container if `amount` is a share of one, as in "half a 5 l can".
         description: the remarks that are published beside the name, such as "hardly used".
+        deposit: the refundable deposit of an offered loan.
     """
 
     name: str
@@ -65,6 +66,7 @@ class Sentence(NamedTuple):
     original_price: TypedPrice | None = None
     container: TypedAmount | None = None
     description: str = ""
+    deposit: TypedPrice | None = None
 
     def original_amount(self, offered: TypedAmount) -> TypedAmount:
         """Return the quantity that an original price is for: the whole container, or `offered`.

@@ -114,6 +114,7 @@ def lot_of_sentence(
         lot["unit"] = Unit.SEAT.value  # as the node would publish it
     if side == "offer" and sentence.is_lent:
         lot["lent_s"] = sentence.lent_s or LENT_FOR_S
+        lot["deposit_minor"] = sentence.deposit.minor if sentence.deposit else None
     return {key: value for key, value in lot.items() if value is not None}
 
 

@@ -26,12 +26,10 @@ class TradePanels(NamedTuple):
     Attributes:
         main: the current offer, deposit, issue or collection, shown above the user's next step.
         more: optional actions, shown below it.
-        replaces_turn: whether `main` takes the place of the next step.
     """
 
     main: Markup
     more: Markup
-    replaces_turn: bool
 
 
 class _OfferCard(NamedTuple):
@@ -73,16 +71,9 @@ def for_trade(visit: RequestContext, trade: TradeJson) -> TradePanels:
         "money": lambda minor: formatting.money(minor, currency),
         "sign": currency_sign(currency) if trade["can_negotiate"] else "",
     }
-    is_on_hold = issue is not None and issue["state"] in {"open", "disputed"}
-    is_negotiating = offer is not None and offer["state"] != "declined"
     return TradePanels(
         Markup(visit.piece("terms_main", **values).strip()),  # noqa: S704 - rendered by Jinja
         Markup(visit.piece("terms_more", **values).strip()),  # noqa: S704
-        replaces_turn=is_negotiating
-        or must_confirm
-        or trade["collected"] is not None
-        # The return of a loan does not wait for an answer about its fee.
-        or (is_on_hold and (not leg["lent_s"] or leg["disputed"])),
     )
 
 

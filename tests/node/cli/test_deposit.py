@@ -30,14 +30,42 @@ def test_the_agreed_deposit_is_shown_at_every_step(pair: Pair, capsys: Capture) 
     told(anna, capsys, "lend tile cutter free, 20 euro deposit")
     finds(bo, capsys, "tile cutter")
     assert "Deposit: 20.00 EUR" in refused(bo, capsys, "borrow tile cutter")[0]
-    assert "shown once they accept" in told(bo, capsys, "borrow tile cutter --yes")
+    told(anna, capsys, "listing edit cutter --deposit 25EUR")
+    until(lambda: "25.00 EUR deposit" in told(bo, capsys, "search cutter"))
+    message, hint = refused(bo, capsys, "borrow tile cutter --yes")
+    assert "requires a deposit of 25.00 EUR" in message
+    asked = told(bo, capsys, hint[hint.index("trade propose") :])
+    assert "shown once they accept" in asked
     until(lambda: anna.code("accept", "tile cutter") == 0)
     code = until(lambda: bo.says(capsys, "trade", "show", "cutter")["code"])
     until(lambda: anna.says(capsys, "trade", "show", "cutter")["legs"][0]["committed"])
     trade = anna.says(capsys, "trade", "show", "cutter")["id"]
-    assert "20.00 EUR, due at pickup" in told(anna, capsys, f"handover {trade} {code}")
+    assert "25 deposit at pickup" in told(anna, capsys, f"handover {trade} {code}")
+    assert "You have Bo's" in told(anna, capsys, f"trade deposit {trade} --paid")
     until(lambda: bo.code("receive", trade) == 0)
     *deposit, last = told(anna, capsys, f"return {trade}").splitlines()
-    assert "20.00 EUR" in deposit[0]
-    returned = told(bo, capsys, f"return {trade} {last.rpartition(': ')[2]}")
-    assert "20.00 EUR, to be paid back" in returned
+    assert "25 deposit" in deposit[0]
+    told(bo, capsys, f"return {trade} {last.rpartition(': ')[2]}")
+    until(lambda: "still has to pay back" in told(bo, capsys, f"trade show {trade}"))
+    assert "You got your" in told(bo, capsys, f"trade deposit {trade} --returned")
+
+
+@pytest.mark.e2e
+def test_an_issue_is_settled_with_the_printed_commands(pair: Pair, capsys: Capture) -> None:
+    anna, bo = pair
+    told(anna, capsys, "offer rocking chair 50 euro or best offer")
+    finds(bo, capsys, "rocking chair")
+    request = bo.says(capsys, "buy", "rocking chair", "--yes")["id"]
+    until(lambda: anna.code("trade", "counter", request, "40") == 0)
+    trade = until(lambda: bo.says(capsys, "trade", "show", request)["replaced_by"])["id"]
+    code = until(lambda: bo.says(capsys, "trade", "show", trade)["code"])
+    assert "Anna accepted at" in told(bo, capsys, f"trade show {request}").splitlines()[0]
+    until(lambda: anna.code("handover", trade, "--code", code) == 0)
+    until(lambda: bo.says(capsys, "trade", "show", trade)["can_report_issue"])
+    told(anna, capsys, f"receive {trade} --money")
+    told(bo, capsys, f"trade issue {trade} --problem damaged --discount 7.50")
+    until(lambda: anna.says(capsys, "trade", "show", trade)["issue"])
+    shown = told(anna, capsys, f"trade show {trade}")
+    for command in ("trade issue", "trade refund"):
+        shown = told(anna, capsys, shown[shown.index(command) :].splitlines()[0])
+    assert anna.says(capsys, "trade", "show", trade)["legs"][0]["refunded_minor"] == 750

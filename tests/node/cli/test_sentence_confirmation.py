@@ -143,7 +143,7 @@ def test_a_yes_follows_the_askers_words_and_stars_wait_for_the_money(
         ("sell teapot 6 euro", "title teapot amount 1 pc price 6.00 EUR Publish this offer?"),
         ("offer vase --price 3EUR", "title vase amount 1 pc price 3.00 EUR"),
         ("give doormat, a bit worn", "price free description a bit worn"),
-        ("lend wok for 2 days, 10 euro deposit", "for 2 days description Deposit: 10.00 EUR"),
+        ("lend wok for 2 days, 10 euro deposit", "for 2 days, 10.00 EUR deposit"),
         ("request sandpaper, max 2 euro", "maximum price 2.00 EUR Publish this request?"),
         ("sell rolls every saturday, 1 euro", "repeats every 7 days"),
         ("edit teapot to 5 euro", "price 6.00 EUR → 5.00 EUR Save these changes?"),

@@ -77,6 +77,7 @@ OFFERS: Final = st.builds(
         lambda wanted: tuple(wanted[:8])
     ),
     lent_s=some(MINUTES),
+    deposit_minor=some(st.integers(1, 10**6)),
     per_person=some(st.integers(1, AMOUNT)),
     per_day=some(st.integers(1, AMOUNT)),
     trusted_until_ms=some(LATER),
@@ -106,6 +107,7 @@ def lots(draw: st.DrawFn) -> Offer | Request:
             if (share := getattr(said, name)) is not None
         }
         said = msgspec.structs.replace(said, minimum=least, **shares)
+        said = said if said.lent_s else msgspec.structs.replace(said, deposit_minor=None)
     return said
 
 

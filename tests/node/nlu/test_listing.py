@@ -54,7 +54,7 @@ def listing(text: str, currency: str = "EUR") -> Listing:
         ("sell cot 9€, from 4 January", "cot | 1 pc | 9.00 EUR | Mon 2027-01-04 - 2027-01-18", ""),
         ("donne canapé 2 places", "canapé 2 places | 1 pc | free", ""),
         ("presto escalera gratis", "escalera | 1 pc | free | lent", ""),
-        ("lend drill free, 30 deposit", "drill | 1 pc | free | lent", "Deposit: 30.00 EUR"),
+        ("lend drill free, 30 deposit", "drill | 1 pc | free | lent | Deposit: 30.00 EUR", ""),
         ("request DOT 4 brake fluid", "DOT 4 brake fluid | 1 pc", ""),
         ("request WTB desk 30-50 euro", "desk | 1 pc | 50.00 EUR", ""),
         ("sell bike for one hundred and twenty euro", "bike | 1 pc | 120.00 EUR", ""),

@@ -48,9 +48,9 @@ async def test_the_recipient_can_confirm_the_givers_mark(pair: Pair) -> None:
 async def test_the_givers_mark_alone_is_no_handover_and_no_no_show(pair: Pair) -> None:
     anna, ben, street = pair
     lot = await pair.listed(0, amount=3)
-    trade = await pair.agreed(lot, amount=1)
+    trade = await pair.agreed(lot, amount=1, handover_until_ms=ben.node.clock() + 300_000)
     await anna.step(trade, "collected")
-    street.clock.ahead_ms += 8 * 86_400_000
+    street.clock.ahead_ms += 301_000
     anna.node.desk.recheck_all()
     for trader in (anna, ben):
         shown = await trader.sees(trade, lambda shown: shown["legs"][0]["released"])

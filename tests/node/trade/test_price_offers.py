@@ -56,7 +56,8 @@ async def test_a_counter_offer_becomes_the_signed_price(pair: Pair) -> None:
     for trader in (anna, ben):
         assert (await trader.sees_state(trade, "CONFIRMED"))["legs"][0]["total_minor"] == 4000
         assert trader.offers.offers()["offers"] == []
-        assert trader.node.market.offers[lot].price.minor == 4500
+        assert (listing := trader.node.market.offers.get(lot))
+        assert listing.price.minor == 4500
 
 
 async def test_either_side_can_decline_and_the_buyer_can_offer_again(pair: Pair) -> None:

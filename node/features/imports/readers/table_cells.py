@@ -178,6 +178,7 @@ class CellParsers:
             "days": lambda text: (self.moment(text) - reading.now_ms) // 1000,
             "distance": whole_in,
             "moment": self.moment,
+            "money": whole_in,
             "names": lambda text: fits_of(text.split(";")),
             "place": reading.cell_of or _place,
             "swap": self.swap,
