@@ -1,7 +1,8 @@
-"""The SVG map of H3 cells around the user's location, with a listing count and link per cell.
+"""SVG maps of H3 cells: the listings around the user, one listing's area, and routes.
 
-The user's home cell is in the centre. The user's named places, districts and postcodes label the
-other cells. No map tiles are loaded, so no third party learns which area the user is viewing.
+The user's named places, districts and postcodes label the cells. These maps need no third party and
+no JavaScript. A feature can lay a street map over them through the slot "map". It reads what to
+draw from the coordinates in the SVG's `data-` attributes, so both maps always show the same.
 """
 
 from __future__ import annotations
@@ -10,8 +11,10 @@ import math
 import textwrap
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Any, Final, NamedTuple
+
+from markupsafe import Markup
 
 from passby.geo.cells import (
     EARTH_RADIUS_M,
@@ -20,12 +23,13 @@ from passby.geo.cells import (
     centre_of,
     corners_of,
     edge_m,
+    parent_at,
     parse_cell,
     resolution_of,
 )
 from passby.geo.map_cells import map_around, map_cell
 from passby.geo.places.reverse_geocode import known_around
-from passby.node.api.admin_types import PlaceMatch
+from passby.node.api.admin_types import NamedPlace, PlaceMatch
 from passby.node.api.listing_types import CellCount
 from passby.node.home.named_places import LANDMARKS_MAX
 from passby.node.web.request_context import RequestContext
@@ -44,8 +48,10 @@ _NAME_MAX: Final = 12
 """Maximum number of characters per line of a cell's label, which has up to two lines."""
 _VISIBLE_EDGES: Final = 7
 """Distance from the centre to a corner of the map, in cell edge lengths."""
-_PROJECTIONS_CACHED: Final = 3
-"""Number of cached map projections: one for the home cell at each resolution."""
+_PROJECTIONS_CACHED: Final = 64
+"""Number of cached map projections: enough for the listings in each cell around the user."""
+_ROUTE_REACH: Final = (150, 115)
+"""Largest horizontal and vertical distance of a route from the centre, leaving room for labels."""
 
 
 class MapPatch(NamedTuple):
@@ -63,6 +69,7 @@ class MapPatch(NamedTuple):
         is_rough: whether all the listings give only a location that is coarser than this cell.
         is_chosen: whether the page is showing this cell's listings.
         is_own: whether `name` is that of one of the user's places.
+        corners: the cell's boundary, as space-separated "latitude,longitude" pairs.
     """
 
     path: str
@@ -76,15 +83,26 @@ class MapPatch(NamedTuple):
     is_rough: bool
     is_chosen: bool
     is_own: bool = False
+    corners: str = ""
 
 
 class MapName(NamedTuple):
-    """The label of a map cell without listings. `is_own` marks one of the user's named places."""
+    """The label of a map cell without listings, or of a stop on a route.
+
+    `is_own` marks one of the user's places, and `at` is its position as "latitude,longitude".
+    """
 
     x: int
     y: int
     name: str
     is_own: bool = False
+    at: str = ""
+
+
+class MapRoute(NamedTuple):
+    """A route, drawn as straight lines between its stops."""
+
+    stops: tuple[MapName, ...]
 
 
 class MapView(NamedTuple):
@@ -98,6 +116,10 @@ class MapView(NamedTuple):
         closer: the H3 resolution for zooming in, or None at the highest zoom.
         wider: the H3 resolution for zooming out, or None at the lowest zoom.
         things: the total number of listings on the map.
+        routes: the routes to draw.
+        streets: the street map or the link that turns it on, as HTML.
+        bounds: the south-west and north-east corners of the region whose listings were counted, in
+            the format of `MapPatch.corners`, or "" if the map does not count listings.
     """
 
     patches: tuple[MapPatch, ...]
@@ -107,6 +129,9 @@ class MapView(NamedTuple):
     closer: int | None
     wider: int | None
     things: int
+    routes: tuple[MapRoute, ...] = ()
+    streets: Markup = Markup("")
+    bounds: str = ""
 
 
 def _count_label(number: int) -> str:
@@ -136,33 +161,155 @@ async def map_view(
     counts = overview["cells"] if lots is None else _count_by_cell(lots, resolution, cells)
     projection = _cached_projection(map_cell(home, resolution))
     own_names = _own_place_names(places, resolution)
-    names = projection.names | own_names
     max_count = max((count["lots"] for count in counts), default=0)
     patches = tuple(
         _build_patch(projection, count, own_names, max_count, counted_as, chosen=cell)
         for count in counts
     )
     occupied = {parse_cell(count["cell"]) for count in counts}
-    empty_cells = [empty_cell for empty_cell in cells if empty_cell not in occupied]
     return MapView(
         patches,
-        "".join(map(projection.outline, empty_cells)),
-        tuple(
-            MapName(*projection.middle(empty_cell), names[empty_cell], empty_cell in own_names)
-            for empty_cell in empty_cells
-            if empty_cell in names
-        ),
+        *_background(projection, own_names, occupied),
         _SCALE_NOTES[resolution](),
         resolution + 1 if resolution < _CLOSEST else None,
         resolution - 1 if resolution > _WIDEST else None,
         sum(patch.things for patch in patches),
+        streets=await visit.render_slot("map"),
+        bounds=projection.bounds,
     )
 
 
+async def listing_map(visit: RequestContext, cell: str) -> Markup:
+    """Render a map of the area in which a listing was published, linked to that area's listings.
+
+    A cell finer than a home cell is widened, so that the map never suggests an address.
+    """
+    area = parent_at(parse_cell(cell), _CLOSEST)
+    projection = _cached_projection(area)
+    places = (await visit.node.places.places())["places"]
+    own_names = _own_place_names(places, resolution_of(area))
+    patch = _area_patch(projection, area, _("See listings in this area"))._replace(
+        name=own_names.get(area) or projection.names.get(area, ""), is_own=area in own_names
+    )
+    view = MapView(
+        (patch,),
+        *_background(projection, own_names, {area}),
+        _("Approximate location"),
+        None,
+        None,
+        0,
+        streets=await visit.render_slot("map"),
+    )
+    return visit.piece("map_listing", map=view)
+
+
+async def route_map(
+    visit: RequestContext,
+    routes: Sequence[Sequence[NamedPlace]],
+    listings: Sequence[tuple[str, str]] = (),
+) -> MapView | None:
+    """Build a map that fits some routes and the areas of the listings along them.
+
+    Args:
+        visit: the request context.
+        routes: the stops of each route.
+        listings: the cell and the URL path of each listing. An area with one listing links to it.
+
+    Returns:
+        The map, or None if there is nothing to draw.
+    """
+    paths: dict[int, list[str]] = {}
+    for cell, path in listings:
+        paths.setdefault(parent_at(parse_cell(cell), _CLOSEST), []).append(path)
+    points = [(stop["latitude"], stop["longitude"]) for stops in routes for stop in stops]
+    points += [corner for area in paths for corner in corners_of(area)]
+    if not points:
+        return None
+    projection = _fitting_projection(points)
+    patches = []
+    for area, area_paths in paths.items():
+        count = len(area_paths)
+        label = _("{things} on your way", things=_count_label(count))
+        patch = _area_patch(projection, area, label)._replace(things=count)
+        patches.append(patch._replace(path=area_paths[0]) if count == 1 else patch)
+    lines = tuple(
+        MapRoute(
+            tuple(
+                projection.label((stop["latitude"], stop["longitude"]), _wrap_label(stop["name"]))
+                for stop in stops
+            )
+        )
+        for stops in routes
+    )
+    return MapView(
+        tuple(patches),
+        "".join(map(projection.outline, projection.cells)),
+        (),
+        _("Routes are drawn as straight lines.") if routes else _("Approximate location"),
+        None,
+        None,
+        len(listings),
+        lines,
+        await visit.render_slot("map"),
+    )
+
+
+def _fitting_projection(points: Sequence[tuple[float, float]]) -> _Projection:
+    """Return the closest projection that shows all (latitude, longitude) points, or the widest."""
+    latitudes = [latitude for latitude, __ in points]
+    longitudes = [_longitude_near(longitude, points[0][1]) for __, longitude in points]
+    latitude = (min(latitudes) + max(latitudes)) / 2
+    longitude = _longitude_near((min(longitudes) + max(longitudes)) / 2, 0)
+    for resolution in range(_CLOSEST, -1, -1):
+        projection = _Projection(cell_at(latitude, longitude, resolution), (latitude, longitude))
+        projected = (projection.point(*point) for point in points)
+        if all(abs(x) <= _ROUTE_REACH[0] and abs(y) <= _ROUTE_REACH[1] for x, y in projected):
+            break
+    return projection
+
+
+def _longitude_near(longitude: float, reference: float) -> float:
+    """Return the equivalent longitude within 180° of `reference`, for maps across the date line."""
+    return (longitude - reference + 180) % 360 - 180 + reference
+
+
+def _area_patch(projection: _Projection, area: int, label: str) -> MapPatch:
+    """Return a highlighted cell without a count or a name."""
+    x, y = projection.middle(area)
+    return MapPatch(
+        path=f"/near?cell={cell_text(area)}",
+        label=label,
+        outline=projection.outline(area),
+        level=3,
+        x=x,
+        y=y,
+        things=0,
+        name="",
+        is_rough=False,
+        is_chosen=False,
+        corners=projection.corners(area),
+    )
+
+
+def _background(
+    projection: _Projection, own_names: dict[int, str], occupied: set[int]
+) -> tuple[str, tuple[MapName, ...]]:
+    """Return the outlines and the labels of the cells that are not `occupied`."""
+    empty_cells = [cell for cell in projection.cells if cell not in occupied]
+    labels = tuple(
+        projection.label(centre_of(cell), own_names[cell])
+        if cell in own_names
+        else MapName(*projection.middle(cell), projection.names[cell])
+        for cell in empty_cells
+        if cell in own_names or cell in projection.names
+    )
+    return "".join(map(projection.outline, empty_cells)), labels
+
+
 _SCALE_NOTES: Final = {
-    8: lambda: _("Each patch is ten minutes’ walk across."),
-    7: lambda: _("Each patch is half an hour’s walk across."),
-    6: lambda: _("Each patch is half an hour by bicycle across."),
+    8: lambda: _("Each area is about a 10-minute walk across."),
+    7: lambda: _("Each area is about a 30-minute walk across."),
+    6: lambda: _("Each area is about a 30-minute bike ride across."),
 }
 
 
@@ -230,11 +377,11 @@ def _build_patch(
     is_rough = cell_count["rough"] == count
     count_text, name = counted_as(count), own_names.get(cell) or projection.names.get(cell, "")
     label = (
-        _("{things} around you", things=count_text)
+        _("{things} near you", things=count_text)
         if cell == projection.home
         else _("{things} near {place}", things=count_text, place=" ".join(name.split()))
         if name
-        else _("{things}, roughly", things=count_text)
+        else _("{things} in the wider area", things=count_text)
         if is_rough
         else count_text
     )
@@ -252,6 +399,7 @@ def _build_patch(
         is_rough=is_rough,
         is_chosen=cell_count["cell"] == chosen,
         is_own=cell in own_names,
+        corners=projection.corners(cell),
     )
 
 
@@ -282,44 +430,68 @@ async def every_patch(visit: RequestContext, chosen: str | None) -> MapView:
 
 
 def _plain_label(__: int) -> str:
-    return _("A patch")
+    return _("Area")
 
 
 class _Projection:
-    """Projects coordinates onto the SVG plane, with the centre of `home` at (0, 0) and north up.
+    """Projects coordinates onto the SVG plane, with north up and `home` near (0, 0).
 
-    Attributes:
-        names: the label of each cell: the name of its district, or else its postcode.
+    Args:
+        home: the central cell, whose resolution sets the scale.
+        centre: the (latitude, longitude) at (0, 0). By default, the centre of `home`.
     """
 
-    def __init__(self, home: int) -> None:
+    def __init__(self, home: int, centre: tuple[float, float] | None = None) -> None:
         self.home = home
-        self._latitude, self._longitude = centre_of(home)
-        resolution = resolution_of(home)
-        self._scale = math.radians(EARTH_RADIUS_M) * _EDGE / edge_m(resolution)
-        cells = map_around(home, resolution)
-        self._outlines = {cell: self._outline(cell) for cell in cells}
-        self._centres = {cell: self._point(*centre_of(cell)) for cell in cells}
-        self.names: dict[int, str] = {}
-        for place in known_around(centre_of(home), _VISIBLE_EDGES * edge_m(resolution) / 1000):
-            if (place_cell := cell_at(*place.at, resolution)) not in self.names:
-                self.names[place_cell] = _wrap_label(place.name)
+        self._latitude, self._longitude = centre or centre_of(home)
+        self._resolution = resolution_of(home)
+        self._scale = math.radians(EARTH_RADIUS_M) * _EDGE / edge_m(self._resolution)
+        self.cells = map_around(home, self._resolution)
+        # Only the cells of the map itself are ever asked for twice.
+        self.middle = lru_cache(len(self.cells))(self._middle)
+        self.outline = lru_cache(len(self.cells))(self._outline)
+        self.corners = lru_cache(len(self.cells))(self._corners)
 
-    def _point(self, latitude: float, longitude: float) -> tuple[int, int]:
-        east = (longitude - self._longitude + 180) % 360 - 180
+    @cached_property
+    def names(self) -> dict[int, str]:
+        """The label of each cell: the name of its district, or else its postcode."""
+        names: dict[int, str] = {}
+        radius_km = _VISIBLE_EDGES * edge_m(self._resolution) / 1000
+        for place in known_around(centre_of(self.home), radius_km):
+            if (cell := cell_at(*place.at, self._resolution)) not in names:
+                names[cell] = _wrap_label(place.name)
+        return names
+
+    @cached_property
+    def bounds(self) -> str:
+        """The south-west and north-east corners of the box around the centres of all cells."""
+        centres = [centre_of(cell) for cell in self.cells]
+        latitudes = [latitude for latitude, __ in centres]
+        longitudes = [_longitude_near(longitude, self._longitude) for __, longitude in centres]
+        return " ".join(self._coordinates(end(latitudes), end(longitudes)) for end in (min, max))
+
+    def point(self, latitude: float, longitude: float) -> tuple[int, int]:
+        east = _longitude_near(longitude, self._longitude) - self._longitude
         x = east * math.cos(math.radians(self._latitude)) * self._scale
         return round(x), round((self._latitude - latitude) * self._scale)
 
-    def middle(self, cell: int) -> tuple[int, int]:
-        return self._centres.get(cell) or self._point(*centre_of(cell))
+    def label(self, at: tuple[float, float], name: str) -> MapName:
+        """Return the label of one of the user's places."""
+        return MapName(*self.point(*at), name, is_own=True, at=self._coordinates(*at))
 
-    def outline(self, cell: int) -> str:
-        """Return a cell's boundary as SVG path data."""
-        return self._outlines.get(cell) or self._outline(cell)
+    def _coordinates(self, latitude: float, longitude: float) -> str:
+        return f"{latitude:.5f},{_longitude_near(longitude, self._longitude):.5f}"
+
+    def _middle(self, cell: int) -> tuple[int, int]:
+        return self.point(*centre_of(cell))
 
     def _outline(self, cell: int) -> str:
-        corners = (f"{x} {y}" for x, y in (self._point(*corner) for corner in corners_of(cell)))
+        """Return a cell's boundary as SVG path data."""
+        corners = (f"{x} {y}" for x, y in (self.point(*corner) for corner in corners_of(cell)))
         return f"M{' '.join(corners)}z"
+
+    def _corners(self, cell: int) -> str:
+        return " ".join(self._coordinates(*corner) for corner in corners_of(cell))
 
 
 _cached_projection = lru_cache(maxsize=_PROJECTIONS_CACHED)(_Projection)
