@@ -58,6 +58,7 @@ Slot = Literal[
     "look",
     "look-on-the-way",
     "look_alone",
+    "map",
     "near",
     "near-end",
     "node",

@@ -35,6 +35,14 @@ PAGE: Final = "127.0.0.1:4480"
 BOOTSTRAP_MAX: Final = 64
 """Maximum number of bootstrap peers. Each is dialled at startup and retried until it connects."""
 
+TILE_SERVER: Final = "https://tile.openstreetmap.org/{z}/{x}/{y}.png"
+TILE_ATTRIBUTION: Final = "© OpenStreetMap contributors"
+_TILE_URL: Final = (
+    r"^https?://[a-z0-9.-]+(:[0-9]{1,5})?/(?=.*\{z\})(?=.*\{x\})(?=.*\{y\})"
+    r"([!$-z|~]|\{[zxy]\})+\Z"
+)
+"""Matches a URL with the placeholders {z}, {x} and {y}, which may not be part of the host."""
+
 _BASE_CELLS: Final = 122
 _PENTAGONS: Final = frozenset({4, 14, 24, 38, 49, 58, 63, 72, 83, 97, 107, 117})
 """The numbers of the twelve H3 base cells that are pentagons."""
@@ -108,6 +116,10 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     fits_alerts: bool = True
     pool: bool = True
     food_facts: bool = False
+    map_tiles: bool = False
+    tile_server: Annotated[str, Meta(max_length=500, pattern=_TILE_URL)] = TILE_SERVER
+    tile_attribution: Annotated[str, Meta(min_length=1, max_length=200)] = TILE_ATTRIBUTION
+    tile_contact: Annotated[str, Meta(pattern=r"^[!-'*-~]{1,200}\Z")] | None = None
     page: Annotated[
         str, Meta(pattern=r"^(off|(\d{1,3}(\.\d{1,3}){3}|localhost|\[[0-9a-f:]+\]):\d{1,5})\Z")
     ] = PAGE
@@ -137,6 +149,7 @@ AT_ONCE: Final = frozenset(
     {
         *("language", "page_language", "theme", "place", "pay_to", "page_home", "hints", "pool"),
         *("notify", "notify_command", "notify_quiet", "fits_alerts", "public_addresses"),
+        *("map_tiles", "tile_server", "tile_attribution", "tile_contact"),
         *("public_discovery", "discovery_servers", "ntfy", "ntfy_auth", "ntfy_details"),
     }
 )

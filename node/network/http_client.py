@@ -12,7 +12,7 @@ import ssl
 from base64 import b64encode
 from collections.abc import Mapping
 from contextlib import suppress
-from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from http.client import HTTPConnection, HTTPException, HTTPSConnection, IncompleteRead
 from ipaddress import IPv4Address, IPv6Address, IPv6Network, ip_address
 from traceback import clear_frames
 from typing import Final, NamedTuple
@@ -174,10 +174,30 @@ def http_get(
     Raises:
         LocalError: the request failed, or the body is longer than `most` bytes.
     """
-    response = _request(place, "GET", path, headers, None, within_s, most)
-    if len(response.data) > most:
-        raise _request_error(place, _("the response is larger than {most:,} bytes", most=most))
+    response = http_get_response(place, path, headers, timeout_s=within_s, max_bytes=most)
     return response.status, response.data
+
+
+def http_get_response(
+    endpoint: HttpEndpoint,
+    path: str,
+    headers: Mapping[str, str],
+    *,
+    timeout_s: float,
+    max_bytes: int,
+) -> HttpResponse:
+    """Send a GET request, and return the response with its headers.
+
+    `timeout_s` applies to each socket operation.
+
+    Raises:
+        LocalError: the request failed, or the body is incomplete or longer than `max_bytes`.
+    """
+    response = _request(endpoint, "GET", path, headers, None, timeout_s, max_bytes)
+    if len(response.data) > max_bytes:
+        reason = _("the response is larger than {most:,} bytes", most=max_bytes)
+        raise _request_error(endpoint, reason)
+    return response
 
 
 def http_post(
@@ -225,7 +245,11 @@ def _request(
         connection.request(method, target, body, headers)
         with connection.getresponse() as response:
             response_headers = {name.casefold(): value for name, value in response.getheaders()}
-            return HttpResponse(response.status, response_headers, response.read(max_bytes + 1))
+            data = response.read(max_bytes + 1)
+            # Reading a limited amount does not report a connection that closed too early.
+            if method == "GET" and response.length and len(data) <= max_bytes:
+                raise IncompleteRead(data, response.length)  # noqa: TRY301 - reported like the others
+            return HttpResponse(response.status, response_headers, data)
     except (OSError, HTTPException, ValueError) as error:
         clear_frames(error.__traceback__)  # Python 3.11 leaves a refused tunnel's response open
         reason = _("{error} (through the proxy)", error=error) if proxy else error

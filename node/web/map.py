@@ -169,7 +169,7 @@ async def map_view(
     occupied = {parse_cell(count["cell"]) for count in counts}
     return MapView(
         patches,
-        *_background(projection, own_names, occupied),
+        *_background(projection, projection.names, own_names, occupied),
         _SCALE_NOTES[resolution](),
         resolution + 1 if resolution < _CLOSEST else None,
         resolution - 1 if resolution > _WIDEST else None,
@@ -188,12 +188,15 @@ async def listing_map(visit: RequestContext, cell: str) -> Markup:
     projection = _cached_projection(area)
     places = (await visit.node.places.places())["places"]
     own_names = _own_place_names(places, resolution_of(area))
+    # Looking up names reads a country's postcodes, so reuse those around home where possible.
+    home = map_cell(parse_cell(places[0]["cell"]), _CLOSEST) if places else area
+    names = _cached_projection(home if area in map_around(home, _CLOSEST) else area).names
     patch = _area_patch(projection, area, _("See listings in this area"))._replace(
-        name=own_names.get(area) or projection.names.get(area, ""), is_own=area in own_names
+        name=own_names.get(area) or names.get(area, ""), is_own=area in own_names
     )
     view = MapView(
         (patch,),
-        *_background(projection, own_names, {area}),
+        *_background(projection, names, own_names, {area}),
         _("Approximate location"),
         None,
         None,
@@ -292,16 +295,16 @@ def _area_patch(projection: _Projection, area: int, label: str) -> MapPatch:
 
 
 def _background(
-    projection: _Projection, own_names: dict[int, str], occupied: set[int]
+    projection: _Projection, names: dict[int, str], own_names: dict[int, str], occupied: set[int]
 ) -> tuple[str, tuple[MapName, ...]]:
     """Return the outlines and the labels of the cells that are not `occupied`."""
     empty_cells = [cell for cell in projection.cells if cell not in occupied]
     labels = tuple(
         projection.label(centre_of(cell), own_names[cell])
         if cell in own_names
-        else MapName(*projection.middle(cell), projection.names[cell])
+        else MapName(*projection.middle(cell), names[cell])
         for cell in empty_cells
-        if cell in own_names or cell in projection.names
+        if cell in own_names or cell in names
     )
     return "".join(map(projection.outline, empty_cells)), labels
 

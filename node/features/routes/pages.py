@@ -13,6 +13,7 @@ from passby.node.api.admin_types import NamedPlace
 from passby.node.features.rides.ride import RIDE_PLACES_MAX
 from passby.node.features.routes.api import RoutesFeature
 from passby.node.features.routes.pickup_view import PickupView, pickup_view
+from passby.node.features.routes.responses import PickupJson
 from passby.node.features.routes.schedule import DETOUR_DEFAULT_S, Waypoint
 from passby.node.features.routes.schedule_input import minute_from
 from passby.node.features.routes.wording import EVERY_DAY, WORKDAYS, schedule_text, weekday_name
@@ -23,6 +24,7 @@ from passby.node.web import formatting
 from passby.node.web.home_page_rows import HomeRow, HomeStep
 from passby.node.web.http_base import SHOWN_NEAR, SHOWN_SOON
 from passby.node.web.listing_form_preview import preview_form
+from passby.node.web.map import route_map
 from passby.node.web.recall_confirmation import acknowledged_in, confirms_recalls
 from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.protocol.errors import UsageError
@@ -37,8 +39,10 @@ async def _routes_page(context: RequestContext) -> Response:
     pickups = (await feature.pickups(SHOWN_NEAR))["pickups"]
     searches = (await context.node.feature(SavedSearchesFeature).every(0))["wishes"]
     requests = (await context.node.lots.book(side="request", own=True, limit=SHOWN_NEAR))["lots"]
+    routes = (await feature.every())["routes"]
     return await context.page(
         "routes",
+        map=await route_map(context, [saved["places"] for saved in routes], _areas(pickups)),
         routes=[
             {
                 **saved,
@@ -46,7 +50,7 @@ async def _routes_page(context: RequestContext) -> Response:
                     saved["weekdays"], saved["depart_minute"], saved["return_minute"]
                 ),
             }
-            for saved in (await feature.every())["routes"]
+            for saved in routes
         ],
         pickups=[pickup_view(context, pickup) for pickup in pickups],
         wanted=[
@@ -58,6 +62,16 @@ async def _routes_page(context: RequestContext) -> Response:
         done=context.query.get("done", ""),
         tools=await context.render_slot("routes"),
     )
+
+
+def _areas(pickups: Sequence[PickupJson]) -> list[tuple[str, str]]:
+    """Return the cell and the page of each pickup, for the map."""
+    lots = [pickup["lot"] for pickup in pickups]
+    return [(lot["cell"], f"/routes/pickups/{lot['id']}") for lot in lots]
+
+
+def _stop(waypoint: Waypoint) -> NamedPlace:
+    return {"name": waypoint.name, "latitude": waypoint.latitude, "longitude": waypoint.longitude}
 
 
 async def _route_fields(context: RequestContext, known: Sequence[Waypoint] = ()) -> dict[str, Any]:
@@ -102,6 +116,9 @@ async def _edit_page(context: RequestContext) -> Response:
     times = {"at": saved.depart_minute, "back": saved.return_minute}
     return await context.page(
         "route_edit",
+        map=await route_map(
+            context, [[_stop(place) | {"name": place.label} for place in saved.places]]
+        ),
         route_id=saved.id,
         values={
             "from": start,
@@ -138,11 +155,7 @@ async def _edit_route(context: RequestContext) -> Response:
 async def _place(context: RequestContext, text: str, known: Sequence[Waypoint]) -> NamedPlace:
     for waypoint in known:
         if waypoint.label == text:
-            return {
-                "name": waypoint.name,
-                "latitude": waypoint.latitude,
-                "longitude": waypoint.longitude,
-            }
+            return _stop(waypoint)
     try:
         place = await trio.to_thread.run_sync(context.node.places.own.find, text)
     except UnnamedPlaceError:
@@ -215,8 +228,12 @@ async def _publish(context: RequestContext) -> Response:
 
 
 async def _pickup_page(context: RequestContext) -> Response:
-    pickup = await context.node.feature(RoutesFeature).pickup(context.part("id"))
-    return await context.page("pickup", pickup=pickup_view(context, pickup))
+    feature = context.node.feature(RoutesFeature)
+    pickup = await feature.pickup(context.part("id"))
+    view = pickup_view(context, pickup)
+    routes = [saved["places"] for saved in (await feature.every())["routes"]]
+    area = (pickup["lot"]["cell"], view.card.path)
+    return await context.page("pickup", pickup=view, map=await route_map(context, routes, [area]))
 
 
 @confirms_recalls(lambda context: f"/routes/pickups/{context.part('id')}")
