@@ -248,7 +248,7 @@ def _request(
             data = response.read(max_bytes + 1)
             # Reading a limited amount does not report a connection that closed too early.
             if method == "GET" and response.length and len(data) <= max_bytes:
-                raise IncompleteRead(data, response.length)  # noqa: TRY301 - reported like the others
+                raise IncompleteRead(data, response.length)
             return HttpResponse(response.status, response_headers, data)
     except (OSError, HTTPException, ValueError) as error:
         clear_frames(error.__traceback__)  # Python 3.11 leaves a refused tunnel's response open

@@ -18,21 +18,18 @@ from passby.node.api.common_types import Problem
 from passby.node.api.trade_types import TradeJson
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.batch_label import batch_label
+from passby.node.features.items.best_before_field import parse_best_before_value
 from passby.node.features.items.item_fields import product_or_blank
 from passby.node.features.items.responses import ItemJson
 from passby.node.features.items.standards.gs1_barcodes import is_makers_code, read_minted_code
 from passby.node.features.items.standards.item_draft import bought_thing
 from passby.node.features.items.timeline import ItemView, in_short, kept_thing
-from passby.node.parsing.ambiguity import habits_of
-from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.item_description import ParsedItem, name_and_notes, read_said_thing
 from passby.node.parsing.listing_types import ListingDraft
-from passby.node.parsing.shelf_life import parse_future_best_before
 from passby.node.web import formatting
 from passby.node.web.listing_form_preview import FormPreview, preview_form
 from passby.node.web.request_context import Path, RequestContext, shown_error, with_photos
 from passby.protocol.errors import LocalError, UsageError
-from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
@@ -60,7 +57,7 @@ async def write_down(visit: RequestContext) -> Response:
         visit.refused = visit.refused_photo
         return await _render_form(visit, typed, parsed)
     if parsed.new is None and not parsed.read.faults and not parsed.read.readings:
-        error: Problem = {"message": _("What is it? One word is enough."), "hint": ""}
+        error: Problem = {"message": _("Enter a name for the item."), "hint": ""}
         parsed = parsed._replace(read=parsed.read._replace(faults={"what": error}))
     if parsed.new is None or parsed.read.faults or visit.refused_photo:
         visit.refused = visit.refused_photo
@@ -172,10 +169,7 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> Parsed
         product.setdefault("best_before_ms", best_before_ms)
     if best_before_text := typed.get("good", "").strip():
         try:
-            product["best_before_ms"] = parse_future_best_before(
-                best_before_text,
-                Now(visit.now_ms, visit.zone, habits_of(current_language()).month_first),
-            )
+            product["best_before_ms"] = parse_best_before_value(visit, best_before_text)
         except UsageError as error:
             preview = preview._replace(faults={**preview.faults, "good": shown_error(error)})
     notes = {**_owner_notes(typed, lot), **parsed.notes}
@@ -352,7 +346,7 @@ async def keep_got(visit: RequestContext, trade_id: str) -> str:
             lot = visit.node.lots.lot(leg["first"])
         new_items.append(bought_thing(trade, leg, lot))
     if status is None or status.is_coming or not new_items:
-        raise UsageError(_("This has not come to you."))
+        raise UsageError(_("You haven't received this item."))
     added = (await visit.do(visit.node.feature(ItemsFeature).add, things=new_items))["things"]
     return f"/at-home/{added[0]['id']}"
 

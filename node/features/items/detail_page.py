@@ -12,6 +12,7 @@ from passby.node.api.listing_types import LotJson
 from passby.node.features.items.add_page import known_places, place_of
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.batch_label import batch_label
+from passby.node.features.items.best_before_field import best_before_value, parse_best_before_value
 from passby.node.features.items.item_fields import event_details, product_or_blank
 from passby.node.features.items.offer_price import item_suggestion
 from passby.node.features.items.product_json import ItemNotesJson, ProductJson
@@ -37,12 +38,9 @@ from passby.node.features.items.timeline import (
     unit_of,
     with_recalls,
 )
-from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.compatibility import compatible_models, targets_in
-from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.listing_types import PriceJson
 from passby.node.parsing.sentence_to_lot import LENT_FOR_S
-from passby.node.parsing.shelf_life import parse_future_best_before
 from passby.node.web import formatting
 from passby.node.web.http_base import SHOWN_OWN
 from passby.node.web.listing_form_preview import preview_form
@@ -50,7 +48,6 @@ from passby.node.web.lot_view import thing_view
 from passby.node.web.price_suggestion import suggestion_view
 from passby.node.web.request_context import Path, RequestContext, with_photos
 from passby.protocol.errors import UsageError
-from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PICTURES_MAX
 
@@ -110,7 +107,7 @@ async def at_home(visit: RequestContext) -> Response:
         facts=list(_facts(visit, item)),
         battery=battery_by_reader(product_or_blank(item["product"]).get("battery", {})),
         product=item["product"] or {},
-        good=_day(visit, product_or_blank(item["product"]).get("best_before_ms")),
+        good=best_before_value(visit, product_or_blank(item["product"]).get("best_before_ms")),
         notes=item["notes"],
         tags=", ".join(item["notes"].get("tags", ())),
         pictures=visit.form["pictures"].split() if "pictures" in visit.form else photos,
@@ -129,7 +126,7 @@ async def happened(visit: RequestContext) -> Response:
     """Record the event that the user chose on an item's page, then redirect to that page."""
     kind, text = visit.form.get("kind", ""), visit.form.get("word", "").strip()
     if kind not in _BUTTON_EVENT_KINDS:
-        raise UsageError(_("What happened to it? Tap it below."))
+        raise UsageError(_("Choose what happened to the item."))
     body: dict[str, Any] = {"kind": kind}
     if text:
         body["what" if kind in {"part_in", "recycled"} else "text"] = text
@@ -142,7 +139,7 @@ async def left(visit: RequestContext) -> Response:
     typed = visit.form.get("left", "")
     remaining = int(typed) if typed.isascii() and typed.isdigit() and len(typed) < 17 else -1
     if not 0 <= remaining < item["amount"]:
-        raise UsageError(_("There is not so much left."))
+        raise UsageError(_("That's more than you have left."))
     body = {"kind": "used", "amount": item["amount"] - remaining}
     return await _apply_and_redirect(visit, "used", _items_api(visit).happened, **body)
 
@@ -211,18 +208,15 @@ async def _update_description(visit: RequestContext, current: ProductJson) -> No
         name: visit.form.get(name, "").strip() or None for name in _DESCRIPTION_FIELDS
     }
     best_before_text = visit.form.get("good", "").strip()
-    if best_before_text != _day(visit, current.get("best_before_ms")):
+    stored_ms = current.get("best_before_ms")
+    # A page from an earlier release sends the unchanged date as it is displayed.
+    if best_before_text not in {best_before_value(visit, stored_ms), _day(visit, stored_ms)}:
         product["best_before_ms"] = (
-            parse_future_best_before(
-                best_before_text,
-                Now(visit.now_ms, visit.zone, habits_of(current_language()).month_first),
-            )
-            if best_before_text
-            else None
+            parse_best_before_value(visit, best_before_text) if best_before_text else None
         )
     if any(value != current.get(name) for name, value in product.items()):
         if product["name"] is None:
-            raise UsageError(_("What is it? One word is enough."))
+            raise UsageError(_("Enter a name for the item."))
         body = {"kind": "described", "product": product}
         await visit.do(_items_api(visit).happened, visit.part("id"), **body)
 
@@ -260,11 +254,11 @@ async def _parse_amount(visit: RequestContext, item: ItemDetailJson, typed: str)
     name = product_or_blank(item["product"]).get("name") or "-"
     parsed = await visit.call(visit.node.understood.lot, words=name, amount=typed or "?")
     if error := parsed.get("faults", {}).get("amount"):
-        raise UsageError(error["message"], _("Write it like this: 3, a dozen, 200 ml"))
+        raise UsageError(error["message"], _("For example: 3 or 200 ml"))
     lot = parsed["lot"]
     if lot is None or lot["unit"] != unit_of(item) or not 0 < lot["amount"] <= available:
         amount_text = formatting.amount(available, unit_of(item))
-        raise UsageError(_("You have {amount} of it.", amount=amount_text))
+        raise UsageError(_("You only have {amount}.", amount=amount_text))
     return lot["amount"]
 
 
@@ -278,32 +272,32 @@ def _fill_levels(item: ItemDetailJson) -> Iterator[FillLevel]:
         return
     for percent in _FILL_PERCENTS:
         if (remaining := whole * percent // FULL) < amount:
-            text = formatting.amount(remaining, unit) if remaining else _("nothing")
+            text = formatting.amount(remaining, unit) if remaining else _("Empty")
             yield FillLevel(remaining, level_of(remaining, whole), text)
 
 
 def _facts(visit: RequestContext, item: ItemDetailJson) -> Iterator[ThingFact]:
     product, notes = product_or_blank(item["product"]), item["notes"]
     rows = (
-        (_("Maker"), " ".join(filter(None, (product.get("brand"), product.get("model"))))),
+        (_("Brand"), " ".join(filter(None, (product.get("brand"), product.get("model"))))),
         (_("Serial number"), product.get("serial")),
         (_("Batch"), batch_label(product)),
-        (_("Bar code"), product.get("gtin")),
+        (_("Barcode"), product.get("gtin")),
         (
-            _("Use by") if product.get("use_by") else _("Good until"),
+            _("Use by") if product.get("use_by") else _("Best before"),
             _day(visit, product.get("best_before_ms")),
         ),
         (_("Opened"), day_of(visit, item["opened_ms"])),
         (_("Warranty until"), _day(visit, product.get("warranty_until_ms"))),
-        (_("Bought"), day_of(visit, notes.get("bought_ms"))),
+        (_("Purchase date"), day_of(visit, notes.get("bought_ms"))),
         (_("Bought from"), notes.get("bought_at")),
-        (_("It cost"), _price_paid(notes)),
+        (_("Purchase price"), _price_paid(notes)),
     )
     yield from (ThingFact(name, value) for name, value in rows if value)
     if seconds := product.get("opened_for_s"):
-        yield ThingFact(_("Once opened, good for"), formatting.length(seconds))
+        yield ThingFact(_("Once opened, use within"), formatting.length(seconds))
     if take_back := product.get("take_back"):
-        yield ThingFact(_("Its maker takes it back"), take_back)
+        yield ThingFact(_("Take-back scheme"), take_back)
     yield from (ThingFact(name, value) for name, value in notes.get("fields", {}).items())
 
 
@@ -398,7 +392,7 @@ async def offer_thing(
             has not confirmed the offer.
     """
     if (recalled := recalled_text(thing)) and "anyway" not in visit.form:
-        raise UsageError(recalled, _("On its page you can offer it all the same."))
+        raise UsageError(recalled, _("You can still list it from the item's page."))
     product, unit = product_or_blank(thing["product"]), unit_of(thing)
     name = product.get("name") or _("Something")
     terms: PriceJson = {"minor": 0, "per_amount": amount, "currency": "EUR"}
@@ -411,7 +405,7 @@ async def offer_thing(
     elif accepted is not None:
         terms = accepted
     elif way == "sell":
-        raise UsageError(_("What is the price?"), _("Or give it away."))
+        raise UsageError(_("Enter a price."), _("Or choose “Give away”."))
     entry = (await visit.call(_items_api(visit).publish, thing["id"]))["entry"]
     lot = {
         "side": "offer",
@@ -444,7 +438,7 @@ def _history_summary(visit: RequestContext, item: ItemDetailJson) -> str:
         day = day_of(visit, item["opened_ms"])
         parts.append(_("Opened {day}.", day=day))
     parts += [
-        _("Mended: {what}.", what=text.rstrip("."))
+        _("Repaired: {what}.", what=text.rstrip("."))
         for event in item["events"]
         if event["kind"] == "repaired" and (text := (event_details(event) or {}).get("text"))
     ]

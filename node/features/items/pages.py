@@ -74,13 +74,13 @@ _LABEL_SIZES: Final = ("large", "large", "middle", "middle", "middle", *("small"
 
 def _parts() -> dict[ScannedPart, str]:
     return {
-        "name": _("What it is, and its maker"),
-        "best_before": _("Until when it is good"),
-        "repairs": _("What was mended, in your words"),
-        "recalls": _("Recalls of its maker"),
-        "battery": _("What everybody may know of its battery"),
-        "offer": _("That it is on offer, and how to reach you"),
-        "give_back": _("How to give it back"),
+        "name": _("Name and brand"),
+        "best_before": _("Best-before date"),
+        "repairs": _("Repairs, with your notes"),
+        "recalls": _("Product recalls"),
+        "battery": _("Public battery information"),
+        "offer": _("Your listing and an invite link"),
+        "give_back": _("Message for the finder"),
     }
 
 
@@ -120,7 +120,7 @@ async def show_more(visit: RequestContext) -> Response:
     visible = [part for part in _parts() if f"show-{part}" in visit.form]
     give_back = visit.form.get("give_back", "").strip()
     if "give_back" in visible and not give_back:
-        raise UsageError(_("How does it come back to you? Write that below."))
+        raise UsageError(_("Enter a message for the finder."))
     if host:
         await visit.node.feature(ItemsFeature).label(item_id, host=host)
     notes = {"scan_shows": visible, "give_back": give_back}
@@ -180,7 +180,7 @@ class ScannedPages:
             return RedirectResponse(f"/at-home/{scan['thing']}", 303)
         shown = scan["shown"]
         if shown is None:
-            return self._error_page(404, _("There is nothing to see of this."))
+            return self._error_page(404, _("No information is available for this item."))
         if wants_linkset:
             anchor = f"{request.url.scheme}://{request.headers['host']}{path}"
             body = msgspec.json.encode(_links(anchor, shown))
@@ -202,7 +202,7 @@ class ScannedPages:
                 "invite": (await self._node.people.new_invite(open=True))["link"],
             }
         text = self._templates.get_template("scanned.html").render(
-            name=description.get("name") or _("This has an owner"),
+            name=description.get("name") or _("This item belongs to someone"),
             picture=picture_of(looks_of(description, ())) if description else "",
             maker=" ".join(filter(None, (description.get("brand"), description.get("model")))),
             good=good_until(best_before_ms, now_ms, zone) if best_before_ms else "",
@@ -234,7 +234,7 @@ def _repair_row(event: SharedRepairJson, when: str) -> dict[str, str]:
 def _links(anchor: str, shown: SharedDetailsJson) -> Json:
     """Return a GS1 linkset for an item's public page and its sections, the page itself first."""
     name = (shown.get("name") or {}).get("name", "")
-    links = [WebLink("pip", anchor, name or _("This has an owner"), "text/html")]
+    links = [WebLink("pip", anchor, name or _("This item belongs to someone"), "text/html")]
     if "recalls" in shown:
         links.append(WebLink("recallStatus", f"{anchor}#recalls", _("Recalls"), "text/html"))
     if "repairs" in shown:
@@ -409,7 +409,7 @@ async def _first_barcode(node: Service, photo: AsyncIterable[bytes]) -> str:
     codes = (await node.feature(ItemsFeature).codes_in(photo))["codes"]
     if not codes:
         raise UsageError(
-            _("No bar code can be seen in this photo."), _("Go nearer, or type its digits.")
+            _("We couldn't find a barcode in this photo."), _("Move closer, or type in the number.")
         )
     return codes[0]["text"]
 

@@ -309,8 +309,8 @@ async def history_of(visit: RequestContext, lot: LotJson) -> OfferHistory:
         return make_history("false", report["fault"])
     checked_text = gettext_plural(
         report["signatures"],
-        "Just verified by your node: {number} signature",
-        "Just verified by your node: {number} signatures",
+        "passby just checked {number} digital signature.",
+        "passby just checked {number} digital signatures.",
     )
     return make_history(
         "known",

@@ -95,7 +95,7 @@ def _floors(totals: ItemAccountJson, selected_year: int) -> list[YearFloor]:
     names = {
         "kept": _("kept in use"),
         "handed_on": _("passed on"),
-        "mended": _("mended"),
+        "mended": _("repaired"),
         "recycled": _("recycled"),
         "wasted": _("thrown away"),
     }

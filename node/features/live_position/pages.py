@@ -40,7 +40,7 @@ async def _report(context: RequestContext) -> Response:
     try:
         fix = {name: json.loads(context.form[name]) for name in _FIX_FIELDS if name in context.form}
     except (ValueError, RecursionError):
-        raise UsageError(_("This is not a position.")) from None
+        raise UsageError(_("That location isn't valid.")) from None
     live = await (context.call(feature.report, **fix) if fix else feature.show())
     position = live["position"]
     is_moving = position is not None and position["heading_deg"] is not None

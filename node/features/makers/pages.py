@@ -89,9 +89,9 @@ async def _open_recall_rows(visit: RequestContext) -> list[HomeRow]:
                 thing = await visit.node.feature(ItemsFeature).get(item["id"])
                 view = kept_thing(thing, visit.now_ms, visit.zone)
                 heading = _(
-                    "{maker} recalls: {thing}", maker=notice_view.maker_name, thing=view.name
+                    "Recall from {maker}: {thing}", maker=notice_view.maker_name, thing=view.name
                 )
-                mark, button = _("Your turn"), _("See what to do")
+                mark, button = _("Your turn"), _("View details")
                 rows.append(
                     HomeRow(mark, heading, notice_view.text, view.path, view.picture, button)
                 )
@@ -103,17 +103,21 @@ def _word(
 ) -> MakerNoticeView:
     maker, answer, link = notice["maker_name"], about["answer"], notice["link"] or ""
     titles = {
-        "recall": _("{maker} recalls it", maker=maker)
+        "recall": _("Recalled by {maker}", maker=maker)
         if about["is_makers_word"]
-        else _("{maker} warns of it", maker=maker),
-        "take_back": _("{maker} takes it back", maker=maker),
-        "part": _("{maker} has a part for it", maker=maker),
-        "software": _("{maker} has new software for it", maker=maker),
-        "manual": _("{maker} has a manual for it", maker=maker),
+        else _("Warning from {maker}", maker=maker),
+        "take_back": _("{maker} offers to take this item back", maker=maker),
+        "part": _("Spare part from {maker}", maker=maker),
+        "software": _("Software update from {maker}", maker=maker),
+        "manual": _("User manual from {maker}", maker=maker),
     }
-    doubt = "" if about["sure"] else _("It may not be about yours: compare the batch and number.")
+    doubt = (
+        ""
+        if about["sure"]
+        else _("Your item may not be affected. Check its batch and serial number.")
+    )
     if not about["is_makers_word"]:
-        doubt = _("Only {maker} says so: nothing proves who made it.", maker=maker)
+        doubt = _("We couldn't verify that {maker} made this item.", maker=maker)
     is_recall = notice["kind"] == "recall"
     return MakerNoticeView(
         id=notice["id"],

@@ -110,6 +110,7 @@ async def _send_notice(visit: RequestContext) -> Response:
 async def _offer_refill(visit: RequestContext) -> Response:
     mint = await _mint(visit)
     fields = {key: visit.form.get(key, "") for key in ("name", "price", "every", "amount")}
+    fields["every"] = f"{fields['every']} {visit.form.get('every_unit', '')}".strip()
     offer_refill = visit.node.feature(MakersFeature).offer_refill
     await visit.do(offer_refill, stock=_count(visit, "stock"), **fields, **_selection(mint))
     return visit.redirect(f"/maker/{mint['id']}?done=sent")
@@ -124,7 +125,7 @@ async def _mint(visit: RequestContext) -> MintJson:
     for mint in (await visit.node.feature(MakersFeature).mints())["mints"]:
         if mint["id"] == visit.part("id"):
             return mint
-    raise RefusedError(_("This is not here any more."))
+    raise RefusedError(_("This is no longer available."))
 
 
 def _selection(mint: MintJson) -> dict[str, str]:

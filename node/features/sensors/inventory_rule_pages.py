@@ -100,8 +100,10 @@ async def least(visit: RequestContext) -> Response:
         parsed = await visit.call(visit.node.understood.lot, words=name, amount=typed)
         lot = parsed["lot"]
         if parsed.get("faults", {}).get("amount") or lot is None or lot["unit"] != unit:
-            hint = _("Write it like this: 3, a dozen, 200 ml")
-            raise UsageError(_('"{text}" is no amount of it.', text=typed[:40]), hint)
+            hint = _("For example: 3 or 200 ml")
+            raise UsageError(
+                _("“{text}” isn't a valid amount for this item.", text=typed[:40]), hint
+            )
         minimum = lot["amount"]
     await visit.do(items_feature.note, visit.part("id"), notes={"least": minimum})
     if minimum:
@@ -115,10 +117,10 @@ async def proposed(visit: RequestContext) -> list[HomeRow]:
 
 
 def _home_row(proposal: Proposal) -> HomeRow:
-    mark = _("Your turn") if proposal.is_open else _("Done for you")
-    path, button = proposal.path or "/rules", _("Look at it")
+    mark = _("Your turn") if proposal.is_open else _("Done automatically")
+    path, button = proposal.path or "/rules", _("View")
     if proposal.maker:
-        path, button = proposal.maker, _("Go to its maker")
+        path, button = proposal.maker, _("View the maker's page")
     return HomeRow(
         mark,
         proposal.heading,
@@ -235,21 +237,21 @@ def _reason(visit: RequestContext, draft: RuleDraftJson) -> str:
 def _heading(draft: RuleDraftJson, *, is_open: bool) -> str:
     lot = draft["lot"]
     if lot is None:
-        return _("Look after it: {thing}", thing=draft["name"])
+        return _("Reminder: {thing}", thing=draft["name"])
     thing = lot["name"]
     amount_text = amount_of(lot["amount"], lot["unit"])
     question, statement = {
         "ask": (
-            _("{thing}: ask your neighbours for {amount}?", thing=thing, amount=amount_text),
-            _("{thing}: your neighbours were asked for {amount}", thing=thing, amount=amount_text),
+            _("{thing}: post a Wanted listing for {amount}?", thing=thing, amount=amount_text),
+            _("{thing}: Wanted listing posted for {amount}", thing=thing, amount=amount_text),
         ),
         "offer": (
-            _("{thing}: offer your neighbours {amount}?", thing=thing, amount=amount_text),
-            _("{thing}: on offer now, {amount}", thing=thing, amount=amount_text),
+            _("{thing}: list {amount} for sale?", thing=thing, amount=amount_text),
+            _("{thing}: {amount} listed for sale", thing=thing, amount=amount_text),
         ),
         "give": (
             _("{thing}: give {amount} away?", thing=thing, amount=amount_text),
-            _("{thing}: free for neighbours now, {amount}", thing=thing, amount=amount_text),
+            _("{thing}: {amount} listed for free", thing=thing, amount=amount_text),
         ),
     }[draft["then"]]
     return question if is_open else statement
@@ -258,9 +260,9 @@ def _heading(draft: RuleDraftJson, *, is_open: bool) -> str:
 def _buttons(draft: RuleDraftJson, *, is_open: bool) -> tuple[HomeStep, ...]:
     path = f"/rules/proposals/{draft['id']}"
     if not is_open:
-        return (HomeStep(f"{path}/undo", _("Take it back"), is_main=False),)
+        return (HomeStep(f"{path}/undo", _("Undo"), is_main=False),)
     if draft["lot"] is None:
-        return (HomeStep(f"{path}/agree", _("I have seen to it"), is_main=True),)
+        return (HomeStep(f"{path}/agree", _("Mark as done"), is_main=True),)
     query = f"?shown_price={draft['price_label']}" if draft["price_label"] else ""
     return (
         HomeStep(f"{path}/agree{query}", _("Yes"), is_main=True),

@@ -240,9 +240,9 @@ def rule_words(rule: InventoryRule) -> str:
     if not rule.alone:
         return sentence
     if rule.per_month is None:
-        return f"{sentence} {_('Your node does this automatically.')}"
+        return f"{sentence} {_('passby does this automatically.')}"
     limit = _(
-        "Your node does this automatically, spending up to {money} a month.", money=rule.per_month
+        "passby does this automatically, spending up to {money} a month.", money=rule.per_month
     )
     return f"{sentence} {limit}"
 

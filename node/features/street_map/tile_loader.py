@@ -23,7 +23,9 @@ from passby.protocol.errors import LocalError
 CONNECTIONS_MAX: Final = 2
 """Maximum number of simultaneous connections to the tile server."""
 DOWNLOADS_BURST: Final = 600
-"""Number of downloads allowed at once: about 100 phone screens. After that, one per second."""
+"""Number of downloads allowed in a burst: about 100 phone screens."""
+DOWNLOADS_PER_S: Final = 1
+"""Sustained download rate, which is enough for browsing but not for scraping."""
 PAUSE_S: Final = 30
 """How long the server is left alone after a failure, unless it asks for longer."""
 _PAUSE_MAX_S: Final = 24 * 3600
@@ -140,7 +142,7 @@ class TileLoader:
         if self._pause and self._pause[0] == server and self._clock() < self._pause[1]:
             return False
         if self._downloads is None:
-            self._downloads = Bucket(1, DOWNLOADS_BURST, trio.current_time())
+            self._downloads = Bucket(DOWNLOADS_PER_S, DOWNLOADS_BURST, trio.current_time())
         return self._downloads.take(trio.current_time())
 
     def _start_pause(self, server: TileServer, reason: str, requested_s: int) -> None:

@@ -1,0 +1,32 @@
+"""How long a tile is fresh."""
+
+from __future__ import annotations
+
+import pytest
+
+from passby.node.features.street_map.http_caching import fresh_for_s, retry_after_s
+
+WEEK_S = 7 * 24 * 3600
+ONE_HOUR = "Thu, 01 Jan 1970 01:00:00 GMT"
+
+
+@pytest.mark.parametrize(
+    ("headers", "seconds"),
+    [
+        ({}, WEEK_S),
+        ({"cache-control": "max-age=soon", "expires": "never"}, WEEK_S),
+        ({"cache-control": "public, Max-Age=900, stale-if-error=60", "expires": ONE_HOUR}, 900),
+        ({"cache-control": "max-age=900", "age": "100"}, 800),
+        ({"cache-control": "max-age=900", "age": "1000"}, 0),
+        ({"cache-control": "no-cache, max-age=900"}, 0),
+        ({"expires": ONE_HOUR}, 3000),
+        ({"expires": ONE_HOUR, "date": "Thu, 01 Jan 1970 00:30:00 GMT"}, 1800),
+    ],
+)
+def test_freshness_follows_the_headers_or_is_a_week(headers: dict[str, str], seconds: int) -> None:
+    assert fresh_for_s(headers, now_s=600) == seconds
+
+
+@pytest.mark.parametrize(("value", "seconds"), [("120", 120), (ONE_HOUR, 3000), ("later", 0)])
+def test_retry_after_is_a_duration_or_a_date(value: str, seconds: int) -> None:
+    assert retry_after_s({"retry-after": value}, now_s=600) == seconds
