@@ -23,25 +23,26 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
     ):
         anna, bo = (Hand(page, by_keys=way == "keys") for page in (anna_page, bo_page))
 
-        anna.press("link", "Things")
-        anna.press("link", "Add a thing")
-        anna.write("What is it?", f"{thing}, 1 litre, cellar shelf 2")
+        anna.press("link", "Profile")
+        anna.press("link", "My items")
+        anna.press("link", "Add item")
+        anna.write("Item name", f"{thing}, 1 litre, cellar shelf 2")
         if way != "no script":
             expect(anna_page.get_by_text(f"{thing}, 1 l, Cellar, Shelf 2")).to_be_visible()
-        anna.press("button", "Keep it")
-        expect(anna_page.get_by_text("It stands on your shelf.")).to_be_visible()
+        anna.press("button", "Save")
+        expect(anna_page.get_by_text("Added to your items.")).to_be_visible()
         anna.press("button", "Opened")
-        expect(anna_page.get_by_role("list", name="Its life")).to_contain_text("Opened")
+        expect(anna_page.get_by_role("list", name="History")).to_contain_text("Opened")
         anna_page.get_by_label("Half: 500 ml").check(force=True)
-        anna.press("button", "Give it away")
+        anna.press("button", "Give away")
         expect(anna_page.get_by_text("It is up.")).to_be_visible()
 
-        bo.press("link", "Near you")
+        bo.press("link", "Search")
         bo.write("What are you looking for?", thing)
-        bo.press("button", "Find")
+        bo.press("button", "Search")
         bo.press("link", thing)
-        if way == "no script" and bo_page.get_by_role("link", name="Wait for it").count():
-            bo.press("link", "Wait for it")
+        if way == "no script" and bo_page.get_by_role("link", name="Refresh").count():
+            bo.press("link", "Refresh")
         expect(bo_page.get_by_text("1 owner, opened.")).to_be_visible()
         bo_page.locator("#amount").fill("500")
         bo.press("button", "Ask for it")
@@ -62,11 +63,11 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
         bo_page.reload()
         bo.press("button", "Yes, thank you")
         for _ in range(20 if way == "no script" else 0):
-            if bo_page.get_by_text("It came with its history").count():
+            if bo_page.get_by_text("History:").count():
                 break
             bo_page.wait_for_timeout(500)
             bo_page.reload()
-        expect(bo_page.get_by_text("It came with its history: 2 owners, opened.")).to_be_visible()
-        bo.press("link", "It is among your things.")
+        expect(bo_page.get_by_text("History: 2 owners, opened.")).to_be_visible()
+        bo.press("link", "Saved to your items.")
         expect(bo_page.get_by_role("heading", name=thing)).to_be_visible()
-        expect(bo_page.get_by_role("list", name="Its life")).to_contain_text("Changed owner")
+        expect(bo_page.get_by_role("list", name="History")).to_contain_text("Changed owner")

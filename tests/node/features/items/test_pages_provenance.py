@@ -30,15 +30,15 @@ def test_a_maker_s_recall_takes_a_word_and_one_that_nobody_can_prove_only_inform
     coded = added(bo, code=anna.home.get(f"/v1/mints/{mint}/codes")["codes"][0]["code"])
     plain = added(bo, product=product)
     anna.home.post("/v1/own-notices", {"kind": "recall", "text": "Glass.", "gtin": GTIN})
-    wait_for("the recall", lambda: "Anna recalls it" in bo.read(coded))
+    wait_for("the recall", lambda: "Recalled by Anna" in bo.read(coded))
     assert "nothing proves who made it" not in bo.read(coded)
     assert "nothing proves who made it" in bo.read(plain)
-    assert "Could a neighbour use it?" in bo.read(plain)
+    assert "List this item" in bo.read(plain)
     assert bo.post(f"{plain}/offer", way="give").status == 303
     assert bo.post(f"{coded}/offer", way="give").status == 422
     path = bo.post(f"{coded}/offer", way="give", anyway="yes").goes_to.partition("?")[0]
     seen(anna, path.rpartition("/")[2])
-    above = anna.read(path, whole="1").partition("Its life so far")[0]
+    above = anna.read(path, whole="1").partition(" History ")[0]
     assert (
         above.count("Anna has recalled this item: Glass.") == 1
     )  # the offer's own text repeats it

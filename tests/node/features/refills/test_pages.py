@@ -32,7 +32,7 @@ def test_a_refill_in_miles(
     offer = "maker refill screen wash for 4 pounds every 5,000 miles"
     assert "maker mint 20 PRODUCT" in maker_cli(offer, 2)
     assert "code on its label" in owner_cli("refill subscribe screen wash", 4)
-    assert "Bar code or maker's code" in owner.read("/at-home/add")
+    assert "Barcode or QR code" in owner.read("/at-home/add")
 
     # A blank batch stays blank.
     maker.post("/maker", name="Screen wash", count="20")

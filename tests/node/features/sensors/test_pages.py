@@ -47,11 +47,11 @@ def test_a_shelf_that_runs_low_asks_its_person_and_then_the_neighbours(
     assert 'aria-checked="true"' in anna.get("/rules").page.partition(switch)[2][:200]
     # One low value alone buys nothing.
     says(file, *(("oil-shelf", "%", 0.18, hours) for hours in (0.02, 0.01, 0)))
-    home = wait_for("the proposal", lambda: _with(anna, "/", "ask your neighbours for 900 ml?"))
+    home = wait_for("the proposal", lambda: _with(anna, "/", "post a Wanted listing for 900 ml?"))
     assert "Your turn" in home
     shown = anna.read(oil)
     assert "180 ml 18 %" in shown
-    assert re.search(r"The last days|today: 18 %", shown)
+    assert re.search(r"Recent readings|today: 18 %", shown)
     (yes,) = set(re.findall(r'action="(/rules/proposals/\w+/agree)"', anna.get("/").page))
     for _ in range(2):
         done = anna.post(yes, once="1")
@@ -76,13 +76,13 @@ def test_a_sensor_that_lies_is_named_where_its_thing_stands(
     says(file, ("rain", "%", 0.6, 0))
     wait_for("its value", lambda: _with(anna, tank, "60 l 60 %"))
     says(file, ("rain", "km", 3, 0))
-    page = wait_for("the doubt", lambda: _with(anna, tank, "Its latest value does not count."))
+    page = wait_for("the doubt", lambda: _with(anna, tank, "The latest reading was ignored."))
     assert "The reading is in the wrong kind of unit." in page
     assert "60 l 60 %" in page
     (number,) = [
         one["id"] for one in anna.home.get("/v1/sensors")["sensors"] if one["thing"] == thing
     ]
-    assert "The last days, from the lowest" in anna.get("/sensors", see=number).page
+    assert "Lowest and highest readings" in anna.get("/sensors", see=number).page
     assert anna.post(f"/sensors/{number}/forget").goes_to == "/sensors?done=forgotten"
     assert "60 l" not in anna.read(tank)
 
@@ -94,13 +94,13 @@ def test_what_a_rule_did_alone_is_told_and_taken_back(both: tuple[Browser, Brows
     assert anna.post("/rules", words=said).goes_to == "/rules?done=added#own"
     anna.post(f"{flour}/left", left="0")
     home = wait_for("the deed", lambda: _with(anna, "/", "Flour: your neighbours were asked"))
-    assert "Take it back" in home
+    assert "Undo" in home
     (notice,) = [one for one in anna.home.get("/v1/news")["notices"] if "Flour" in one["text"]]
     assert (notice["kind"], "passby item rule undo" in notice["text"]) == ("rule", True)
     (undo,) = set(re.findall(r'action="(/rules/proposals/\w+/undo)"', anna.get("/").page))
     assert anna.post(undo).goes_to == "/"
     assert "Flour" not in str(anna.home.get("/v1/book", own=1, side="request")["lots"])
-    assert "Take it back" not in anna.read("/")
+    assert "Undo" not in anna.read("/")
 
 
 def test_what_should_always_be_there_is_looked_after(both: tuple[Browser, Browser]) -> None:

@@ -37,6 +37,7 @@ def started() -> Iterator[list[LocalNode]]:
 def start(folder: Path, tiles: LocalTiles, started: list[LocalNode]) -> Browser:
     node = LocalNode(folder, "Anna", CELL, free_ports(1)[0], machine_clock())
     node.home.change_setting("tile_server", tiles.template)
+    node.home.change_setting("page_home", "127.0.0.1:0")
     node.start()
     started.append(node)
     node.wait_until_up()
@@ -67,7 +68,7 @@ def test_tiles_need_consent_and_a_session_and_are_deleted_when_consent_ends(
     assert "<street-map" in visitor.get("/near").page
     assert tiles.requests == []
 
-    assert (visitor.get(path, url="/other").status, anna.get(path).status) == (200, 200)
+    assert (anna.get(path, url="/other").status, visitor.get(path).status) == (200, 200)
     ((requested, headers),) = tiles.requests
     assert (requested, headers["Referer"]) == ("/5/1/2.png", f"{origin}/")
     assert "Cookie" not in headers

@@ -12,7 +12,7 @@ SETTINGS = render(Config(name="Anna", cell="881969c9b7fffff"))
 
 
 @pytest.mark.parametrize(
-    "parts", ["18 0 0", "1 2 0", "1 0 2", "1 -1 0", "1 .. 0", "1 ١ 0", "1 0 0.png", "1 0 0?x"]
+    "parts", ["18 0 0", "1 2 0", "1 0 2", "1 -1 0", "1 .. 0", "1 \u0661 0", "1 0 0.png", "1 0 0?x"]
 )
 def test_only_existing_tiles_can_be_requested(parts: str) -> None:
     assert TileId.parse(*parts.split()) is None

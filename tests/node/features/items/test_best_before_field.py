@@ -1,0 +1,27 @@
+"""The best-before date picker of an item."""
+
+from __future__ import annotations
+
+import pytest
+from tests.node.features.items.test_pages import added
+from tests.node.web.browsers import Browser, words
+
+
+@pytest.mark.e2e
+def test_a_picked_date_is_shown_again_and_saving_it_unchanged_records_nothing(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, _ = both
+    path = added(anna, "honey", good="2091-03-04")
+    page = anna.get(path)
+    assert 'type="date" name="good" value="2091-03-04"' in page.page
+    assert "Best before 4 March 2091" in words(page)
+    for unchanged in ("2091-03-04", "4 March 2091"):
+        assert anna.post(f"{path}/note", name="Honey", good=unchanged).status == 303
+    assert "Details changed" not in anna.read(path)
+
+    assert "can't be in the past" in words(
+        anna.post(f"{path}/note", name="Honey", good="2020-01-31")
+    )
+    anna.post(f"{path}/note", name="Honey", good="2091-04-03")
+    assert "Best before 3 April 2091" in anna.read(path)
