@@ -48,6 +48,7 @@ class ParsedListing(Ambiguity):
         suggestion: Present for an offer with a best-before date and no price. Show it to the user
             before you copy its `price` into `lot`.
         faults: The separate form fields that could not be parsed, by field name.
+        place, destination: The location, and the destination of a ride, as the text names them.
     """
 
     lot: ListingDraft | None
@@ -58,6 +59,8 @@ class ParsedListing(Ambiguity):
     category: str | None
     suggestion: NotRequired[SuggestedPrice]
     faults: NotRequired[dict[str, Problem]]
+    place: NotRequired[str]
+    destination: NotRequired[str]
 
 
 class ParsedEdit(Ambiguity):

@@ -216,6 +216,11 @@ class ParsePreviewApi(RunningApiComponent):
         }
         if field_errors:
             response["faults"] = field_errors
+        is_ride = "carry_to" in fields
+        if place := (is_ride and sentence.start) or sentence.place:
+            response["place"] = place
+        if is_ride and sentence.to:
+            response["destination"] = sentence.to
         return response, unpriced
 
     def _fields(

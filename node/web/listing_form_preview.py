@@ -58,6 +58,7 @@ class FormPreview(NamedTuple):
         suggestion: the suggested price. If there is one, `lot` has that price, and must not be
             published unless the user has seen it.
         best_before: the best-before date as display text, or "".
+        parsed: the parser's response, if there is a draft.
     """
 
     lot: ListingDraft | None = None
@@ -73,6 +74,7 @@ class FormPreview(NamedTuple):
     faults: Mapping[str, Problem] = {}
     suggestion: SuggestionView | None = None
     best_before: str = ""
+    parsed: ParsedListing | None = None
 
 
 async def preview_form(
@@ -105,7 +107,7 @@ async def preview_form(
         lot["price"] = suggested["price"]
         suggestion = suggestion_view(visit, suggested, lot["unit"])
     preview = _build_preview(visit, typed, lot, parsed, errors)
-    return preview._replace(suggestion=suggestion)
+    return preview._replace(suggestion=suggestion, parsed=parsed)
 
 
 def _apply_limits(lot: ListingDraft, fields: Mapping[str, str]) -> dict[str, Problem]:
@@ -118,12 +120,13 @@ def _apply_limits(lot: ListingDraft, fields: Mapping[str, str]) -> dict[str, Pro
             lot["per_person"] = parsed.value if parsed.unit.value == lot["unit"] else None
         if not lot["per_person"]:
             total = formatting.amount(lot["amount"], lot["unit"])
-            errors["share"] = {"message": _("Say which part of {whole}.", whole=total), "hint": ""}
+            message = _("Enter a limit in the same unit as the quantity ({whole}).", whole=total)
+            errors["share"] = {"message": message, "hint": ""}
     if lot.get("lent_s") and (days := fields.get("days", "").strip()):
         if re.fullmatch("[1-9][0-9]{0,2}", days):
             lot["lent_s"] = int(days) * 24 * 3600
         else:
-            errors["days"] = {"message": _("Give a number of days, from 1 to 999."), "hint": ""}
+            errors["days"] = {"message": _("Enter a number from 1 to 999."), "hint": ""}
     return errors
 
 
@@ -159,9 +162,7 @@ def _build_preview(
     return FormPreview(
         lot=lot,
         view=view,
-        said=". ".join(
-            [", ".join(part for part in (view.name, amount_text, price) if part), *facts]
-        ),
+        said=formatting.joined(view.name, amount_text, price, *facts),
         much=amount_text or "1",
         price=price,
         until=until,
@@ -180,13 +181,13 @@ def _build_preview(
 def _hint(field: str) -> str:
     """Return a hint on how to fill in a field that could not be parsed, or ""."""
     hints = {
-        "amount": _("Write it like this: 3, a dozen, 200 ml"),
-        "price": _("Write it like this: 4 euro, 2 euro each, 5 euro for all"),
-        "until": _("Write it like this: saturday, 2 weeks, 24 December"),
-        "best_before": _("Write it like this: saturday, 2 weeks, 24 December"),
-        "window": _("Write it like this: today 18:00-20:00, saturday 9:00-12:00"),
-        "share": _("Write it like this: 3, a dozen, 200 ml"),
-        "place": _("Name a town, a quarter or a postcode."),
+        "amount": _("For example: 3, a dozen, 200 ml"),
+        "price": _("For example: 4 euro, 2 euro each, 5 euro for all"),
+        "until": _("For example: Saturday, 2 weeks, 24 December"),
+        "best_before": _("For example: Saturday, 2 weeks, 24 December"),
+        "window": _("For example: today 18:00-20:00, Saturday 9:00-12:00"),
+        "share": _("For example: 3, a dozen, 200 ml"),
+        "place": _("Enter a town, neighbourhood or postcode."),
     }
     return hints.get(field, "")
 

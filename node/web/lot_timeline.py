@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 from typing import Any, Final, NamedTuple
 
+from passby.node.api.ledger_types import Recount
 from passby.node.api.listing_types import LotJson
 from passby.node.api.trade_types import LegJson, TradeJson
 from passby.node.parsing.display_formatting import integer
@@ -17,7 +18,7 @@ from passby.protocol.units import Unit
 
 # The recount: on request, the node recomputes an offer's stock from the signed entries.
 
-_DEDUCTIONS: Final = frozenset({"taken_off", "set_aside", "handed_over"})
+_ADJUSTMENT_SIGNS: Final = {"added": 1, "taken_off": -1}
 _MINUS: Final = "\N{MINUS SIGN}\N{NARROW NO-BREAK SPACE}"
 
 
@@ -54,26 +55,10 @@ async def tally_of(visit: RequestContext, lot: LotJson) -> Tally | None:
         return None
     recount = await visit.node.recounting.count(lot["entry"])
     unit, name = lot["unit"], lot["author_name"] or _("a neighbour")
-    labels = {
-        "listed": _("Put up"),
-        "added": _("Added"),
-        "taken_off": _("Taken off"),
-        "set_aside": _("Set aside"),
-        "handed_over": _("Handed on"),
-    }
-    lines = tuple(
-        TallyLine(
-            labels[line["kind"]],
-            (_MINUS if line["kind"] in _DEDUCTIONS else "")
-            + formatting.amount(line["amount"], unit),
-            formatting.ago(line["at_ms"], visit.now_ms, visit.zone),
-        )
-        for line in recount["lines"]
-    )
     checked = gettext_plural(
         recount["signatures"],
-        "Checked now, from {number} signature.",
-        "Checked now, from {number} signatures.",
+        "Verified just now from {number} signature.",
+        "Verified just now from {number} signatures.",
     )
     if recount["fault"] is not None:
         return Tally((), "", "", _failure_message(recount["fault"], name))
@@ -81,26 +66,50 @@ async def tally_of(visit: RequestContext, lot: LotJson) -> Tally | None:
     discrepancy = ""
     if recount["left"] != recount["stored"] or recount["left"] != lot["remaining"]:
         discrepancy = _(
-            "The page said {amount}. That is not what {who} has signed: something has changed the"
-            " data on this computer.",
+            "This page showed {amount}, which doesn’t match {who}’s signed records. The data on"
+            " this device has been altered.",
             amount=formatting.amount(lot["remaining"], unit),
             who=name,
         )
-    return Tally(lines, left, checked, discrepancy)
+    return Tally(_tally_lines(visit, recount, unit), left, checked, discrepancy)
+
+
+def _tally_lines(visit: RequestContext, recount: Recount, unit: str) -> tuple[TallyLine, ...]:
+    """Return the lines of a recount, with the seller's own adjustments as one undated net change.
+
+    Pausing and resuming an offer adjusts its stock, so single adjustments or their times would show
+    when the seller was away.
+    """
+    labels = {"listed": _("Listed"), "set_aside": _("Reserved"), "handed_over": _("Picked up")}
+    lines = [
+        TallyLine(
+            labels[line["kind"]],
+            ("" if line["kind"] == "listed" else _MINUS) + formatting.amount(line["amount"], unit),
+            formatting.ago(line["at_ms"], visit.now_ms, visit.zone),
+        )
+        for line in recount["lines"]
+        if line["kind"] not in _ADJUSTMENT_SIGNS
+    ]
+    if net := sum(
+        _ADJUSTMENT_SIGNS.get(line["kind"], 0) * line["amount"] for line in recount["lines"]
+    ):
+        amount = (_MINUS if net < 0 else "+") + formatting.amount(abs(net), unit)
+        lines.append(TallyLine(_("Quantity changed"), amount, ""))
+    return tuple(lines)
 
 
 def _failure_message(fault: str, name: str) -> str:
     """Return the message that explains why a recount failed. `name` is the seller's name."""
     match fault:
         case "pruned":
-            return _("Its oldest lines were cleared away here, so it cannot be counted again.")
+            return _("The quantity can’t be verified because older records have been deleted.")
         case "missing":
-            return _("Some of its lines are missing on this computer, so it cannot be counted.")
+            return _("The quantity can’t be verified because some records are missing.")
         case "false":
-            return _("{who} has signed sums that are wrong. Do not rely on them.", who=name)
+            return _("{who}’s records don’t add up. Don’t rely on this quantity.", who=name)
         case _:
             return _(
-                "It cannot be counted: the data on this computer is not what {who} has signed.",
+                "Check failed: the data on this device doesn’t match {who}’s signed records.",
                 who=name,
             )
 
@@ -186,13 +195,13 @@ def shares_of(lot: LotJson, trades: Sequence[TradeJson]) -> tuple[Share, ...]:
         if leg["lent_s"]:
             return ()
         name = trade["taker_name"] or _("a neighbour")
-        label = _("for {who}", who=name) if trade["state"] in _RESERVED_STATES else name
+        label = _("reserved for {who}", who=name) if trade["state"] in _RESERVED_STATES else name
         amounts[trade["taker"], label] = amounts.get((trade["taker"], label), 0) + leg["amount"]
     if not amounts:
         return ()
     segments = [(label, amount) for (_, label), amount in amounts.items()]
     if lot["remaining"]:
-        segments.append((_("still here"), lot["remaining"]))
+        segments.append((_("still available"), lot["remaining"]))
     total = sum(amount for _, amount in segments)
     spare_width = _WIDTH - _GAP * (len(segments) - 1) - _MIN_WIDTH * len(segments)
     shares, x = [], 0
@@ -236,21 +245,21 @@ def stages_of(
         )
 
     stock = total
-    yield stage(_("Put up"), listed_ms, formatting.amount(total, lot["unit"]), stock)
+    yield stage(_("Listed"), listed_ms, formatting.amount(total, lot["unit"]), stock)
     for trade, leg in handed_over[-_HANDOVERS_SHOWN:]:
         name = trade["taker_name"] or _("a neighbour")
         minor = leg["total_minor"] or 0
         amount_text = "" if leg["amount"] == 1 else formatting.amount(leg["amount"], lot["unit"])
-        price_text = formatting.money(minor, leg["currency"] or "") if minor else _("for nothing")
+        price_text = formatting.money(minor, leg["currency"] or "") if minor else _("Free")
         if not is_lent:
             stock -= leg["amount"]
-        title = _("Lent to {who}", who=name) if is_lent else _("To {who}", who=name)
-        detail = ", ".join(part for part in (amount_text, price_text) if part)
+        title = _("Lent to {who}", who=name) if is_lent else _("Picked up by {who}", who=name)
+        detail = formatting.joined(amount_text, price_text)
         path = f"/trade/{trade['id']}"
         yield stage(title, trade["at_ms"], detail, stock, author=trade["taker"], path=path)
     end = formatting.until(lot["until_ms"], now_ms, zone)
     if lot["until_ms"] > now_ms:
-        yield stage(_("On offer"), now_ms, end, left, is_ahead=True)._replace(when="")
+        yield stage(_("Available"), now_ms, end, left, is_ahead=True)._replace(when="")
 
 
 _HANDOVERS_SHOWN: Final = 3

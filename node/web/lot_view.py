@@ -9,8 +9,8 @@ from decimal import Decimal
 from functools import cache
 from typing import Any, Final, NamedTuple
 
+from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.listing_types import LotJson, OfferTerms
-from passby.node.api.people_types import ReputationJson
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.name_classifier import listed_names
 from passby.node.parsing.amounts import TypedAmount
@@ -19,10 +19,15 @@ from passby.node.parsing.sentence_to_lot import lent_until_ms
 from passby.node.parsing.unit_table import in_customary_unit
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.web import formatting
+from passby.node.web.reputation_view import House as House  # noqa: PLC0414
+from passby.node.web.reputation_view import format_stars
+from passby.node.web.reputation_view import (
+    reputation_summary as reputation_summary,  # noqa: PLC0414
+)
+from passby.node.web.reputation_view import trust_of as trust_of  # noqa: PLC0414
 from passby.node.web.request_context import RequestContext
 from passby.protocol.customary_units import CUSTOMARY_CODES
 from passby.protocol.i18n import gettext as _
-from passby.protocol.i18n import gettext_plural
 from passby.protocol.picture import HASH_BYTES
 from passby.protocol.price import price_from
 from passby.protocol.units import SYMBOL, TO_BASE, Unit
@@ -63,17 +68,6 @@ class Fact(NamedTuple):
 
     icon: str
     text: str
-
-
-class House(NamedTuple):
-    """One person in the chain of trust from the user to someone else.
-
-    `joined` is a label that describes their link to the previous person.
-    """
-
-    author: str
-    name: str
-    joined: str
 
 
 class Left(NamedTuple):
@@ -129,8 +123,8 @@ def bars_of(lot: LotJson, now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
             at_ms=at_ms if index else 0,
             price=formatting.money(price.minor_at(at_ms), price.currency)
             if price.minor_at(at_ms)
-            else _("free"),
-            time=formatting.short_moment(at_ms, now_ms, zone) if index else _("now"),
+            else _("Free"),
+            time=formatting.short_moment(at_ms, now_ms, zone) if index else _("Now"),
             height=max(_MIN_BAR_HEIGHT, _BAR_HEIGHT * price.minor_at(at_ms) // highest),
         )
         for index, at_ms in enumerate(times)
@@ -140,6 +134,32 @@ def bars_of(lot: LotJson, now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
 def total_at(lot: OfferTerms, amount: int, at_ms: int) -> int:
     """Return the total price of `amount` of an offer at the time `at_ms`, in minor units."""
     return price_from(lot["price"]).total_minor(amount, at_ms)
+
+
+def price_note(lot: LotJson, now_ms: int) -> str:
+    """Return what an offer's whole quantity costs now, or "" if it is free or a single item."""
+    minor = price_from(lot["price"]).minor_at(now_ms)
+    if lot["side"] != "offer" or lot["remaining"] <= 1 or not 0 < minor < ANY_PRICE_MINOR:
+        return ""
+    return _(
+        "Total for {quantity}: {price}",
+        quantity=formatting.quantity(lot["remaining"], lot["unit"]),
+        price=formatting.money(total_at(lot, lot["remaining"], now_ms), lot["price"]["currency"]),
+    )
+
+
+def loan_terms(lot: LotJson, now_ms: int, zone: tzinfo) -> str:
+    """Return the period and deposit of a loan, or "" for any other listing."""
+    if not lot["lent_s"]:
+        return ""
+    if (due_ms := lent_until_ms(lot, now_ms)) is None:
+        period = _("Loan period: {span}", span=formatting.length(lot["lent_s"]))
+    else:
+        period = _("Borrow {until}", until=formatting.until(due_ms, now_ms, zone))
+    if not (deposit_minor := lot.get("deposit_minor")):
+        return period
+    deposit = formatting.money(deposit_minor, lot["price"]["currency"])
+    return formatting.joined(period, _("{money} deposit", money=deposit))
 
 
 def can_stay(lot: LotJson, *, is_paused: bool) -> bool:
@@ -199,69 +219,38 @@ def facts_of(lot: LotJson, now_ms: int, zone: tzinfo) -> Iterator[Fact]:
         yield Fact("check", _("Fits your {things}", things=", ".join(lot["fits_yours"])))
     elif lot.get("fits"):
         yield Fact("puzzle", _("Fits {models}", models=", ".join(lot["fits"])))
-    if lot["lent_s"]:
-        due_ms = lent_until_ms(lot, now_ms)
-        if due_ms is None:
-            yield Fact(
-                "rotate-cw", _("To borrow, for {span}", span=formatting.length(lot["lent_s"]))
-            )
-        else:
-            end = formatting.until(due_ms, now_ms, zone)
-            yield Fact("rotate-cw", _("To borrow, {until}", until=end))
+    if loan := loan_terms(lot, now_ms, zone):
+        yield Fact("rotate-cw", loan)
     if condition_and_brand := ", ".join(
         filter(None, (formatting.condition(lot["condition"]), lot["brand"]))
     ):
-        yield Fact("scan-line", condition_and_brand)
+        yield Fact("tag", condition_and_brand)
     if lot["window"]:
         span = formatting.span(lot["window"]["from_ms"], lot["window"]["until_ms"], now_ms, zone)
-        yield Fact("door-open", _("When: {span}", span=span))
+        yield Fact("door-open", _("Pickup: {span}", span=span))
     if lot["best_before_ms"]:
-        end = formatting.until(lot["best_before_ms"], now_ms, zone)
-        yield Fact("calendar-clock", _("Good {until}", until=end))
+        day = formatting.last_day(lot["best_before_ms"], now_ms, zone)
+        yield Fact("calendar-clock", _("Best before: {day}", day=day))
     if lot["per_person"]:
         amount_text = formatting.amount(lot["per_person"], lot["unit"])
-        yield Fact("hand", _("{amount} per person", amount=amount_text))
+        yield Fact("hand", _("Max. {amount} per person", amount=amount_text))
     if lot["trusted_until_ms"] and lot["trusted_until_ms"] > now_ms:
-        yield Fact("lock", _("For now, only people whom its owner trusts can have it."))
+        yield Fact("lock", _("Currently only available to people the seller trusts"))
     if lot["swap"]:
         wanted = (
             f"{formatting.amount(item['amount'], item['unit'])} "
             f"{item['category'].rpartition('/')[2]}"
             for item in lot["swap"]
         )
-        yield Fact("gift", _("For {things} in return", things=_(" or ").join(wanted)))
+        yield Fact("gift", _("Will swap for {things}", things=_(" or ").join(wanted)))
 
 
 def where_of(lot: LotJson) -> str:
-    """Return a listing's approximate location as text: "In Amsterdam, 5 minutes' walk"."""
+    """Return a listing's approximate location as text: "Amsterdam · 5 minutes' walk"."""
     if way := lot["way"]:
         ends = (way["from"] or _("here"), way["to"] or _("there"))
         return _("From {start} to {end}", start=ends[0], end=ends[1])
-    place = _("In {place}", place=lot["near"]) if lot["near"] else ""
-    return ", ".join(part for part in (place, formatting.walk(lot["distance_m"])) if part)
-
-
-def trust_of(known: ReputationJson, me: str) -> tuple[House, ...]:
-    """Return the chain of people through whom the user trusts the person in `known`.
-
-    `known` is a `/v1/reputation` result. The last person's `joined` label is empty if there is no
-    trust path to them.
-    """
-    you = House(me, _("You"), "")
-    target = House(known["author"], known["name"] or _("a neighbour"), "")
-    intermediaries = [hop for hop in known["through"] if hop["author"] != known["author"]]
-    if not known["steps"]:
-        return (you, target)
-    partners = {partner["author"]: partner["trades"] for partner in known["partners"]}
-    path = [
-        House(hop["author"], hop["name"] or _("a neighbour"), _("trust")) for hop in intermediaries
-    ]
-    previous = intermediaries[-1]["author"] if intermediaries else me
-    trades = partners.get(previous, 0)
-    link_label = (
-        gettext_plural(trades, "{number} trade", "{number} trades") if trades else _("trust")
-    )
-    return (you, *path, target._replace(joined=link_label))
+    return formatting.joined(lot["near"], formatting.walk(lot["distance_m"]))
 
 
 async def with_stars(visit: RequestContext, lots: Sequence[LotJson]) -> list[ListingCard]:
@@ -271,7 +260,7 @@ async def with_stars(visit: RequestContext, lots: Sequence[LotJson]) -> list[Lis
         visit.node.people.stars(author_key) for author_key in authors
     )
     stars = {
-        author: f"{summary['stars']:.1f}".removesuffix(".0") + f" ({summary['ratings']})"
+        author: f"{format_stars(summary['stars'])} ({summary['ratings']})"
         for author, summary in zip(authors, summaries, strict=True)
         if summary["stars"] is not None
     }
@@ -279,32 +268,6 @@ async def with_stars(visit: RequestContext, lots: Sequence[LotJson]) -> list[Lis
         thing_view(lot, visit.now_ms, visit.zone)._replace(stars=stars.get(lot["author"], ""))
         for lot in lots
     ]
-
-
-def reputation_summary(known: ReputationJson) -> str:
-    """Summarise a person's reputation in one sentence, given a `/v1/reputation` result."""
-    name = known["name"] or _("a neighbour")
-    if known["frozen"]:
-        return _("{name} is proven to have cheated.", name=name)
-    if known["stars"] is not None:
-        stars = f"{known['stars']:.1f}".removesuffix(".0")
-        return gettext_plural(
-            len(known["ratings"]),
-            "{number} neighbour gave {name} {stars} of 5 stars.",
-            "{number} neighbours gave {name} {stars} of 5 stars.",
-            name=name,
-            stars=stars,
-        )
-    if known["trades"]:
-        return gettext_plural(
-            known["trades"],
-            "{name} has made {number} trade, and nobody has rated it.",
-            "{name} has made {number} trades, and nobody has rated one.",
-            name=name,
-        )
-    if known["steps"]:
-        return _("{name} is new here and has not traded yet.", name=name)
-    return _("Nobody whom you trust knows {name} yet. Meet outside, and pay then.", name=name)
 
 
 # The image of a listing: its photo, or else a drawing of that type of product if there is one.
@@ -380,12 +343,13 @@ class ListingCard(NamedTuple):
         picture: the URL path of its first photo, or of a drawing.
         sketch: the placeholder colours that are shown until that photo has loaded.
         photos: all of its photos.
-        tag: the price label, "free", "wanted" or "".
+        tag: the price label, "Free", "Wanted" or "".
         where: the author and distance as text, or the end time for the user's own listing.
         is_free: whether it is an offer that costs nothing.
         is_wanted: whether it is a request.
         is_own: whether it belongs to the user, on any of their devices.
         stars: the author's average rating and number of ratings, such as "4.5 (2)", or "".
+        is_loan: whether the item is lent and has to be returned.
     """
 
     id: str
@@ -400,15 +364,16 @@ class ListingCard(NamedTuple):
     is_wanted: bool
     is_own: bool
     stars: str = ""
+    is_loan: bool = False
 
 
 def thing_view(lot: LotJson, now_ms: int, zone: tzinfo) -> ListingCard:
     """Build the card view of a listing from its API JSON."""
     is_wanted = lot["side"] == "request"
-    tag = _("wanted") if is_wanted else formatting.price_tag(lot, now_ms)
+    tag = _("Wanted") if is_wanted else formatting.price_tag(lot, now_ms)
     return ListingCard(
         id=lot["id"],
-        name=lot["name"] or _("Something"),
+        name=lot["name"] or _("Untitled"),
         path=f"/thing/{lot['id']}",
         picture=picture_of(lot),
         sketch=sketch_of(lot),
@@ -418,6 +383,7 @@ def thing_view(lot: LotJson, now_ms: int, zone: tzinfo) -> ListingCard:
         is_free=not is_wanted and lot["price"]["minor"] == 0 and not lot["price"].get("knots"),
         is_wanted=is_wanted,
         is_own=lot["own"] or lot["other_device"],
+        is_loan=bool(lot.get("lent_s")),
     )
 
 
@@ -426,7 +392,7 @@ def _subtitle(lot: LotJson, now_ms: int, zone: tzinfo) -> str:
     if lot["own"] or lot["other_device"]:
         return formatting.until(lot["until_ms"], now_ms, zone)
     distance_m = lot["distance_m"] if lot["id"] else None  # a preview has no id and no location
-    parts = [lot.get("warning"), lot["author_name"], formatting.walk(distance_m)]
-    if lot.get("lent_s"):
-        parts.append(_("to borrow"))
-    return ", ".join(part for part in parts if part) or _("a neighbour")
+    subtitle = formatting.joined(
+        lot.get("warning"), lot["author_name"], formatting.walk(distance_m)
+    )
+    return subtitle or _("a neighbour")

@@ -38,7 +38,7 @@ def suggestion_view(visit: RequestContext, suggested: SuggestedPrice, unit: str)
     terms = suggested["price"]
 
     def money(minor: int) -> str:
-        return formatting.money(minor, terms["currency"]) if minor else _("free")
+        return formatting.money(minor, terms["currency"]) if minor else _("Free")
 
     def time(at_ms: int) -> str:
         is_soon = suggested["days_left"] <= _HOURLY_DAYS

@@ -92,37 +92,37 @@ def _build_indicator(
     )
     return WitnessIndicator(
         state,
-        _indicator_caption(state, len(witnesses), name),
-        _indicator_explanation(state, name),
+        _indicator_caption(state, name),
+        _indicator_explanation(state, len(witnesses), name),
         witnesses,
         f"/person/{author}",
     )
 
 
-def _indicator_caption(state: LampState, number: int, name: str) -> str:
-    """Return the sentence beside the witness indicator, given the `number` of witnesses."""
+def _indicator_caption(state: LampState, name: str) -> str:
+    """Return the label beside the witness indicator."""
     match state:
         case "false":
-            return _("{who}’s book is proven false.", who=name)
+            return _("Warning: {who} has falsified records", who=name)
         case "lit":
-            return gettext_plural(
-                number,
-                "{number} neighbour has seen the same book of {who}’s as you.",
-                "{number} neighbours have seen the same book of {who}’s as you.",
-                who=name,
-            )
+            return _("Records verified")
         case "asking" | "dim":  # the indicator is hidden in these states
             return ""
 
 
-def _indicator_explanation(state: LampState, name: str) -> tuple[str, ...]:
-    """Return the paragraphs that explain the witness indicator when the user taps it."""
+def _indicator_explanation(state: LampState, number: int, name: str) -> tuple[str, ...]:
+    """Return the paragraphs behind "Details", given the `number` of witnesses."""
     if state == "false":
         return (
-            _("Two of its lines contradict each other, and {who} has signed both.", who=name),
-            _("Do not pay before you have the thing in your hands."),
+            _("{who} has signed two records that contradict each other.", who=name),
+            _("Don’t pay until you have the item."),
         )
-    return (
-        _("All that {who} promises and hands over stands in a signed book.", who=name),
-        _("To sell a thing twice takes two. These neighbours have the same one as you:"),
+    signed = _("Every listing and handover is recorded and digitally signed by {who}.", who=name)
+    if not number:
+        return (signed,)
+    confirmed = gettext_plural(
+        number,
+        "{number} neighbour has the same records as you, so a double sale would be noticed:",
+        "{number} neighbours have the same records as you, so a double sale would be noticed:",
     )
+    return (signed, confirmed)

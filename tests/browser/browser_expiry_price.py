@@ -16,17 +16,17 @@ def test_brake_fluid_is_published_at_the_suggested_price(
     anna, bo = street
     with browsing(browser, anna, viewport={"width": 390, "height": 844}) as page:
         page.goto("/".join(page.url.split("/")[:3]) + "/offer")
-        page.get_by_label("What is it?").fill(SENTENCE)
+        page.get_by_label("Quick fill").fill(SENTENCE)
         page.get_by_role("button", name="946 ml").click()
         suggestion = page.locator("#suggestion")
         expect(suggestion).to_contain_text("only a token price")
         page.get_by_label("What did 473 ml cost new?").fill("12 euro")
-        expect(suggestion).to_contain_text("Suggested price: € 6")
-        expect(suggestion).to_contain_text("original price of € 12 for 473 ml, with 35 days left")
-        expect(suggestion.get_by_role("listitem").last).to_contain_text("€ 2.40")
+        expect(suggestion).to_contain_text("Suggested price: €6")
+        expect(suggestion).to_contain_text("original price of €12 for 473 ml, with 35 days left")
+        expect(suggestion.get_by_role("listitem").last).to_contain_text("€2.40")
         assert page.evaluate("document.documentElement.scrollWidth") <= 390
-        page.get_by_role("button", name="Offer it for € 6").click()
-        expect(page.get_by_text("Your neighbours see it now.")).to_be_visible()
+        page.get_by_role("button", name="Publish for €6").click()
+        expect(page.get_by_text("Your listing is live.")).to_be_visible()
 
     (lot,) = wait_for("the offer", lambda: bo.get("/v1/book", own=0)["lots"])
     assert (lot["name"], lot["remaining"]) == ("DOT 5.1 brake fluid for Volvo V70", 473)

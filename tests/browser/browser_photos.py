@@ -29,22 +29,24 @@ def wait_for_model(home: LocalNode) -> None:
 
 
 def choose(page: Page, name: str) -> None:
-    page.get_by_label("Take or choose a photo").set_input_files(PHOTOS / name)
+    page.get_by_label("Add photos").set_input_files(PHOTOS / name)
 
 
-def test_after_one_yes_two_taps_make_an_offer(
+def test_after_one_yes_three_taps_make_an_offer(
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("HF_HUB_OFFLINE")
     with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
-        form, what = f"{page.url}offer", page.get_by_label("What is it?")
+        form, what = f"{page.url}offer", page.get_by_label("Quick fill")
         page.goto(form)
         choose(page, "pancakes.jpg")
         with page.expect_response("**/photo/names"):
             page.get_by_role("button", name="Yes, download it").click()
         wait_for_model(anna)
         expect(what).to_have_value("Pancakes", timeout=NAMED_WITHIN_MS)
-        other = page.get_by_role("group", name="What the photo may show").get_by_role("button").last
+        other = (
+            page.get_by_role("group", name="Suggestions from your photo").get_by_role("button").last
+        )
         other.click()
         # The preview is the last that is asked for: no answer is under way when the page is left.
         expect(page.locator("aside h3")).to_have_text(other.inner_text())
@@ -53,7 +55,8 @@ def test_after_one_yes_two_taps_make_an_offer(
         choose(page, "football.jpg")
         expect(page.locator("aside h3")).to_have_text("Football", timeout=NAMED_WITHIN_MS)
         expect(page.get_by_label("Category").locator(":checked")).to_contain_text("Sports")
-        page.get_by_role("button", name="Offer it").click()
+        page.get_by_label("Give away").check()
+        page.get_by_role("button", name="Publish").click()
         page.wait_for_url("**/thing/*")
         (lot,) = anna.get("/v1/book", own=1)["lots"]
         assert (lot["name"], lot["category"], len(lot["pictures"])) == ("Football", "sports", 1)
@@ -69,7 +72,7 @@ def test_a_thing_at_home_is_named_also_where_the_browser_makes_no_photo_small(
         for _ in range(2):
             page.goto(form)
             page.locator("summary", has_text="A photo").first.click()
-            page.get_by_label("Take or choose a photo").set_input_files(tmp_path / "red.jpg")
+            page.get_by_label("Add photos").set_input_files(tmp_path / "red.jpg")
             expect(page.locator(".fine")).to_contain_text("Frying pan", timeout=NAMED_WITHIN_MS)
             expect(page.get_by_role("button", name="Frying pan", pressed=True)).to_be_visible()
             assert page.locator("[name=photo]").evaluate("field => field.files.length") == 1
@@ -90,12 +93,12 @@ def test_without_a_network_it_says_so_and_the_form_stays(
         monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{deaf.getsockname()[1]}")
         with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
             page.goto(f"{page.url}offer")
-            page.get_by_label("What is it?").fill("Ball, 3 euro")
+            page.get_by_label("Quick fill").fill("Ball, 3 euro")
             expect(page.locator("aside h3")).to_have_text("Ball")
             choose(page, "football.jpg")
             page.get_by_role("button", name="Yes, download it").click()
             expect(page.get_by_text("Could not reach the model download server.")).to_be_visible()
-            page.get_by_role("button", name="Offer it").click()
+            page.get_by_role("button", name="Publish").click()
             page.wait_for_url("**/thing/*")
             (lot,) = anna.get("/v1/book", own=1)["lots"]
             assert (lot["name"], lot["price"]["minor"], len(lot["pictures"])) == ("Ball", 300, 1)

@@ -54,7 +54,7 @@ def test_readme_screenshots(browser: Browser, tmp_path: Path, images: Path) -> N
             page.screenshot(path=images / "home.png")
             page.set_viewport_size({"width": 390, "height": 750})
             page.goto(f"{page.url}thing/{shown}")
-            expect(page.get_by_role("button", name="Ask for it")).to_be_visible()
+            expect(page.get_by_role("button", name="Send request")).to_be_visible()
             page.wait_for_function(RENDERED)
             page.screenshot(path=images / "listing.png")
         for name in ("home.png", "listing.png"):
@@ -120,16 +120,16 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         click(bo, "Move in")
         expect(anna.get_by_text("Bo is there.")).to_be_visible()
 
-        click(anna, "Offer")
-        anna.get_by_label("Take or choose a photo").set_input_files(
+        click(anna, "Add")
+        anna.get_by_label("Add photos").set_input_files(
             {"name": "pan.jpg", "mimeType": "image/jpeg", "buffer": photo}
         )
-        anna.get_by_label("What is it?").fill("Cast-iron frying pan for 12 euro")
+        anna.get_by_label("Quick fill").fill("Cast-iron frying pan for 12 euro")
         expect(anna.locator("aside h3")).to_have_text("Cast-iron frying pan")
         expect(anna.locator("aside canvas")).to_be_visible()
         capture(anna, images / "offer.png", 1360)
-        click(anna, "Offer it")
-        expect(anna.get_by_text("It is up.")).to_be_visible()
+        click(anna, "Publish")
+        expect(anna.get_by_text("Your listing is live.")).to_be_visible()
 
         click(bo, "Near you")
         # The list updates live, so this waits until the offer has reached Bo's node.
@@ -139,10 +139,10 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         expect(bo.get_by_role("heading", name="“frying pan” near you")).to_be_visible()
         capture(bo, images / "search.png", 700)
         click(bo, "Cast-iron frying pan")
-        expect(bo.get_by_role("button", name="Ask for it")).to_be_visible()
+        expect(bo.get_by_role("button", name="Send request")).to_be_visible()
         capture(bo, images / "request.png", 812)
         click(anna, "Home")
-        click(bo, "Ask for it")
+        click(bo, "Send request")
 
         anna.get_by_label("Where do they come to?").fill("12 Elm Street, top bell")
         anna.get_by_label("Where do they come to?").blur()

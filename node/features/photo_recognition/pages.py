@@ -107,18 +107,20 @@ async def offer_all(visit: RequestContext) -> Response:
                 visit, {"what": description, "pictures": _first_picture(visit)}, "offer"
             )
             if parsed.lot is None or parsed.faults or parsed.every_s:
-                raise UsageError(_("Say “{text}” in other words.", text=description))
+                raise UsageError(
+                    _("We didn’t understand “{text}”. Try rephrasing it.", text=description)
+                )
             if "price" not in parsed.lot and (
                 number := _TRAILING_NUMBER.search(description.strip())
             ):
                 raise UsageError(
                     _('Is "{words}" the price or the quantity?', words=number[0]),
-                    _("Write a price with its currency, or the whole name in quotes."),
+                    _("Add a currency to the price, or put the whole title in quotes."),
                 )
             free_price = {"minor": 0, "per_amount": parsed.lot["amount"], "currency": "EUR"}
             lots.append({"price": free_price, **parsed.lot})
     if not lots:
-        raise UsageError(_("Tick what you want to offer."))
+        raise UsageError(_("Select at least one item."))
     for is_dry_run in (True, False):
         call = visit.call if is_dry_run else visit.do
         for result in (await call(visit.node.lots.add, lots=lots, dry_run=is_dry_run))["results"]:

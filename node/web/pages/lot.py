@@ -7,22 +7,25 @@ would.
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
+from datetime import datetime
 from fractions import Fraction
 from html import unescape
 from typing import Any, Final
 
 from markupsafe import Markup
-from starlette.responses import Response
+from starlette.responses import PlainTextResponse, Response
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S
-from passby.node.api.listing_types import LotJson
+from passby.node.api.listing_types import LotJson, OfferTerms
 from passby.node.api.lots import OwnAnswer
 from passby.node.api.trade_types import TradeJson
 from passby.node.parsing.times import parse_until
 from passby.node.trade.limits import QUOTE_FOR_S
-from passby.node.web import formatting
+from passby.node.web import formatting, terms_panels
 from passby.node.web.http_base import SHOWN_ENDED, SHOWN_NEW
+from passby.node.web.listing_form_reader import picked_ms
 from passby.node.web.lot_timeline import tally_of
 from passby.node.web.lot_view import (
     ListingCard,
@@ -30,15 +33,16 @@ from passby.node.web.lot_view import (
     facts_of,
     how_much,
     left_of,
-    reputation_summary,
+    loan_terms,
     thing_view,
     total_at,
-    trust_of,
     where_of,
     with_stars,
 )
+from passby.node.web.map import listing_map
 from passby.node.web.pages import own_lot
 from passby.node.web.recall_confirmation import acknowledged_in, confirms_recalls
+from passby.node.web.reputation_view import connection, rating_line
 from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.stale_pages import lot_in, shown_lot
 from passby.node.web.trade_view import trade_view
@@ -93,8 +97,8 @@ def _listing_path(visit: RequestContext) -> str:
 async def ask(visit: RequestContext) -> Response:
     """Propose a trade at the current price, or bid the price for a chosen later pickup time."""
     lot = visit.node.lots.lot(visit.part("id"))
-    amount, snapshot = _validated_amount(visit, lot), lot_in(visit.form)
-    typed = str(amount) if "customary" in visit.form else _typed_amount(visit)
+    amount, snapshot = _validated_amount(visit.form, lot), lot_in(visit.form)
+    typed = str(amount) if "customary" in visit.form else _typed_amount(visit.form)
     seen = {} if snapshot is None else {"seen": snapshot.seen(typed)}
     text = visit.form.get("text", "").strip() or None
     pickup = visit.form.get("come", "")
@@ -103,7 +107,7 @@ async def ask(visit: RequestContext) -> Response:
         pickup_ms > visit.now_ms
     ):  # a time that was in the future when the page loaded may have passed
         pickup_text = formatting.moment(pickup_ms, visit.now_ms, visit.zone)
-        pickup_note = _("I would come {day}.", day=pickup_text)
+        pickup_note = _("I can pick it up {day}.", day=pickup_text)
         bid = {
             "lot": lot["id"],
             "amount": amount,
@@ -114,8 +118,8 @@ async def ask(visit: RequestContext) -> Response:
         await visit.do(visit.node.talking.bid, **bid)
         return visit.redirect(f"/thing/{lot['id']}?said=price")
     body: dict[str, Any] = {"lot": lot["id"], "amount": amount, "text": text, **seen}
-    if when := visit.form.get("when", "").strip():
-        body["handover_until_ms"] = _parse_deadline(visit, when)
+    if pickup_ms := _chosen_pickup_ms(visit):
+        body["handover_until_ms"] = pickup_ms
     trade = await visit.do(
         visit.node.trading.begin, acknowledged_recalls=acknowledged_in(visit), **body
     )
@@ -175,28 +179,28 @@ def _answer_views(visit: RequestContext, request: LotJson) -> list[dict[str, str
     return [
         {
             "key": f"{_answer_key(answer)}:{answer.total_minor}",
-            "name": answer.lot["name"] or _("Something"),
+            "name": answer.lot["name"] or _("Untitled"),
             "path": f"/thing/{answer.lot['id']}",
             "amount": formatting.amount(answer.amount, answer.lot["unit"]),
             "price": formatting.money(answer.total_minor, answer.lot["currency"])
             if answer.total_minor
-            else _("free"),
+            else _("Free"),
         }
         for answer in visit.node.lots.own_answers(request["entry"], SHOWN_NEW)
     ]
 
 
-def _validated_amount(visit: RequestContext, lot: LotJson) -> int:
+def _validated_amount(form: Mapping[str, str], lot: LotJson) -> int:
     if (limits := how_much(lot)) is None:
         return int(lot["remaining"])
-    typed = _typed_amount(visit, str(limits.usual))
-    if limits.customary and visit.form.get("customary") == limits.customary:
+    typed = _typed_amount(form, str(limits.usual))
+    if limits.customary and form.get("customary") == limits.customary:
         # The form shows these amounts rounded, as in 11.02 lb for all of 5 kg.
         offered = {
             limits.shown(amount): str(amount)
             for amount in (limits.least, limits.usual, limits.most)
         }
-        typed = offered.get(visit.form.get("amount", "").strip(), typed)
+        typed = offered.get(form.get("amount", "").strip(), typed)
     if (
         not typed.isascii()
         or not typed.isdigit()
@@ -205,24 +209,57 @@ def _validated_amount(visit: RequestContext, lot: LotJson) -> int:
         min_text, max_text = (
             formatting.amount(bound, lot["unit"]) for bound in (limits.least, limits.most)
         )
-        raise UsageError(_("You can have {least} to {most} of it.", least=min_text, most=max_text))
+        raise UsageError(
+            _("Choose a quantity from {least} to {most}.", least=min_text, most=max_text)
+        )
     return int(typed)
 
 
-def _typed_amount(visit: RequestContext, default: str = "") -> str:
+def _typed_amount(form: Mapping[str, str], default: str = "") -> str:
     """Return the quantity entered in the form, in the listing's own unit: "1500" for 1.5 kg."""
-    if (code := visit.form.get("customary", "")) in CUSTOMARY_CODES:
-        typed = visit.form.get("amount", "").strip()
+    if (code := form.get("customary", "")) in CUSTOMARY_CODES:
+        typed = form.get("amount", "").strip()
         is_number = re.fullmatch(r"[0-9]{1,9}|[0-9]{0,9}\.[0-9]{1,6}", typed)
         return str(nearest(Fraction(typed) * size_of(code))) if is_number else ""
-    if "thousands" not in visit.form:
-        return visit.form.get("amount", default).strip()
-    number = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())
+    if "thousands" not in form:
+        return form.get("amount", default).strip()
+    number = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", form["thousands"].strip())
     return f"{number[1]}{number[2] or '':0<3}" if number else ""
 
 
-def _parse_deadline(visit: RequestContext, typed: str) -> int:
-    return parse_until(typed, visit.now_ms, visit.zone)
+def _chosen_pickup_ms(visit: RequestContext) -> int | None:
+    """Return the pickup time from the form's pickers, or from its earlier free-text field."""
+    day, time, when = (visit.form.get(name, "").strip() for name in ("day", "time", "when"))
+    if not (day or time):
+        return parse_until(when, visit.now_ms, visit.zone) if when else None
+    if not day:
+        raise UsageError(_("Choose a pickup date as well."))
+    if (at_ms := picked_ms(day, time, visit.zone)) <= visit.now_ms:
+        raise UsageError(_("Choose a date and time in the future."))
+    return at_ms
+
+
+async def _total(visit: RequestContext) -> Response:
+    """Return the text for the request button, given the request form's fields in the query.
+
+    The text is empty if the quantity is invalid.
+    """
+    lot = visit.node.lots.lot(visit.part("id"))
+    try:
+        amount, snapshot = _validated_amount(visit.query, lot), lot_in(visit.query)
+    except UsageError:
+        return PlainTextResponse("")
+    come = visit.query.get("come", "")
+    at_ms = max(int(come) if re.fullmatch(r"[0-9]{1,15}", come) else 0, visit.now_ms)
+    is_bid = snapshot is not None and at_ms > visit.now_ms  # `ask` bids the price that was shown
+    terms = snapshot.lot() if snapshot and is_bid else lot
+    return PlainTextResponse(_total_text(terms, amount, at_ms))
+
+
+def _total_text(lot: OfferTerms, amount: int, at_ms: int) -> str:
+    """Return the total for `amount` as it follows the request button's label, or "" if free."""
+    minor = total_at(lot, amount, at_ms)
+    return f"· {formatting.money(minor, lot['price']['currency'])}" if minor else ""
 
 
 async def _same_cell_listings(visit: RequestContext, lot: LotJson) -> list[ListingCard]:
@@ -247,11 +284,11 @@ def _without_shown_recall(text: str | None, warnings: Markup) -> str | None:
 async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
     view = thing_view(lot, visit.now_ms, visit.zone)
     reputation = visit.node.people.reputation(author=lot["author"])
-    identity = visit.node.health.identity()
     quotes = visit.node.talking.quotes()["quotes"] if not view.is_own else []
     minor = lot["price"]["minor"]
     trades = visit.node.trading.trades(state="open")["trades"]
     owner = reputation["name"] or _("a neighbour")
+    much = None if view.is_wanted else how_much(lot)
     is_buying = not view.is_own and not view.is_wanted
     warnings = await visit.render_slot("offer-warnings", lot=lot)
     can_answer = view.is_wanted and not view.is_own and visit.is_owner
@@ -273,13 +310,20 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         left=None if view.is_wanted else left_of(lot),
         is_left=view.is_wanted or lot["remaining"] > 0,
         tally=await tally_of(visit, lot),
-        much=None if view.is_wanted else how_much(lot),
+        much=much,
         bars=() if view.is_wanted else bars_of(lot, visit.now_ms, visit.zone),
         facts=list(facts_of(lot, visit.now_ms, visit.zone)),
         until=formatting.until(lot["until_ms"], visit.now_ms, visit.zone),
         where=where_of(lot),
-        houses=trust_of(reputation, identity["author"]),
-        judged=reputation_summary(reputation),
+        location_map=await listing_map(visit, lot["cell"]),
+        rating=rating_line(reputation),
+        connection=connection(reputation),
+        posted=own_lot.posted_on(visit, lot),
+        loan=loan_terms(lot, visit.now_ms, visit.zone),
+        total=_total_text(lot, much.usual if much else lot["remaining"], visit.now_ms),
+        today=f"{datetime.fromtimestamp(visit.now_ms / 1000, visit.zone):%Y-%m-%d}",
+        is_reserved=lot["reserved"] > 0,
+        price_offers=terms_panels.for_listing(visit, lot) if is_buying else "",
         quotes=[
             own_lot.named_price(quote, lot["unit"])
             for quote in quotes
@@ -307,6 +351,7 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
 
 PATHS: Final[list[Path]] = [
     ("GET", "/thing/{id}", thing),
+    ("GET", "/thing/{id}/total", _total),
     ("POST", "/thing/{id}/ask", ask),
     ("POST", "/thing/{id}/question", question),
     ("POST", "/thing/{id}/take", take),

@@ -1,83 +1,25 @@
-"""Pages for the user's own listings: the overview, each listing's details, and its edit forms."""
+"""Pages for the user's own listings: each listing's details, and the actions on it."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any, Final
 
 from starlette.responses import Response
 
-from passby.node.api.listing_types import EndedListing, LotJson, OwnLotStatus
+from passby.node.api.listing_types import LotJson, OwnLotStatus
 from passby.node.api.message_types import MessageJson
 from passby.node.api.parsing_types import Interpretation
-from passby.node.web import formatting
-from passby.node.web.http_base import SHOWN_ENDED, SHOWN_OWN
-from passby.node.web.listing_form_preview import seen_by_others
+from passby.node.web import formatting, terms_panels
+from passby.node.web.http_base import SHOWN_ENDED
 from passby.node.web.lot_timeline import asking, shares_of, stages_of, tally_of
 from passby.node.web.lot_view import can_stay, facts_of, left_of, thing_view
+from passby.node.web.pages.my_things import format_pause_start, things
 from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.trade_view import trade_view
-from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
-
-# The "My things" page: the user's inventory, offers, requests and totals.
-
-_SOON_MS: Final = 7 * 24 * 3600 * 1000
-"""Listings that end within this many milliseconds (a week) can be extended from the overview."""
-
-
-async def things(visit: RequestContext) -> Response:
-    """Render the "My things" page: the user's inventory and their current and ended listings."""
-    now_ms, zone = visit.now_ms, visit.zone
-    book = await visit.node.lots.book(own=True, limit=SHOWN_OWN)
-    requests = await visit.node.lots.book(own=True, side="request", limit=SHOWN_OWN)
-    paused_until_by_id = {
-        pause_info["id"]: pause_info["paused_until_ms"] or 0 for pause_info in book["paused"]
-    }
-    paused = []
-    for lot_id in paused_until_by_id:
-        # A closed offer stays in the list of pauses until the next background cleanup.
-        with suppress(RefusedError):
-            paused.append(visit.node.lots.lot(lot_id))
-    offers = [lot for lot in book["lots"] if lot["id"] not in paused_until_by_id]
-    paused_from_by_id = {
-        pause_info["id"]: pause_info["paused_from_ms"] for pause_info in book["paused_ahead"]
-    }
-    ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
-    return await visit.page(
-        "things",
-        at_home=await visit.render_slot("things-home"),
-        below_shelves=await visit.render_slot("things"),
-        up=[
-            *(
-                _listing_row(visit, lot, paused_from_ms=paused_from_by_id.get(lot["id"]))
-                for lot in sorted(offers, key=lambda lot: int(lot["until_ms"]))
-            ),
-            *(
-                _listing_row(visit, lot, paused_until_ms=paused_until_by_id[lot["id"]])
-                for lot in paused
-            ),
-        ],
-        wanted=[_listing_row(visit, lot) for lot in requests["lots"]],
-        alone=await visit.render_slot("wanted"),
-        ended=[
-            {
-                "id": ended_lot["id"],
-                "view": thing_view(seen_by_others(ended_lot["lot"], now_ms), now_ms, zone),
-                "why": _end_reason(ended_lot),
-                # A lent item is listed again when it is returned, so it must not be relisted by
-                # hand too.
-                "is_out": ended_lot["why"] == "gone" and bool(ended_lot["lot"].get("lent_s")),
-            }
-            for ended_lot in ended
-        ],
-        below_offers=await visit.render_slot("things-below-offers"),
-        above_offers=await visit.render_slot("things-offers"),
-        brought=await visit.render_slot("things-brought"),
-        done=visit.query.get("done", ""),
-    )
 
 
 async def again(visit: RequestContext) -> Response:
@@ -85,49 +27,8 @@ async def again(visit: RequestContext) -> Response:
     ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
     listing = next((candidate for candidate in ended if candidate["id"] == visit.part("id")), None)
     if listing is None:
-        raise UsageError(_("This is too long ago: offer it anew."))
+        raise UsageError(_("This listing is too old to relist. Please add a new one."))
     return visit.redirect(f"/thing/{await visit.put_up(listing['lot'])}?done=up")
-
-
-def _listing_row(
-    visit: RequestContext,
-    lot: LotJson,
-    *,
-    paused_until_ms: int | None = None,
-    paused_from_ms: int | None = None,
-) -> dict[str, Any]:
-    is_paused = paused_until_ms is not None
-    stock = left_of(lot) if lot["side"] == "offer" else None
-    end_text = formatting.until(lot["until_ms"], visit.now_ms, visit.zone)
-    if paused_from_ms:
-        end_text = _("paused from {moment}", moment=_format_pause_start(visit, paused_from_ms))
-    elif paused_until_ms:
-        end_text = _(
-            "paused {until}", until=formatting.until(paused_until_ms, visit.now_ms, visit.zone)
-        )
-    elif is_paused:
-        end_text = _("paused")
-    parts = [stock.text if stock and not is_paused else "", end_text]
-    return {
-        "view": thing_view(lot, visit.now_ms, visit.zone),
-        "state": ", ".join(part for part in parts if part),
-        "is_paused": is_paused,
-        "ends_soon": not is_paused
-        and lot["until_ms"] - visit.now_ms < _SOON_MS
-        and can_stay(lot, is_paused=False),
-    }
-
-
-def _format_pause_start(visit: RequestContext, at_ms: int) -> str:
-    if formatting.names_hour(at_ms, visit.zone):
-        return formatting.moment(at_ms, visit.now_ms, visit.zone)
-    return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone)
-
-
-def _end_reason(ended: EndedListing) -> str:
-    if ended["why"] == "gone":
-        return _("lent out") if ended["lot"].get("lent_s") else _("all of it has gone")
-    return _("its time was over") if ended["why"] == "over" else _("withdrawn")
 
 
 _EXTENSION_MS: Final = 30 * 24 * 3600 * 1000
@@ -144,7 +45,7 @@ async def change(visit: RequestContext) -> Response:
     except UsageError:
         if not _TITLE_PATTERN.fullmatch(name := " ".join(typed.split())):
             raise
-        question = _("Is “{name}” its new name?", name=name)
+        question = _("Change the title to “{name}”?", name=name)
         return await shown(visit, _requested_lot(visit), asked=question, new_name=name)
     if readings := parsed.get("readings"):
         return await shown(
@@ -164,7 +65,7 @@ async def rename(visit: RequestContext) -> Response:
     """Change the title or description of one of the user's listings."""
     lot, name = _requested_lot(visit), " ".join(visit.form.get("name", "").split())
     if not name:
-        raise UsageError(_("Say what it is called."))
+        raise UsageError(_("Enter a title."))
     submitted = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
     current = {"name": lot["name"], "text": lot["text"]}
     if changes := {key: value for key, value in submitted.items() if value != current[key]}:
@@ -206,7 +107,7 @@ async def agree(visit: RequestContext) -> Response:
     bid_id = visit.form.get("bid") or visit.query.get("bid")
     bid = next((candidate for candidate in _bids(visit, lot) if candidate["id"] == bid_id), None)
     if bid is None:
-        raise UsageError(_("This price is no longer asked for."))
+        raise UsageError(_("This offer is no longer available."))
     quote = {
         "about": lot["entry"],
         "lot": lot["entry"],
@@ -234,6 +135,15 @@ async def _apply_and_redirect(
 ) -> Response:
     await visit.do(method, visit.part("id"), **body)
     return visit.redirect(f"/thing/{visit.part('id')}?done={outcome}")
+
+
+def posted_on(visit: RequestContext, lot: LotJson) -> str:
+    """Return the day on which a listing was first published. Edits do not change it."""
+    try:
+        at_ms = visit.node.entries.entry(lot["id"])["at_ms"]
+    except LocalError:  # the first version was pruned, or never reached this node
+        at_ms = lot["at_ms"]
+    return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone)
 
 
 def named_price(one: MessageJson, unit: str) -> dict[str, str]:
@@ -277,8 +187,8 @@ async def shown(
     )
     status = _status_text(lot, paused, now_ms, zone)
     if scheduled_pause and scheduled_pause["paused_from_ms"]:
-        pause_start = _format_pause_start(visit, scheduled_pause["paused_from_ms"])
-        status += " " + _("It will be paused from {moment}.", moment=pause_start)
+        pause_start = format_pause_start(visit, scheduled_pause["paused_from_ms"])
+        status += " " + _("Will be paused from {moment}.", moment=pause_start)
     open_trades = [trade_view(trade, now_ms, zone) for trade in asking(trades, lot["id"])]
     turn = next(
         (proposal for proposal in open_trades if proposal.turn and proposal.turn.is_awaited), None
@@ -292,6 +202,7 @@ async def shown(
         thing=view,
         text=lot["text"],
         standing=status,
+        posted=posted_on(visit, lot),
         is_over=lot["until_ms"] <= now_ms,
         can_stay=can_stay(lot, is_paused=bool(paused)),
         paused=paused,
@@ -302,15 +213,7 @@ async def shown(
         facts=list(facts_of(lot, now_ms, zone)),
         turn=turn,
         asking=[other for other in open_trades if other is not turn],
-        bids=[
-            {
-                **named_price(bid, lot["unit"]),
-                "who": bid["author_name"] or _("a neighbour"),
-                "author": bid["author"],
-            }
-            for bid in _bids(visit, lot)
-            if not bid["answered"]
-        ],
+        price_offers=terms_panels.for_listing(visit, lot),
         shares=() if view.is_wanted else shares_of(lot, trades),
         stages=list(stages),
         readings=readings or [],
@@ -326,15 +229,11 @@ def _status_text(lot: LotJson, paused: OwnLotStatus | None, now_ms: int, zone: A
         until_ms = paused["paused_until_ms"]
         if until_ms:
             return _("Paused {until}.", until=formatting.until(until_ms, now_ms, zone))
-        return _("Paused, until you offer it again.")
+        return _("Paused. Nobody can request it until you resume it.")
     if lot["until_ms"] <= now_ms:
-        return _("It is no longer on offer.")
+        return _("This listing has ended.")
     until = formatting.until(lot["until_ms"], now_ms, zone)
-    if lot["side"] == "request":
-        return _("You ask for it {until}.", until=until)
-    if lot["lent_s"]:
-        return _("Neighbours can borrow it {until}.", until=until)
-    return _("Neighbours can have it {until}.", until=until)
+    return _("Active {until}.", until=until)
 
 
 PATHS: Final[list[Path]] = [

@@ -70,7 +70,7 @@ async function shrunk(file, shown) {
 function preview() {
   const photo = document.querySelector(".photos .chosen canvas");
   const shown = document.querySelector("#offer aside .photo");
-  if (!photo || !shown) return;
+  if (!photo || !shown || document.querySelector(".photos .chosen :checked")) return;
   const copy = drawn(photo, SMALL.side);
   copy.className = "photo";
   shown.replaceWith(copy);
@@ -99,4 +99,4 @@ for (const field of document.querySelectorAll(".photos input[type=file]")) {
   // This script previews the chosen photos, so hide the browser's own file input.
   field.parentElement.classList.add("shows");
 }
-document.addEventListener("htmx:after:swap", preview);
+document.addEventListener("previewed", preview);

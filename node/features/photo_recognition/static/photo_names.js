@@ -12,6 +12,8 @@
 
   const isFree = (name) => ["", filled[name] ?? ""].includes(form.elements[name]?.value);
 
+  const hasOwnTitle = () => form.elements.edited?.value.split(" ").includes("name");
+
   const fill = (values) => {
     // Abort any pending htmx request, because its response would restore the old values.
     form.dispatchEvent(new Event("htmx:abort"));
@@ -20,8 +22,8 @@
   };
 
   const take = (button) => {
-    const { price } = button.dataset;
-    fill({ what: button.value, ...isFree("price") && { price, usual: price } });
+    const price = form.elements.price && button.dataset.price;
+    fill({ what: price ? `${button.value}, ${price}` : button.value });
     for (const one of shown.querySelectorAll("[aria-pressed]")) one.ariaPressed = one === button;
   };
 
@@ -42,7 +44,7 @@
     const gtin = shown.firstElementChild?.dataset.gtin;
     if (gtin && isFree("gtin")) fill({ gtin });
     const sure = shown.querySelector("[data-sure]");
-    if (sure && isFree("what")) take(sure);
+    if (sure && isFree("what") && !hasOwnTitle()) take(sure);
     // The button that downloads the model must not submit the form.
     for (const button of shown.querySelectorAll("button")) button.type = "button";
     if (shown.querySelector("[data-again]")) {
@@ -67,7 +69,7 @@
   // form just before the name arrived.
   form.addEventListener("submit", (sent) => {
     const isLooking = shown.textContent === shown.dataset.looking;
-    if (!isLooking || form.elements.what.value) return;
+    if (!isLooking || form.elements.what.value || hasOwnTitle()) return;
     sent.preventDefault();
     sent.stopImmediatePropagation();
     shown.scrollIntoView({ block: "center" });

@@ -25,15 +25,15 @@ def test_one_sentence_puts_something_up_and_a_neighbour_asks_for_it(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both
-    assert "Jam, 3 jars, € 2 each" in (anna.read("/offer", what="three jars of jam, 2 euro each"))
+    assert "€2 each Jam" in (anna.read("/offer", what="three jars of jam, 2 euro each"))
     answer = anna.post("/offer", what="three jars of jam, 2 euro each")
     assert answer.status == 303
     path = answer.goes_to.partition("?")[0]
-    assert "Your neighbours see it now." in anna.read(answer.goes_to)
+    assert "Your listing is live." in anna.read(answer.goes_to)
     seen(bo, path.rpartition("/")[2])
     assert "3 left" in bo.read(path)
     refused = bo.post(f"{path}/ask", amount="9", text="For breakfast")
-    assert (refused.status, "You can have 1 to 3 of it." in words(refused)) == (422, True)
+    assert (refused.status, "Choose a quantity from 1 to 3." in words(refused)) == (422, True)
     assert 'value="For breakfast"' in refused.page
     asked = bo.post(f"{path}/ask", amount="2", text="For breakfast")
     assert (asked.status, asked.goes_to[:7]) == (303, "/trade/")
@@ -46,7 +46,7 @@ def test_a_price_for_each_or_for_all_is_asked(both: tuple[Browser, Browser]) -> 
     assert answer.status == 422
     assert 'name="what" value="3 jars of honey, 5 euro for all"' in answer.page
     assert anna.post("/offer", what="").status == 422
-    assert "What is the price?" in words(anna.post("/offer", what="Honey", way="sell"))
+    assert "Enter a price" in words(anna.post("/offer", what="Honey", way="sell"))
     wrong = anna.post("/offer", what="Honey", until="some day")
     assert (wrong.status, "2 weeks" in words(wrong)) == (422, True)
 
@@ -119,7 +119,7 @@ def test_who_comes_later_names_the_price_of_then(both: tuple[Browser, Browser]) 
     wait_for("the price", lambda: "Bo would pay" in anna.read(path))
     (bid,) = re.findall(r'name="bid" value="(\w+)"', anna.get(path).page)
     assert "done=agreed" in anna.post(f"{path}/agree", bid=bid).goes_to
-    wait_for("the yes", lambda: "Anna gives it to you for" in bo.read(path))
+    wait_for("the yes", lambda: "Anna is offering it to you for" in bo.read(path))
     (quote,) = re.findall(r'name="quote" value="(\w+)"', bo.get(path).page)
     assert bo.post(f"{path}/take", quote=quote).goes_to.startswith("/trade/")
 
@@ -134,13 +134,13 @@ def test_an_own_thing_is_changed_paused_ended_and_offered_again(
     assert anna.post(f"{path}/change", words="purple").status == 422
     anna.post(f"{path}/change", words="tomorrow at 18:00")
     assert "done=longer" in anna.post(f"{path}/longer").goes_to
-    assert "This is how neighbours see it." in anna.read(path, **{"as": "stranger"})
+    assert "This is how others see your listing." in anna.read(path, **{"as": "stranger"})
     anna.post(f"{path}/pause")
-    assert "Paused, until you offer it again." in anna.read(path)
+    assert "Paused. Nobody can request it" in anna.read(path)
     anna.post(f"{path}/resume")
     for _ in range(2):
         assert anna.post(f"{path}/end", once="1").goes_to == "/things?done=ended"
-    assert "Old chair is no longer up" in anna.read(path)
+    assert "Your listing “Old chair” has ended" in anna.read(path)
     listing = anna.get("/things")
     assert "Old chair withdrawn" in words(listing)
     (again,) = re.findall(r'action="(/things/\w+/again)"', listing.page)
@@ -171,8 +171,8 @@ def test_a_wish_stays_at_home_and_a_request_is_answered(both: tuple[Browser, Bro
     up, _again = (anna.post("/offer", **form) for _ in range(2))
     assert up.status == 303
     own = up.goes_to.partition("?")[0]
-    wait_for("the answer", lambda: "Anna gives it to you" in bo.read(own))
-    assert bo.read(own).count("Anna gives it to you") == 1
+    wait_for("the answer", lambda: "Anna is offering it to you" in bo.read(own))
+    assert bo.read(own).count("Anna is offering it to you") == 1
 
 
 def test_a_question_opens_a_conversation(both: tuple[Browser, Browser]) -> None:

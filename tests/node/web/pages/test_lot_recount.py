@@ -60,22 +60,22 @@ def test_a_tap_counts_what_is_left_and_tells_a_doctored_ledger(
     anna.home.wait_for_trade(trade.rpartition("/")[2])
     anna.post(f"{trade}/yes")
     wait_for("the amount", lambda: "746 ml of 946 ml left" in bo.read(path))
-    assert "Set aside" not in bo.read(path)
+    assert "Reserved" not in bo.read(path)
     for browser in both:
         counted = browser.read(path, count="again")
-        assert "Put up" in counted
-        assert "200 ml Left 746 ml Checked now, from 2 signatures." in counted
+        assert "Listed" in counted
+        assert "200 ml Available 746 ml Verified just now from 2 signatures." in counted
     bo = _doctor(bo, _say_900)
     wait_for("the false sum", lambda: "900 ml of 946 ml left" in bo.read(path))
     counted = bo.read(path, count="again")
-    assert "The page said 900 ml. That is not what Anna has signed" in counted
-    assert "Left 746 ml Checked now" in counted
+    assert "This page showed 900 ml, which doesn’t match Anna’s signed records" in counted
+    assert "Available 746 ml Verified just now" in counted
     bo = _repair(bo)
     wait_for("the repaired sum", lambda: "746 ml of 946 ml left" in bo.read(path))
     counted = bo.read(path, count="again")
-    assert "The page said" not in counted
-    assert "Left 746 ml Checked now" in counted
+    assert "This page showed" not in counted
+    assert "Available 746 ml Verified just now" in counted
     bo = _doctor(bo, _forge_900)
     counted = bo.read(path, count="again")
-    assert "the data on this computer is not what Anna has signed" in counted
-    assert "Checked now" not in counted
+    assert "the data on this device doesn’t match Anna’s signed records" in counted
+    assert "Verified just now" not in counted

@@ -37,14 +37,14 @@ def test_the_lamp_is_lit_by_a_neighbour_who_has_seen_the_same_and_warns_of_a_fal
     anna, bo = both
     path = seen(bo, listed(anna, name="Kettle"))
     wait_for("nobody", lambda: 'hx-trigger="load' not in bo.get(path).page)
-    assert "book" not in bo.read(path)
-    assert "book" not in anna.read(path, **{"as": "stranger"})
+    assert "Records verified" not in bo.read(path)
+    assert "Records verified" not in anna.read(path, **{"as": "stranger"})
     cleo = LocalNode(tmp_path / "c", "Cleo", CELL, *free_ports(1), time.time_ns() // 1_000_000)
     try:
         cleo.start()
         cleo.wait_until_up()
         cleo.post("/v1/join", {"address": bo.home.get("/v1/invite")["link"]})
-        said = "1 neighbour has seen the same book of Anna’s as you."
+        said = "Records verified Details Every listing"
         wait_for("the lamp", lambda: said in bo.read(path))
         assert f'href="/person/{cleo.get("/v1/id")["author"]}"' in bo.get(path).page
     finally:
@@ -55,4 +55,4 @@ def test_the_lamp_is_lit_by_a_neighbour_who_has_seen_the_same_and_warns_of_a_fal
     bo.home.start()
     bo.home.wait_until_up()
     again = Browser(bo.home)
-    wait_for("the proof", lambda: "Anna’s book is proven false." in again.read(path))
+    wait_for("the proof", lambda: "Warning: Anna has falsified records" in again.read(path))

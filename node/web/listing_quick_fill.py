@@ -1,0 +1,81 @@
+"""Quick fill: parses a sentence such as "12 eggs, 30 cents each" into the listing form's fields."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from passby.geo.cells import parse_cell
+from passby.geo.places.reverse_geocode import place_near
+from passby.node.parsing.listing_cues import opening_command, take_verb
+from passby.node.web.listing_form_fields import (
+    BLANK,
+    FormState,
+    default_per,
+    money_value,
+    values_of,
+)
+from passby.node.web.listing_form_preview import FormPreview, preview_form
+from passby.node.web.request_context import RequestContext
+
+_NOT_FILLED: Final = frozenset({"what", "measure", "pictures", "gtin"})
+
+
+def blank_values(visit: RequestContext) -> dict[str, str]:
+    """Return the values of an empty form, which has the saved pickup address."""
+    return {**BLANK, "place": visit.own_place()}
+
+
+async def quick_fill(visit: RequestContext, state: FormState) -> tuple[FormState, FormPreview]:
+    """Fill the fields that the user has not changed from the text in `what`.
+
+    Returns the new state and the parse result. Text that is unreadable or ambiguous resets those
+    fields, so that they never show what an earlier text said.
+    """
+    text, preview = state.values["what"], FormPreview()
+    if text:
+        way = state.values["way"] if "way" in state.edited else ""
+        is_wanted = way == "wanted" if way else asks_for_something(text)
+        preview = await preview_form(
+            visit,
+            {"what": text, "measure": state.values["measure"]},
+            "request" if is_wanted else "offer",
+            lend=way == "lend" if way and not is_wanted else None,
+        )
+        values = sentence_values(visit, preview)
+        state = state.filled({name: values[name] for name in values.keys() - _NOT_FILLED})
+    is_price_parsed = preview.lot is not None and "price" in preview.lot and not preview.suggestion
+    if "unit" in state.edited and not is_price_parsed:
+        state = state.filled({"per": default_per(state.values["unit"])})
+    return state, preview
+
+
+def asks_for_something(text: str) -> bool:
+    """Return whether a sentence starts like a wanted listing, as "need a ladder" does."""
+    return "request" in {take_verb(text)[1], opening_command(text)}
+
+
+def sentence_values(visit: RequestContext, preview: FormPreview) -> Mapping[str, str]:
+    """Return the values of all fields for a parsed sentence. The others have their defaults."""
+    values, currency = blank_values(visit), visit.node.settings.currency
+    if preview.lot is None or preview.parsed is None:
+        return values
+    lot, parsed = dict(preview.lot), preview.parsed
+    if suggested := parsed.get("suggestion"):
+        del lot["price"]  # the form suggests it again for as long as the price field is empty
+        original = suggested.get("original_minor")
+        if original is None and suggested["basis"] == "original":
+            original = suggested["reference_minor"]
+        if original:
+            values["original_price"] = money_value(
+                original, suggested["price"]["currency"], currency
+            )
+        if original or "original_amount" in suggested:
+            whole = suggested.get("original_amount", lot["amount"])
+            values["original_for"] = f"{whole} {lot['unit']}"
+    values |= values_of(lot, currency, visit.now_ms, visit.zone)
+    values["repeat"] = str(preview.every_s or "")
+    values["place"] = parsed.get("place", values["place"])
+    if destination := preview.lot.get("carry_to"):
+        values["destination"] = parsed.get("destination") or place_near(parse_cell(destination))
+    return values

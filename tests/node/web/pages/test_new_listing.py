@@ -1,0 +1,232 @@
+"""The listing form publishes what its fields show, and its edit form saves what was changed."""
+
+from __future__ import annotations
+
+from datetime import date, datetime, timedelta
+from typing import Any
+
+import pytest
+from tests.node.web.asking import Answer
+from tests.node.web.browsers import Browser, listed, seen, words
+from tests.node.web.read_page import Page
+
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.node.parsing.times import local_zone
+
+pytestmark = pytest.mark.e2e
+
+SOON = date.today() + timedelta(days=5)  # noqa: DTZ011 - the pickers use local dates
+
+
+def fields_of(answer: Answer) -> dict[str, str]:
+    """Return what a browser would submit from the listing form on a page."""
+    form = next(one for one in Page("/", answer.page).forms if "shown" in str(one.fields))
+    return {
+        field.name: field.value
+        for field in form.fields
+        if field.kind != "file" and (field.is_on or field.kind not in {"radio", "checkbox"})
+    }
+
+
+def submit(browser: Browser, path: str = "/offer", **typed: str) -> Answer:
+    return browser.post(path, **fields_of(browser.get(path)) | typed)
+
+
+def lot_of(browser: Browser, answer: Answer) -> Any:
+    assert answer.status == 303, Page("/", answer.page).alerts
+    return browser.home.get(answer.goes_to.partition("?")[0].replace("/thing/", "/v1/lots/"))
+
+
+def at(time: str) -> int:
+    return int(
+        datetime.fromisoformat(f"{SOON}T{time}").replace(tzinfo=local_zone()).timestamp() * 1000
+    )
+
+
+@pytest.mark.parametrize(
+    ("per", "tag", "total"), [("unit", "€2 / kg", "€6"), ("all", "€2 for 10 kg", "€0.60")]
+)
+def test_the_switch_decides_the_tag_and_the_total(
+    both: tuple[Browser, Browser], per: str, tag: str, total: str
+) -> None:
+    anna, bo = both
+    answer = submit(anna, name="Apples", quantity="10", unit="KGM", price="2", per=per)
+    path = seen(bo, lot_of(anna, answer)["id"])
+    assert tag in bo.read(path)
+    assert bo.read(f"{path}/total", thousands="3") == f"· {total}"
+    assert bo.read(f"{path}/total", thousands="11") == ""
+    assert total in bo.read(bo.post(f"{path}/ask", thousands="3").goes_to)
+
+
+def test_the_title_is_published_as_typed(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    title = '3 "free" chairs for 5 euro until Friday'
+    lot = lot_of(anna, submit(anna, name=title, price="7"))
+    assert (lot["name"], lot["remaining"], lot["price"]["minor"]) == (title, 1, 700)
+
+
+def test_quick_fill_is_shown_before_it_is_published_and_keeps_typed_values(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, _ = both
+    review = submit(anna, what="12 eggs, 30 cents each", name="Free-range eggs")
+    filled = fields_of(review)
+    assert (review.status, "Not published yet." in words(review)) == (200, True)
+    assert (filled["name"], filled["quantity"], filled["price"]) == (
+        "Free-range eggs",
+        "12",
+        "0.30",
+    )
+    again = fields_of(anna.post("/offer", **filled | {"price": "0.40", "what": "6 eggs, free"}))
+    assert (again["name"], again["quantity"], again["price"]) == ("Free-range eggs", "6", "0.40")
+    lot = lot_of(anna, anna.post("/offer", **filled | {"quantity": "10"}))
+    assert (lot["name"], lot["remaining"], lot["price"]["minor"]) == ("Free-range eggs", 10, 30)
+
+
+@pytest.mark.parametrize(
+    "sentence",
+    [
+        "10 kg apples, 5 euro for all",
+        "500 g honey, 1.20 euro per 100 g",
+        "5 lb potatoes, 2 dollars per lb",
+        "12 m rope, 1 euro per m",
+        "2 hours of maths tutoring, 15 euro an hour",
+        "lend my drill for 3 days, 20 euro deposit",
+        "lend my ladder for 4 hours",
+        "soup, free, tomorrow 18:00-20:00",
+        "sofa, 20 euro, pickup at Utrecht",
+        "3 seats to Utrecht tomorrow at 17:30, 5 euro each",
+        "20 rolls, free, max 2 per person",
+    ],
+)
+def test_the_fields_carry_everything_that_a_sentence_says(
+    both: tuple[Browser, Browser], sentence: str
+) -> None:
+    anna, _ = both
+    direct = lot_of(anna, anna.post("/offer", what=sentence))
+    by_fields = lot_of(anna, anna.post("/offer", **fields_of(submit(anna, what=sentence))))
+    terms = ("name", "unit", "remaining", "total_minor", "lent_s", "deposit_minor", "window")
+    for key in (*terms, "cell", "carry_to", "per_person", "category", "text"):
+        assert by_fields[key] == direct[key], key
+    assert by_fields["price"] == direct["price"] or not direct["total_minor"]
+
+
+@pytest.mark.parametrize(
+    ("typed", "message"),
+    [
+        ({"name": ""}, "Enter a title."),
+        ({"price": ""}, "Enter a price, or choose “Give away”."),
+        ({"price": "cheap"}, "Enter an amount"),
+        ({"quantity": "1.5"}, "Enter a whole number."),
+        ({"quantity": "-1"}, "Enter a number greater than 0."),
+        ({"unit": "?"}, "Choose a unit."),
+        ({"way": "lend", "loan": "0"}, "Enter a number from 1 to 999."),
+        ({"until": "2001-01-01"}, "in the future"),
+        ({"pickup_from": f"{SOON}T18:00"}, "Choose when pickup ends."),
+        ({"final_price": "1"}, "Choose a date and time."),
+        ({"place": "Xqzzyville"}, "We couldn’t find this place."),
+    ],
+)
+def test_an_invalid_field_is_explained_and_kept(
+    both: tuple[Browser, Browser], typed: dict[str, str], message: str
+) -> None:
+    answer = submit(both[0], **{"name": "Lamp", "price": "4"} | typed)
+    assert (answer.status, message in words(answer)) == (422, True)
+    assert "unit" in typed or typed.items() <= fields_of(answer).items()
+
+
+def test_a_street_address_is_saved_privately(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    home = lot_of(anna, submit(anna, name="Vase", way="give"))["cell"]
+    for address in ("Egelantiersgracht 12", "Dam 1", "12 High Street", "Domplein 1, Utrecht"):
+        lot = lot_of(anna, submit(anna, name="Vase", way="give", place=address))
+        assert (lot["cell"], address in str(lot)) == (home, False)
+        assert fields_of(anna.get("/offer"))["place"] == address
+    assert address not in bo.get(seen(bo, lot["id"])).page
+    assert lot_of(anna, submit(anna, name="Vase", way="give", place="Utrecht"))["near"] == "Utrecht"
+    assert fields_of(anna.get("/offer"))["place"] == address
+    assert lot_of(anna, anna.post("/offer", what="Vase", place="Dam 1"))["cell"] == home
+
+
+def test_a_wanted_listing_ignores_the_hidden_fields(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    lot = lot_of(anna, submit(anna, name="Tent", way="wanted", price="30", deposit="5", share="x"))
+    assert (lot["side"], lot["total_minor"], lot["deposit_minor"]) == ("request", 3000, None)
+    assert lot_of(anna, submit(anna, f"/thing/{lot['id']}/edit", quantity="2"))["amount"] == 2
+
+
+def test_editing_changes_only_the_edited_fields(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    form = {"name": "Pears", "text": "Ripe.\r\nSweet.", "quantity": "10", "unit": "KGM"}
+    form |= {"price": "2", "final_price": "1", "final_at": f"{SOON}T18:00", "repeat": "604800"}
+    before = lot_of(anna, submit(anna, **form, until=str(SOON), until_time="19:30"))
+    assert (before["until_ms"], before["price"]["knots"][-1]) == (at("19:30"), [at("18:00"), 100])
+    path = f"/thing/{before['id']}/edit"
+    assert fields_of(anna.get(path))["repeat"] == "604800"
+    assert lot_of(anna, submit(anna, path))["entry"] == before["entry"]
+    after = lot_of(anna, submit(anna, path, name="Conference pears"))
+    changed = {key for key in before if before[key] != after[key]}
+    assert changed - {"entry", "at_ms", "total_minor", "category"} == {"name"}
+    gift = lot_of(anna, submit(anna, path, way="give", repeat=""))
+    assert (gift["total_minor"], gift["price"].get("knots", [])) == (0, [])
+    assert fields_of(anna.get(path))["repeat"] == ""
+    seen(bo, before["id"])
+    assert bo.get(path).status == 409
+
+
+def test_an_open_edit_form_does_not_restore_sold_stock(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    lot = listed(anna, name="Jars", amount=6)
+    form = fields_of(anna.get(f"/thing/{lot}/edit"))
+    anna.home.post(f"/v1/lots/{lot}/edit", {"changes": {"amount": 4}})
+    saved = anna.post(f"/thing/{lot}/edit", **form | {"name": "Glass jars"})
+    assert lot_of(anna, saved)["remaining"] == 4
+    anna.post(f"/thing/{lot}/pause")
+    assert fields_of(anna.get(f"/thing/{lot}/edit"))["quantity"] == "4"
+    assert lot_of(anna, submit(anna, f"/thing/{lot}/edit", text="With lids"))["remaining"] == 0
+    assert lot_of(anna, anna.post(f"/thing/{lot}/resume"))["remaining"] == 4
+
+
+def test_a_loan_shows_its_deposit_and_takes_a_pickup_time(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    lot = lot_of(anna, submit(anna, name="Sander", way="lend", loan="3", deposit="20"))
+    path = seen(bo, lot["id"])
+    page = bo.read(path)
+    assert "Free to borrow" in page
+    assert "Loan period: 3 days · €20 deposit Ask to borrow" in page
+    form = next(one for one in Page(path, bo.get(path).page).forms if one.action.endswith("/ask"))
+    fields = {field.name: field.value for field in form.fields} | {"time": "18:00"}
+    assert "Choose a pickup date as well." in words(bo.post(form.action, **fields))
+    trade = bo.post(form.action, **fields | {"day": str(SOON)}).goes_to
+    assert bo.home.get(trade.replace("/trade/", "/v1/trades/"))["handover_until_ms"] == at("18:00")
+    sale = lot_of(anna, submit(anna, f"{path}/edit", way="sell", price="35"))
+    assert (sale["lent_s"], sale["deposit_minor"], sale["total_minor"]) == (None, None, 3500)
+
+
+def test_the_recount_does_not_show_when_the_seller_was_away(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    path = seen(bo, listed(anna, name="Plums", unit="GRM", amount=7000))
+    anna.post("/away", **{"for": "1 week"})
+    wait_for("the pause", lambda: "7 kg left" not in bo.read(path).replace("of 7 kg left", ""))
+    anna.post("/away/back")
+    wait_for("the return", lambda: "from 3 signatures" in bo.read(path, count="again"))
+    table = bo.get(path, count="again").page.partition("<table>")[2].partition("</table>")[0]
+    assert (table.count("<tr"), "Listed" in table, "Available" in table) == (2, True, True)
+
+
+def test_a_resold_item_shows_the_earlier_sale(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    trade = bo.post(f"{seen(bo, listed(anna, name='Bike'))}/ask").goes_to
+    trade_id = trade.rpartition("/")[2]
+    anna.home.wait_for_trade(trade_id)
+    anna.post(f"{trade}/yes")
+    bo.home.wait_for_state(trade_id, "CONFIRMED")
+    anna.home.wait_for_state(trade_id, "CONFIRMED")
+    anna.post(f"{trade}/hand-over", code=bo.home.get(f"/v1/trades/{trade_id}")["code"])
+    bo.home.wait_for_state(trade_id, "IN_CUSTODY")
+    bo.post(f"{trade}/received")
+    item = bo.post("/at-home/got", trade=trade_id).goes_to.partition("?")[0]
+    path = seen(anna, lot_of(bo, bo.post(f"{item}/offer", way="give"))["id"])
+    history = anna.read(path, whole="1")
+    assert "At least 2 owners" in history
+    assert "Received from a neighbour" in history
