@@ -719,23 +719,44 @@ class TradesApi(ApiComponent):
         )
 
     @route("GET /v1/trades")
-    def trades(self, state: str = "") -> TradeList:
+    def trades(
+        self,
+        state: str = "",
+        side: str = "",
+        offset: Annotated[int, Meta(ge=0)] = 0,
+        limit: Annotated[int, Meta(ge=1, le=API_LIST_MAX)] = API_LIST_MAX,
+    ) -> TradeList:
         """List your trades, newest first.
 
         Args:
-            state: `open` returns only unfinished trades.
+            state: `open` returns only unfinished trades, and `finished` only the others.
+            side: `buying` returns only the trades that you requested, and `selling` the others.
+            offset: The number of matching trades to skip.
+            limit: The maximum number of trades.
         """
-        return {"trades": self.newest(only_open=state == "open")}
+        node, trades = self._node, self._newest_first(only_open=state == "open")
+        if state == "finished":
+            trades = [trade for trade in trades if not node.desk.is_open(trade)]
+        if side in {"buying", "selling"}:
+            is_buying = side == "buying"
+            trades = [trade for trade in trades if (trade.taker in node.circle.own) == is_buying]
+        return {"trades": self._as_json(trades[offset : offset + limit])}
 
     def newest(self, limit: int = API_LIST_MAX, *, only_open: bool = False) -> list[TradeJson]:
         """Return up to `limit` trades of all the user's devices as JSON, newest first."""
+        return self._as_json(self._newest_first(only_open=only_open)[:limit])
+
+    def _newest_first(self, *, only_open: bool) -> list[Trade]:
         trade_service = self._node.desk
         trades = trade_service.open_trades()[::-1] if only_open else trade_service.trades()
         if others := self._of_other_devices(only_open=only_open):
             trades = sorted((*trades, *others), key=lambda trade: (-trade.propose.at_ms, trade.id))
+        return trades
+
+    def _as_json(self, trades: list[Trade]) -> list[TradeJson]:
         return [
             {**shown_trade(self._node, trade), "queued": self._node.waiting_list.has(trade.id)}
-            for trade in trades[:limit]
+            for trade in trades
         ]
 
     def _of_other_devices(self, *, only_open: bool) -> list[Trade]:

@@ -1,0 +1,205 @@
+"""Offers, deposits, issues and doorstep gifts between two nodes, on a phone."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import Browser, Page, expect
+from tests.browser.street import browsing
+from tests.node.web.every_state import do, listed, lot
+
+from passby.node.lab.demo.local_cluster import LocalNode
+
+PHONE = {"viewport": {"width": 390, "height": 844}}
+
+
+class Person(NamedTuple):
+    """A node and the browser that is signed in to it."""
+
+    node: LocalNode
+    page: Page
+
+    def open(self, path: str) -> None:
+        self.page.goto("/".join(self.page.url.split("/")[:3]) + path)
+
+    def press(self, name: str, role: str = "button") -> None:
+        self.page.get_by_role(role, name=name).first.click()  # type: ignore[arg-type]
+
+    def name_price(self, fold: str, price: str, button: str) -> None:
+        details = self.page.locator("details", has=self.page.get_by_text(fold, exact=True))
+        details.locator("summary").click()
+        details.locator("[name=price]").fill(price)
+        self.press(button)
+
+    def sees(self, text: str) -> None:
+        expect(self.page.locator("main")).to_contain_text(text)
+
+    def check_page(self) -> None:
+        """Check that the page is accessible and fits the screen."""
+        violations = Axe().run(self.page).response["violations"]
+        assert [(rule["id"], rule["nodes"][0]["html"]) for rule in violations] == []
+        assert self.page.evaluate("document.documentElement.scrollWidth <= innerWidth")
+
+    @property
+    def trade(self) -> str:
+        """The id of the trade whose page is open."""
+        expect(self.page).to_have_url(re.compile("/trade/"))
+        return re.findall("/trade/([0-9a-f]+)", self.page.url)[0]
+
+
+@pytest.fixture(scope="module")
+def people(browser: Browser, street: list[LocalNode]) -> Iterator[tuple[Person, Person]]:
+    anna, bo = street
+    with browsing(browser, anna, **PHONE) as annas, browsing(browser, bo, **PHONE) as bos:
+        yield Person(anna, annas), Person(bo, bos)
+
+
+def _listed(anna: Person, bo: Person, name: str, minor: int, **fields: Any) -> str:
+    price = {"minor": minor, "per_amount": 1, "currency": "EUR"}
+    (listing,) = listed(anna.node, lot(name, price=price, **fields))
+    bo.node.wait_for_offer(listing)
+    return listing
+
+
+def _traded(anna: Person, bo: Person, listing: str, *steps: str) -> str:
+    """Have Bo request a listing, take `steps` through the API, and open the trade on both sides."""
+    trade = str(bo.node.post("/v1/trades", {"lot": listing})["id"])
+    anna.node.wait_for_trade(trade)
+    for step in steps:
+        do(anna.node, bo.node, trade, step)
+    for person in (anna, bo):
+        person.open(f"/trade/{trade}")
+    return trade
+
+
+def test_an_offer_is_countered_and_signed_at_the_agreed_price(
+    people: tuple[Person, Person],
+) -> None:
+    anna, bo = people
+    listing = _listed(anna, bo, "Bike", 4500, amount=2)
+    for person in people:
+        person.open(f"/thing/{listing}")
+    bo.page.get_by_text("Make an offer", exact=True).click()
+    bo.page.get_by_label("Quantity for your offer").fill("1")
+    bo.page.get_by_label("Your offer in total").fill("45")
+    bo.press("Send offer")
+    bo.sees("Your offer must be less than €45.")
+    bo.page.get_by_label("Your offer in total").fill("35")
+    bo.check_page()
+    bo.press("Send offer")
+    bo.sees("You offered €35")
+    anna.sees("Bo offered €35")
+    anna.check_page()
+    anna.name_price("Make a counter-offer", "40", "Send counter-offer")
+    bo.sees("Counter-offer from Anna: €40")
+    bo.press("Accept €40")
+    bo.sees("Anna accepted at €40")
+    assert anna.node.get(f"/v1/trades/{bo.trade}")["legs"][0]["total_minor"] == 4000
+    assert bo.node.get(f"/v1/lots/{listing}")["price"]["minor"] == 4500
+
+
+def test_a_request_accepted_at_another_price_leads_to_the_live_trade(
+    people: tuple[Person, Person],
+) -> None:
+    anna, bo = people
+    request = _traded(anna, bo, _listed(anna, bo, "Desk", 4500))
+    bo.name_price("Make an offer", "40", "Send offer")
+    anna.sees("Bo offered €40")
+    anna.press("Accept €40")
+    anna.sees("You accepted at €40")
+    bo.sees("Anna accepted at €40")  # on the page that was open all along
+    bo.open(f"/trade/{request}")
+    live = bo.trade
+    assert live != request
+    expect(bo.page.locator("main")).not_to_contain_text(re.compile("cancelled|called off", re.I))
+    notices = [notice for notice in bo.node.get("/v1/news")["notices"] if "Desk" in notice["text"]]
+    assert [(notice["trade"], notice["text"].split(".")[0]) for notice in notices] == [
+        (live, "Anna accepted at €40")
+    ]
+    assert not [n for n in anna.node.get("/v1/news")["notices"] if "withdrew" in n["text"]]
+    for path in ("/messages", "/trades"):
+        bo.open(path)
+        expect(bo.page.locator(f'a[href*="{request}"]')).to_have_count(0)
+
+
+def test_a_deposit_is_shown_agreed_paid_and_paid_back(people: tuple[Person, Person]) -> None:
+    anna, bo = people
+    listing = _listed(anna, bo, "Drill", 0, lent_s=86_400, deposit_minor=2000)
+    bo.open(f"/thing/{listing}")
+    bo.sees("€20 deposit")
+    bo.press("Ask to borrow")
+    trade = bo.trade
+    do(anna.node, bo.node, trade, "accept")
+    anna.open(f"/trade/{trade}")
+    bo.sees("Pay Anna a €20 deposit at pickup.")
+    anna.press("I've received the deposit")
+    bo.sees("Anna has your €20 deposit.")
+    for step in ("handover", "<return"):
+        do(anna.node, bo.node, trade, step)
+    anna.sees("Pay the €20 deposit back to Bo.")
+    anna.check_page()
+    anna.press("I've paid the deposit back")
+    bo.sees("Anna marked your €20 deposit as paid back.")
+    bo.press("I've got my deposit back")
+    anna.sees("Bo got the €20 deposit back.")
+
+
+def test_an_issue_is_declined_disputed_and_settled_with_a_discount(
+    people: tuple[Person, Person],
+) -> None:
+    anna, bo = people
+    trade = _traded(anna, bo, _listed(anna, bo, "Eggs", 50, amount=6), "accept", "handover")
+    bo.press("I have an issue", "link")
+    bo.page.get_by_label("Less than agreed").check()
+    bo.page.get_by_label("How much did you receive?").fill("4")
+    bo.page.get_by_label("Ask for a discount").check()
+    bo.page.get_by_label("Describe the issue").fill("Two were <b>broken</b>")
+    bo.check_page()
+    bo.press("Send to Anna")
+    anna.sees("Bo is asking for €1 off.")
+    anna.sees("Two were <b>broken</b>")
+    anna.check_page()
+    anna.press("Decline")
+    bo.press("Open a dispute")
+    anna.sees("Bo opened a dispute.")
+    anna.press("Accept €1 off")
+    bo.sees("The new price is €2.")
+    anna.press("I've received €2")
+    expect(anna.page.get_by_role("button", name="I've received")).to_have_count(0)
+    shown = anna.node.get(f"/v1/trades/{trade}")
+    assert (shown["state"], shown["legs"][0]["paid_minor"]) == ("SETTLED", 200)
+
+
+def test_a_damaged_item_is_returned_and_refunded(people: tuple[Person, Person]) -> None:
+    anna, bo = people
+    trade = _traded(anna, bo, _listed(anna, bo, "Lamp", 1500), "accept", "handover", "paid")
+    bo.press("I have an issue", "link")
+    bo.page.get_by_label("Damaged").check()
+    bo.page.get_by_label("Return the item").check()
+    bo.press("Send to Anna")
+    anna.press("Accept return")
+    words = anna.page.locator("#slip li")
+    expect(words).to_have_count(4)
+    bo.page.locator("#code").fill(" ".join(words.all_inner_texts()))
+    bo.page.locator("#code").press("Enter")
+    bo.sees("Anna owes you a refund of €15.")
+    anna.press("I've refunded €15")
+    expect(bo.page.locator("#issue")).not_to_contain_text("owes you")
+    assert bo.node.get(f"/v1/trades/{trade}")["debts"] == []
+
+
+def test_a_doorstep_gift_is_marked_as_collected(people: tuple[Person, Person]) -> None:
+    anna, bo = people
+    trade = _traded(anna, bo, _listed(anna, bo, "Box of clothes", 0), "accept")
+    anna.press("Mark as collected")
+    anna.sees("You marked this as collected. Bo hasn't confirmed it.")
+    bo.sees("Anna marked this as collected.")
+    bo.check_page()
+    assert not bo.node.get(f"/v1/trades/{trade}")["legs"][0]["handed_over"]
+    bo.press("Yes, I've collected it")
+    expect(anna.page.locator("#review")).to_be_visible()
+    assert anna.node.get(f"/v1/trades/{trade}")["state"] == "SETTLED"
