@@ -154,7 +154,7 @@ async def read_form(
     content_type = request.headers.get("content-type", "")
     if request.url.path == RESTORE:
         return await _read_restore_form(request, size)
-    has_photos = hand_in is not None and content_type.startswith("multipart/form-data")
+    has_photos = bool(hand_in or read_code) and content_type.startswith("multipart/form-data")
     if not size.isdigit() or int(size) > (PHOTO_FORM_MAX if has_photos else FORM_MAX):
         hint = (
             _("Try again with fewer photos.")
@@ -165,7 +165,7 @@ async def read_form(
     max_files = FORM_FIELDS_MAX if has_photos else 0
     async with request.form(max_files=max_files, max_fields=FORM_FIELDS_MAX) as form:
         fields = {key: value for key, value in form.items() if isinstance(value, str)}
-        if hand_in is None:
+        if hand_in is None and read_code is None:
             return SentForm(fields)
         pictures = [value for value in form.getlist("pictures") if isinstance(value, str)]
         photos = [
@@ -176,7 +176,8 @@ async def read_form(
         photo_error = None
         for photo in photos[: max(PICTURES_MAX - len(pictures), 0)]:
             try:
-                pictures.append(await hand_in(await photo.read()))
+                if hand_in is not None:
+                    pictures.append(await hand_in(await photo.read()))
             except LocalError as error:
                 photo_error = error
         if pictures:

@@ -333,6 +333,16 @@ def with_photos(screen: Screen) -> Screen:
     return screen
 
 
+def with_code_photo(read: Callable[[bytes], Awaitable[str]]) -> Callable[[Screen], Screen]:
+    """Mark a handler as accepting a photo of a code, which `read` turns into the field `code`."""
+
+    def mark(screen: Screen) -> Screen:
+        vars(screen)["read_code"] = read
+        return screen
+
+    return mark
+
+
 def forwarded(scheme: str, host: str) -> str:
     """Return the `Forwarded` header (RFC 7239) with which a host proxies a guest's request."""
     return _FORWARDED.format(scheme=scheme, host=host)

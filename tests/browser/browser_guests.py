@@ -201,10 +201,10 @@ def test_a_guest_trades_by_clicks_with_a_neighbour_elsewhere(
         code = " ".join(bos.locator("#slip").inner_text().split())
         go(page, f"/trade/{trade}")
         page.locator("#code").fill(code)
-        page.get_by_role("button", name="Hand it over").click()
+        page.get_by_role("button", name="Confirm handover").click()
         bo.wait_for_state(trade, "IN_CUSTODY")
         go(bos, f"/trade/{trade}")
-        bos.get_by_role("button", name="Yes, thank you").click()
+        bos.get_by_role("button", name="Everything is OK").click()
         bo.wait_for_state(trade, "SETTLED")
 
         offer(page, "Desk lamp")
@@ -346,13 +346,13 @@ def ask_for(page: Page, thing: str) -> str:
     wait_for(thing, lambda: page.reload() and link.count())
     link.first.click()
     page.get_by_role("button", name="Ask for it").click()
-    expect(page.get_by_text("’s turn")).to_be_visible()
+    expect(page.get_by_text("to accept or decline")).to_be_visible()
     return page.url.rpartition("/")[2]
 
 
 def say_yes(page: Page, place: str = "") -> None:
     go(page, "/")
-    yes = page.get_by_role("button", name="Say yes")
+    yes = page.get_by_role("button", name="Accept")
     expect(yes).to_be_visible()
     if place:
         page.get_by_label("Where do they come to?").fill(place)

@@ -11,7 +11,7 @@ from tests.browser.street import browsing, neighbours
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 TYPED = "Could I come a little later, when"
-ASKED = "It is Anna’s turn."
+ASKED = "Waiting for Anna to accept or decline."
 
 
 def lot(name: str) -> dict[str, object]:
@@ -96,7 +96,7 @@ def test_what_is_typed_survives(browser: Browser, street: list[LocalNode], what:
     trade = ask(bo, anna, f"Lantern, {what}")
     with browsing(browser, bo) as page:
         page.goto(f"{page.url}trade/{trade}")
-        field = page.get_by_label("Write to Anna")
+        field = page.get_by_label("Message Anna")
         field.press_sequentially(TYPED)
         if what == "a lost connection":
             unread = bo.get("/v1/threads")["unread"]

@@ -53,8 +53,8 @@ def test_a_recall_is_shown_before_the_commitment_and_before_pickup(
         anna.wait_for_trade(trade)
         anna.post(f"/v1/trades/{trade}/accept")
         page.goto(f"{origin}/trade/{trade}")
-        expect(page.locator("#hold")).to_be_visible()
+        expect(page.locator("#pickup-code")).to_be_visible()
         jam.recall()
         _assert_warning_above(page, page.locator("#slip"))  # without a reload
-        page.get_by_role("button", name="Cancel this trade").click()
+        page.get_by_role("button", name="Cancel trade").click()
         anna.wait_for_state(trade, "CANCELLED")

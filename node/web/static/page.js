@@ -2,40 +2,6 @@
 // form.
 "use strict";
 
-// Fetch and show the handover code while the button is held, and remove it on release.
-function holdWords(button) {
-  const slip = document.getElementById("slip");
-  const empty = slip.innerHTML;
-  let held = false;
-  const show = async (event) => {
-    event.preventDefault();
-    // Capture the pointer, because the code or a live update may shift the layout under the finger.
-    if (event.pointerId !== undefined) button.setPointerCapture(event.pointerId);
-    held = true;
-    const answer = await fetch(button.href);
-    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-    if (!held) return;
-    slip.replaceChildren(...page.getElementById("slip").childNodes);
-    slip.classList.add("shown");
-  };
-  const hide = () => {
-    held = false;
-    slip.innerHTML = empty;
-    slip.classList.remove("shown");
-  };
-  button.addEventListener("pointerdown", show);
-  button.addEventListener("keydown", (event) => {
-    if (!event.repeat && (event.key === "Enter" || event.key === " ")) show(event);
-  });
-  for (const end of ["pointerup", "pointerleave", "pointercancel", "keyup", "blur"]) {
-    button.addEventListener(end, hide);
-  }
-  // The button is a link, so holding it would otherwise follow it, drag it or open a context menu.
-  for (const usual of ["click", "dragstart", "contextmenu"]) {
-    button.addEventListener(usual, (event) => event.preventDefault());
-  }
-}
-
 // The node serves a photo that no peer could supply as one transparent pixel. Retry with
 // exponential backoff, changing the URL each time because a page does not request the same image
 // twice.
@@ -89,13 +55,8 @@ document.addEventListener("change", ({ target }) => {
   history.replaceState(null, "", `?${new URLSearchParams(chosen)}`);
 });
 
-const prepared = new WeakSet();
 function prepare() {
   for (const button of document.querySelectorAll("[data-copies], [data-prints]")) button.hidden = false;
-  const button = document.getElementById("hold");
-  if (!button || prepared.has(button)) return;
-  prepared.add(button);
-  holdWords(button);
 }
 
 prepare();

@@ -336,6 +336,8 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
         match part, field.name:
             case "trade", "code":
                 return code(rest[0], "code" if rest[1] == "hand-over" else "return_code")
+            case "trade", "time":
+                return "23:55"
             case "trade", "amount":
                 return "2"
             case "at-home", "code":

@@ -30,6 +30,8 @@ BY_SCRIPT: Final = {
     ("POST", "/photo"): "who has the model: test_photo_recognition.py",
     ("POST", "/photo/offers"): "who has the model: test_photo_recognition.py",
     ("POST", "/photo/names"): "photo_names.js asks",
+    ("GET", "/trade/{id}/words"): "bookmarks: test_trade.py",
+    ("GET", "/trade/{id}/return-words"): "bookmarks: test_trade.py",
     ("GET", "/state"): "live.js fetches it",
     ("GET", "/node/lost/{device}"): "who has another device",
     ("POST", "/node/lost/{device}"): "who has another device",

@@ -37,7 +37,7 @@ def test_one_sentence_puts_something_up_and_a_neighbour_asks_for_it(
     assert 'value="For breakfast"' in refused.page
     asked = bo.post(f"{path}/ask", amount="2", text="For breakfast")
     assert (asked.status, asked.goes_to[:7]) == (303, "/trade/")
-    wait_for("the question", lambda: "Bo would like: Jam" in anna.read(path))
+    wait_for("the question", lambda: "Bo requested “Jam”" in anna.read(path))
 
 
 def test_a_price_for_each_or_for_all_is_asked(both: tuple[Browser, Browser]) -> None:
@@ -74,7 +74,7 @@ def test_a_second_tap_says_nothing_twice(both: tuple[Browser, Browser]) -> None:
     lot = anna.home.get(path.replace("/thing/", "/v1/lots/"))
     assert lot["until_ms"] < time.time_ns() // 1_000_000 + 31 * 24 * HOUR_MS
     asked = bo.post(f"{path}/ask").goes_to
-    wait_for("the question", lambda: "Bo would like: Kettle" in anna.read(path))
+    wait_for("the question", lambda: "Bo requested “Kettle”" in anna.read(path))
     assert {anna.post(f"{asked}/yes", once="4").status for _ in range(2)} == {303}
 
 
