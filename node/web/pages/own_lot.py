@@ -1,4 +1,4 @@
-"""Pages for the user's own listings: the overview, each listing's details, and its edit forms."""
+"""Pages for the user's own listings: each listing's details, and the actions on it."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from starlette.responses import Response
 from passby.node.api.listing_types import LotJson, OwnLotStatus
 from passby.node.api.message_types import MessageJson
 from passby.node.api.parsing_types import Interpretation
-from passby.node.web import formatting
+from passby.node.web import formatting, terms_panels
 from passby.node.web.http_base import SHOWN_ENDED
 from passby.node.web.lot_timeline import asking, shares_of, stages_of, tally_of
 from passby.node.web.lot_view import can_stay, facts_of, left_of, thing_view
 from passby.node.web.pages.my_things import format_pause_start, things
 from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.trade_view import trade_view
-from passby.protocol.errors import UsageError
+from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 
@@ -27,7 +27,7 @@ async def again(visit: RequestContext) -> Response:
     ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
     listing = next((candidate for candidate in ended if candidate["id"] == visit.part("id")), None)
     if listing is None:
-        raise UsageError(_("This is too long ago: offer it anew."))
+        raise UsageError(_("This listing is too old to relist. Please add a new one."))
     return visit.redirect(f"/thing/{await visit.put_up(listing['lot'])}?done=up")
 
 
@@ -45,7 +45,7 @@ async def change(visit: RequestContext) -> Response:
     except UsageError:
         if not _TITLE_PATTERN.fullmatch(name := " ".join(typed.split())):
             raise
-        question = _("Is “{name}” its new name?", name=name)
+        question = _("Change the title to “{name}”?", name=name)
         return await shown(visit, _requested_lot(visit), asked=question, new_name=name)
     if readings := parsed.get("readings"):
         return await shown(
@@ -65,7 +65,7 @@ async def rename(visit: RequestContext) -> Response:
     """Change the title or description of one of the user's listings."""
     lot, name = _requested_lot(visit), " ".join(visit.form.get("name", "").split())
     if not name:
-        raise UsageError(_("Say what it is called."))
+        raise UsageError(_("Enter a title."))
     submitted = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
     current = {"name": lot["name"], "text": lot["text"]}
     if changes := {key: value for key, value in submitted.items() if value != current[key]}:
@@ -107,7 +107,7 @@ async def agree(visit: RequestContext) -> Response:
     bid_id = visit.form.get("bid") or visit.query.get("bid")
     bid = next((candidate for candidate in _bids(visit, lot) if candidate["id"] == bid_id), None)
     if bid is None:
-        raise UsageError(_("This price is no longer asked for."))
+        raise UsageError(_("This offer is no longer available."))
     quote = {
         "about": lot["entry"],
         "lot": lot["entry"],
@@ -135,6 +135,15 @@ async def _apply_and_redirect(
 ) -> Response:
     await visit.do(method, visit.part("id"), **body)
     return visit.redirect(f"/thing/{visit.part('id')}?done={outcome}")
+
+
+def posted_on(visit: RequestContext, lot: LotJson) -> str:
+    """Return the day on which a listing was first published. Edits do not change it."""
+    try:
+        at_ms = visit.node.entries.entry(lot["id"])["at_ms"]
+    except LocalError:  # the first version was pruned, or never reached this node
+        at_ms = lot["at_ms"]
+    return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone)
 
 
 def named_price(one: MessageJson, unit: str) -> dict[str, str]:
@@ -179,7 +188,7 @@ async def shown(
     status = _status_text(lot, paused, now_ms, zone)
     if scheduled_pause and scheduled_pause["paused_from_ms"]:
         pause_start = format_pause_start(visit, scheduled_pause["paused_from_ms"])
-        status += " " + _("It will be paused from {moment}.", moment=pause_start)
+        status += " " + _("Will be paused from {moment}.", moment=pause_start)
     open_trades = [trade_view(trade, now_ms, zone) for trade in asking(trades, lot["id"])]
     turn = next(
         (proposal for proposal in open_trades if proposal.turn and proposal.turn.is_awaited), None
@@ -193,6 +202,7 @@ async def shown(
         thing=view,
         text=lot["text"],
         standing=status,
+        posted=posted_on(visit, lot),
         is_over=lot["until_ms"] <= now_ms,
         can_stay=can_stay(lot, is_paused=bool(paused)),
         paused=paused,
@@ -203,15 +213,7 @@ async def shown(
         facts=list(facts_of(lot, now_ms, zone)),
         turn=turn,
         asking=[other for other in open_trades if other is not turn],
-        bids=[
-            {
-                **named_price(bid, lot["unit"]),
-                "who": bid["author_name"] or _("a neighbour"),
-                "author": bid["author"],
-            }
-            for bid in _bids(visit, lot)
-            if not bid["answered"]
-        ],
+        price_offers=terms_panels.for_listing(visit, lot),
         shares=() if view.is_wanted else shares_of(lot, trades),
         stages=list(stages),
         readings=readings or [],
@@ -227,15 +229,11 @@ def _status_text(lot: LotJson, paused: OwnLotStatus | None, now_ms: int, zone: A
         until_ms = paused["paused_until_ms"]
         if until_ms:
             return _("Paused {until}.", until=formatting.until(until_ms, now_ms, zone))
-        return _("Paused, until you offer it again.")
+        return _("Paused. Nobody can request it until you resume it.")
     if lot["until_ms"] <= now_ms:
-        return _("It is no longer on offer.")
+        return _("This listing has ended.")
     until = formatting.until(lot["until_ms"], now_ms, zone)
-    if lot["side"] == "request":
-        return _("You ask for it {until}.", until=until)
-    if lot["lent_s"]:
-        return _("Neighbours can borrow it {until}.", until=until)
-    return _("Neighbours can have it {until}.", until=until)
+    return _("Active {until}.", until=until)
 
 
 PATHS: Final[list[Path]] = [
