@@ -77,11 +77,12 @@ class LiveUpdates:
                 async for event in events:
                     kind = KINDS.get(event["kind"])
                     if kind is not None:
-                        self._emit_change(kind)
+                        self.emit_change(kind)
             for kind in sorted(set(KINDS.values())):
-                self._emit_change(kind)
+                self.emit_change(kind)
 
-    def _emit_change(self, kind: str) -> None:
+    def emit_change(self, kind: str) -> None:
+        """Tell open pages that data of one kind, such as "messages", has changed."""
         self._number += 1
         self._last.append((self._number, kind))
         self.wake_streams()

@@ -14,6 +14,7 @@ from passby.node.trade.limits import HANDOVER_GRACE_S
 from passby.node.web import formatting, qr_code
 from passby.node.web.chat import line_of
 from passby.node.web.handover_code import shown_code
+from passby.node.web.trade_addresses import addresses_of
 from passby.node.web.trade_schedule import pickup_deadline_ms
 from passby.node.web.trade_view import TradeView, awaits_pickup, trade_view
 from passby.protocol.errors import Recall
@@ -71,17 +72,10 @@ def is_upcoming(trade: TradeJson, now_ms: int, zone: tzinfo) -> bool:
     return awaits_pickup(trade, now_ms) or trade_view(trade, now_ms, zone).is_out
 
 
-def pickup_details(
-    trade: TradeJson, view: TradeView, addresses: list[tuple[str, str]], zone: tzinfo
-) -> PickupDetails:
-    """Build the details of an upcoming handover.
-
-    Args:
-        trade: the trade's API JSON, including its messages.
-        view: the view of the same trade.
-        addresses: the (caption, address) pairs that the trade's page shows.
-        zone: the time zone for dates.
-    """
+def pickup_details(trade: TradeJson, now_ms: int, zone: tzinfo) -> PickupDetails:
+    """Build the details of an upcoming handover from a trade's API JSON, with its messages."""
+    view = trade_view(trade, now_ms, zone)
+    addresses: list[tuple[str, str]] = [*addresses_of(trade, view)]
     leg, is_return = trade["legs"][0], not view.awaits_pickup
     when = _when(trade, zone, is_return=is_return)
     if not addresses and not is_return:
@@ -122,12 +116,11 @@ def _code(trade: TradeJson, view: TradeView) -> PickupCode | None:
     """Return the code that the user shows at the next handover, if it is theirs to show."""
     if view.awaits_pickup:
         # With carriers, the trade's page waits for the last one. A saved page cannot wait.
-        words = trade["code"]
+        code = shown_code(trade, "pickup")
         label = _("Show {who} this pickup code once you have the item", who=view.other)
     else:
-        words = trade["return_code"]
+        code = shown_code(trade, "return")
         label = _("Show {who} this return code once you have the item back", who=view.other)
-    code = shown_code(view.id, words)
     return None if code is None else PickupCode(label, code.words, code.qr)
 
 

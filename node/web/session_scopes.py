@@ -45,6 +45,7 @@ _LOOK: Final = Access(
         "people.vouches",
         "people.stars",
         "people.reviews",
+        "people.is_reply",
         "peering.peers",
         "own_home.devices",
         "lots.lot",

@@ -119,6 +119,7 @@ def collect_offline(
 
     write(page, "I'm at the door")
     expect(page.get_by_text(WAITING)).to_be_visible()
+    page.screenshot(path=folder / "offline.png", full_page=True)
     seller.wait_for_state(trade, "CONFIRMED")
     handed = seller.post(f"/v1/trades/{trade}/handover", {"code": words})
     assert handed["state"] == "IN_CUSTODY"
@@ -168,7 +169,7 @@ def test_a_guest_collects_an_item_offline_and_is_then_signed_out(
         def accepted(name: str) -> str:
             lot = offer(anna, name)
             wait_for("the listing", lambda: lot in str(guest.call("GET", "/v1/book")))
-            trade = str(guest.call("POST", "/v1/trades", {"lot": lot})["id"])
+            trade = str(guest.call("POST", "/v1/trades", body={"lot": lot})["id"])
             anna.wait_for_trade(trade)
             anna.post(f"/v1/trades/{trade}/accept")
             return trade
@@ -275,15 +276,15 @@ def test_messages_are_sent_once_across_reloads_tabs_lost_responses_and_a_restart
 
 
 def test_plain_http_offers_an_image_in_any_script_and_queues_messages(
-    browser: Browser, street: list[LocalNode], tmp_path: Path
+    browser: Browser, street: list[LocalNode], tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     anna, bo = street
     address = (
         "شارع النيل ١٢، القاهرة 東京都千代田区丸の内一丁目九番一号東京駅八重洲中央口前の青い扉"
     )
     anna.post("/v1/settings", {"key": "place", "value": address})
+    request.addfinalizer(lambda: anna.post("/v1/settings", {"key": "place", "value": ADDRESS}))
     trade = agreed(anna, bo, "Велосипед")
-    anna.post("/v1/settings", {"key": "place", "value": ADDRESS})
     with mobile(browser) as (page, network):
         page.add_init_script(
             """globalThis.drawn = [];
@@ -294,6 +295,7 @@ def test_plain_http_offers_an_image_in_any_script_and_queues_messages(
             };"""
         )
         page.goto(bo.post("/v1/page")["link"].replace("127.0.0.1", LAN_NAME))
+        page.wait_for_url(lambda url: "/enter/" not in url)
         assert page.evaluate("[isSecureContext, 'serviceWorker' in navigator]") == [False, False]
         go(page, f"/trade/{trade}")
         expect(page.get_by_text("Save the details before you go.")).to_be_visible()

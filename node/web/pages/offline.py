@@ -10,12 +10,9 @@ from typing import Final, TypedDict
 import trio
 from starlette.responses import JSONResponse, Response
 
-from passby.node.api.trade_types import TradeJson
 from passby.node.web.http_base import FOLDER
-from passby.node.web.pages.trade import addresses_of
 from passby.node.web.pickup_details import PickupDetails, full_time, is_upcoming, pickup_details
 from passby.node.web.request_context import Path, RequestContext
-from passby.node.web.trade_view import trade_view
 from passby.protocol.i18n import current_language
 
 SAVED_TRADES_MAX: Final = 30
@@ -73,7 +70,7 @@ async def _offline_copy(visit: RequestContext) -> Response:
     pickups: list[PickupDetails] = []
     pages: dict[str, str] = {}
     for trade in islice(upcoming, SAVED_TRADES_MAX):
-        pickup = _details(visit, visit.node.trading.trade(trade["id"]))
+        pickup = pickup_details(visit.node.trading.trade(trade["id"]), visit.now_ms, visit.zone)
         pickups.append(pickup)
         pages[pickup.id] = visit.piece("offline_trade", visit=visit, pickup=pickup, updated=updated)
         await trio.lowlevel.checkpoint()
@@ -98,16 +95,9 @@ async def _pickup(visit: RequestContext) -> Response:
         return visit.redirect(f"/trade/{trade['id']}")
     return await visit.page(
         "pickup_page",
-        pickup=_details(visit, trade),
+        pickup=pickup_details(trade, visit.now_ms, visit.zone),
         updated=full_time(visit.now_ms, visit.zone),
     )
-
-
-def _details(visit: RequestContext, trade: TradeJson) -> PickupDetails:
-    view = trade_view(trade, visit.now_ms, visit.zone)
-    places = [message for message in trade["talk"] if message["kind"] == "place"]
-    addresses = [(door["says"], door["text"]) for door in addresses_of(trade, view, places)]
-    return pickup_details(trade, view, addresses, visit.zone)
 
 
 PATHS: Final[list[Path]] = [

@@ -19,6 +19,7 @@ from passby.node.web.request_context import (
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
+OUTBOX_PATH: Final = "/outbox"
 _MESSAGE_ID: Final = re.compile("[0-9a-f]{32}")
 
 
@@ -67,4 +68,4 @@ def _malformed() -> UsageError:
     return UsageError(_("This page is out of date. Reload it and try again."))
 
 
-PATHS: Final[list[Path]] = [("POST", "/outbox", _send)]
+PATHS: Final[list[Path]] = [("POST", OUTBOX_PATH, _send)]

@@ -92,12 +92,6 @@
     }, after);
   }
 
-  // A message that this page has sent changes the chat without an event from the node.
-  document.addEventListener("passby:sent", () => {
-    coming.clear();
-    htmx.trigger(document.body, "messages");
-  });
-
   // All regions affected by a change request the same page, some only after finishing an earlier
   // update. Share one response between them until the next change.
   const coming = new Map();
@@ -179,6 +173,7 @@
   others.onmessage = () => ask();
   document.addEventListener("visibilitychange", follow);
   document.addEventListener("passby:blanked", follow);
+  document.addEventListener("passby:sent", () => ask());
   for (const change of ["offline", "online"]) addEventListener(change, () => ask());
   addEventListener("pageshow", ({ persisted }) => persisted && follow());
   follow();

@@ -148,9 +148,8 @@
   addEventListener("storage", ({ key, newValue }) => {
     if (!key?.startsWith(outboxPrefix) || passbySession.isOver()) return;
     render();
-    if (newValue === null) document.dispatchEvent(new Event("passby:sent"));
     // Take over in case the other tab is closed before it has sent the message.
-    else if (!isFlushing) timer = setTimeout(flush, AGAIN_MS);
+    if (newValue !== null && !isFlushing) timer = setTimeout(flush, AGAIN_MS);
   });
   addEventListener("online", flush);
   addEventListener("pageshow", flush);
