@@ -93,7 +93,8 @@ def assert_accessible(page: Page) -> None:
 
 
 def scanned(picture: Path) -> str:
-    (code,) = zxingcpp.read_barcodes(Image.open(picture).convert("L"))
+    with Image.open(picture) as image:
+        (code,) = zxingcpp.read_barcodes(image.convert("L"))
     return str(code.text)
 
 
@@ -308,7 +309,8 @@ def test_plain_http_offers_an_image_in_any_script_and_queues_messages(
         assert "Велосипед" in letters
         assert "".join(address.split()) in letters
         assert {direction for text, direction, _ in lines if "شارع" in text} == {"rtl"}
-        assert max(width for *_, width in lines) < Image.open(picture).width
+        with Image.open(picture) as image:
+            assert max(width for *_, width in lines) < image.width
 
         network.set_signal("none")
         write(page, "On my way")

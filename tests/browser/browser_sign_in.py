@@ -21,7 +21,7 @@ def test_the_private_page_leads_a_browser_in_which_keeps_its_pass(
     for _ in range(2):
         shown = write_opening_page(anna.home.path, anna.post("/v1/page")["link"])
         page.goto(shown.as_uri())
-        expect(page.get_by_role("link", name="This node", exact=True)).to_be_visible()
+        expect(page.get_by_role("link", name="Profile", exact=True)).to_be_visible()
         assert not shown.exists()
     assert len(anna.get("/v1/passes")["passes"]) == before + 1
     context.close()

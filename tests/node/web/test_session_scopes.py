@@ -94,6 +94,8 @@ def test_every_page_shows_each_browser_what_the_table_says(
             is_open = scope == "whole" or path in rights(scope, "opens")
             if method == "POST":
                 is_open = may(scope, method, address)
+            if path.startswith("/tiles/"):
+                is_open = False  # until the owner agrees to load map tiles
             assert (answer.status != 403) == is_open, (method, address, answer.status)
             assert answer.status != 500, (method, address)
     assert {text for text in SEEN_BY if text in read} == {
