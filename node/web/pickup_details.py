@@ -81,6 +81,7 @@ def pickup_details(trade: TradeJson, now_ms: int, zone: tzinfo) -> PickupDetails
     if not addresses and not is_return:
         addresses = [(_("Pickup address"), _("Not shared yet"))]
     has_quantity = leg["amount"] != 1 and leg["unit"]
+    deposit = leg["deposit_minor"]
     facts = [
         (_("Return time") if is_return else _("Pickup time"), when),
         *addresses,
@@ -89,6 +90,7 @@ def pickup_details(trade: TradeJson, now_ms: int, zone: tzinfo) -> PickupDetails
             formatting.amount(leg["amount"], leg["unit"] or "") if has_quantity else "",
         ),
         (_("To pay"), "" if view.has_paid else view.owes),
+        (_("Deposit"), formatting.money(deposit, leg["currency"] or "") if deposit else ""),
     ]
     code = _code(trade, view)
     is_checking = view.is_giver != is_return

@@ -69,11 +69,11 @@ def test_who_joins_a_neighbour_sees_the_street_fill(browser: Browser, tmp_path: 
     with neighbours(tmp_path, "Anna") as (anna,), neighbours(tmp_path, "Bo") as (bo,):
         offer(anna, "Kite")
         with browsing(browser, bo) as page:
-            expect(page.get_by_role("heading", name="Nothing nearby yet")).to_be_visible()
+            expect(page.get_by_role("heading", name="Welcome to passby")).to_be_visible()
             bo.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
             expect(page.get_by_role("heading", name="Kite")).to_be_visible(timeout=15_000)
             expect(page.get_by_text("1 neighbour online")).to_be_visible(timeout=15_000)
-            expect(page.get_by_role("heading", name="Nothing nearby yet")).to_have_count(0)
+            expect(page.get_by_role("heading", name="Welcome to passby")).to_have_count(0)
 
 
 def test_a_page_is_fetched_once_for_all_its_regions(

@@ -20,7 +20,7 @@ SEEN_BY: Final[dict[str, tuple[Scope, ...]]] = {
     "Ladder": ("look", "door", "whole"),
     "Ring twice.": ("door", "whole"),  # a message
     "77.77": ("door", "whole"),  # a price that one neighbour names to her alone
-    "You have asked for it": ("door", "whole"),
+    "You’ve requested this item": ("door", "whole"),
     "192.0.2.77": ("whole",),  # whom she has hidden
     "Grandma": ("whole",),  # her name for a place
     "Diary": ("whole",),  # a thing at home

@@ -11,6 +11,8 @@ import pytest
 from tests.node.web.asking import entered
 from tests.node.web.browsers import Browser, listed
 
+from passby.node.api.terms_snapshot import seen_in_lot
+from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import wait_for
 
 pytestmark = pytest.mark.e2e
@@ -26,9 +28,10 @@ def test_a_loan_is_saved_from_its_acceptance_until_its_return(
     anna, bo = (browser.home for browser in both)
     lender, borrower = both[0], Browser(bo, "door")
     anna.post("/v1/settings", {"key": "place", "value": "<b>Elm Street 1</b>"})
-    lot = listed(lender, name="Drill", lent_s=3 * 24 * 3600)
+    lot = listed(lender, name="Drill", lent_s=3 * 24 * 3600, deposit_minor=2000)
     bo.wait_for_offer(lot)
-    trade = bo.post("/v1/trades", {"lot": lot})["id"]
+    seen = seen_in_lot(bo.get(f"/v1/lots/{lot}"), 1, machine_clock())
+    trade = bo.post("/v1/trades", {"lot": lot, "seen": seen})["id"]
     anna.wait_for_trade(trade)
     assert _copy(borrower)["trades"] == {}
 
@@ -40,6 +43,7 @@ def test_a_loan_is_saved_from_its_acceptance_until_its_return(
     bo.wait_for_state(trade, "CONFIRMED")
     page, code = _copy(borrower)["trades"][trade], bo.get(f"/v1/trades/{trade}")["code"]
     assert re.findall(r">\d\. (\w+)<", page) == code.split()
+    assert re.search("Deposit.*€20", page, re.DOTALL)
     assert re.search(r"today|tomorrow", page) is None
     assert "need a connection to check Bo" in _copy(lender)["trades"][trade]
 
