@@ -72,6 +72,7 @@ Slot = Literal[
     "own-steps",
     "photo",
     "routes",
+    "service-worker",
     "settings",
     "soon",
     "thing-care",

@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 import trio
 from jinja2 import BaseLoader, Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup, escape
+from starlette.datastructures import MutableHeaders
 from starlette.requests import Request
 from starlette.responses import FileResponse, Response
 from starlette.staticfiles import StaticFiles
@@ -253,7 +254,10 @@ STATIC: Final = _CachedStaticFiles(directory=FOLDER / "static")
 
 
 class SecurityHeaders:
-    """ASGI middleware that adds the security headers in `HEADERS` to every response."""
+    """ASGI middleware that adds the security headers in `HEADERS` to every response.
+
+    A response that does not set `Cache-Control` is private, and gets `no-store`.
+    """
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
@@ -267,6 +271,7 @@ class SecurityHeaders:
                     *message.get("headers", ()),
                     *((name.lower().encode(), value.encode()) for name, value in HEADERS.items()),
                 ]
+                MutableHeaders(scope=message).setdefault("Cache-Control", "no-store")
             await send(message)
 
         await self._app(scope, receive, with_headers)

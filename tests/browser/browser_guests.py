@@ -232,7 +232,7 @@ def test_a_guests_browser_keeps_words_sealed_and_texts_that_did_not_reach_the_ho
         )
         page.reload()
         expect(reminder).to_be_visible()
-        assert page.evaluate("localStorage.length") == 0
+        assert page.evaluate("Object.keys(localStorage)") == ["passby-session"]
         go(page, "/node/words")
         expect(page.locator("form .words li")).to_have_text(words)
 

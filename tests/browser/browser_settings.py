@@ -170,8 +170,8 @@ def go_on(page: Page, *names: str) -> None:
     for name in names:
         expect(page.get_by_role("heading", name=name)).to_be_visible()
     is_sound(page, "lost")
-    page.get_by_role("button", name="Block it, and go on here").click()
-    expect(page.get_by_text("The old computer is blocked.")).to_be_visible()
+    page.get_by_role("button", name="Remove old device").click()
+    expect(page.get_by_text("Your old device has been removed.")).to_be_visible()
     is_sound(page, "taken-over")
 
 

@@ -111,7 +111,7 @@ def test_a_copy_that_comes_back_twice_loses_no_offer(tmp_path: Path) -> None:
             (entries,) = re.findall(r'name="entries" value="(\d+)"', page)
             sent = {"words": words, "entries": entries}
             done = ask(origin, f"{lost}/take-over", sent, Cookie=back.cookie)
-            assert "Up again: Ladder." in done.page
+            assert "Listed again: Ladder." in done.page
 
 
 def test_a_new_home_becomes_the_lost_one_whose_copy_a_neighbour_keeps(tmp_path: Path) -> None:
@@ -132,7 +132,7 @@ def test_a_new_home_becomes_the_lost_one_whose_copy_a_neighbour_keeps(tmp_path: 
         for typed, seen, told in (
             ("abandon " * 23 + "art", entries, "belong to the owner of this device"),
             (words, "0", "has new activity since you opened this page"),
-            (words, entries, "The old computer is blocked."),
+            (words, entries, "Your old device has been removed."),
         ):
             sent = {"words": typed, "entries": seen}
             assert told in ask(origin, f"{lost}/take-over", sent, Cookie=back.cookie).page
