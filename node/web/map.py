@@ -263,12 +263,13 @@ def _fitting_projection(points: Sequence[tuple[float, float]]) -> _Projection:
     longitudes = [_longitude_near(longitude, points[0][1]) for __, longitude in points]
     latitude = (min(latitudes) + max(latitudes)) / 2
     longitude = _longitude_near((min(longitudes) + max(longitudes)) / 2, 0)
-    for resolution in range(_CLOSEST, -1, -1):
-        projection = _Projection(cell_at(latitude, longitude, resolution), (latitude, longitude))
+    centre = latitude, longitude
+    for resolution in range(_CLOSEST, 0, -1):
+        projection = _Projection(cell_at(*centre, resolution), centre)
         projected = (projection.point(*point) for point in points)
         if all(abs(x) <= _ROUTE_REACH[0] and abs(y) <= _ROUTE_REACH[1] for x, y in projected):
-            break
-    return projection
+            return projection
+    return _Projection(cell_at(*centre, 0), centre)
 
 
 def _longitude_near(longitude: float, reference: float) -> float:

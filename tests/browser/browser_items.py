@@ -35,7 +35,7 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
         expect(anna_page.get_by_role("list", name="History")).to_contain_text("Opened")
         anna_page.get_by_label("Half: 500 ml").check(force=True)
         anna.press("button", "Give away")
-        expect(anna_page.get_by_text("It is up.")).to_be_visible()
+        expect(anna_page.get_by_text("Your listing is live.")).to_be_visible()
 
         bo.press("link", "Search")
         bo.write("What are you looking for?", thing)
@@ -45,23 +45,23 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
             bo.press("link", "Refresh")
         expect(bo_page.get_by_text("1 owner, opened.")).to_be_visible()
         bo_page.locator("#amount").fill("500")
-        bo.press("button", "Ask for it")
-        expect(bo_page.get_by_text("Anna’s turn")).to_be_visible()
+        bo.press("button", "Send request")
+        expect(bo_page.get_by_text("Waiting for Anna to accept")).to_be_visible()
         trade = bo_page.url.rpartition("/")[2]
 
         anna_home.wait_for_trade(trade)
         anna_page.goto(anna_page.url.partition("/thing/")[0] + f"/trade/{trade}")
-        anna.press("button", "Say yes")
+        anna.press("button", "Accept")
         bo_home.wait_for_state(trade, "CONFIRMED")
         anna_home.wait_for_state(trade, "CONFIRMED")
-        expect(anna_page.get_by_role("button", name="Say yes")).to_have_count(0)
+        expect(anna_page.get_by_role("button", name="Accept")).to_have_count(0)
         anna_page.reload()
         anna_page.locator("#code").fill(bo_home.get(f"/v1/trades/{trade}")["code"])
-        anna.press("button", "Hand it over")
+        anna.press("button", "Confirm handover")
 
         bo_home.wait_for_state(trade, "IN_CUSTODY")
         bo_page.reload()
-        bo.press("button", "Yes, thank you")
+        bo.press("button", "Everything is OK")
         for _ in range(20 if way == "no script" else 0):
             if bo_page.get_by_text("History:").count():
                 break

@@ -39,9 +39,9 @@ def test_a_recall_is_shown_before_the_commitment_and_before_pickup(
     with browsing(browser, bo, viewport=PHONE) as page:
         origin = "/".join(page.url.split("/")[:3])
         page.goto(f"{origin}/thing/{honey.lot}")
-        for name in ("Ask for it", "Take it"):
+        for name in ("Send request", "Accept offer"):
             _assert_warning_above(page, page.get_by_role("button", name=name))
-        page.get_by_role("button", name="Take it").click()
+        page.get_by_role("button", name="Accept offer").click()
         go_ahead = page.get_by_role("button", name="Go ahead anyway")
         expect(go_ahead).to_be_visible()
         _assert_warning_above(page, go_ahead)
@@ -53,8 +53,8 @@ def test_a_recall_is_shown_before_the_commitment_and_before_pickup(
         anna.wait_for_trade(trade)
         anna.post(f"/v1/trades/{trade}/accept")
         page.goto(f"{origin}/trade/{trade}")
-        expect(page.locator("#hold")).to_be_visible()
+        expect(page.locator("#pickup-code")).to_be_visible()
         jam.recall()
         _assert_warning_above(page, page.locator("#slip"))  # without a reload
-        page.get_by_role("button", name="Cancel this trade").click()
+        page.get_by_role("button", name="Cancel trade").click()
         anna.wait_for_state(trade, "CANCELLED")

@@ -78,6 +78,6 @@ def test_a_rule_is_said_as_a_sentence(path: Path) -> None:
         "When oil is under a litre, ask for more for at most 10 euro."
     )
     assert rule_words(add_when(path, alone, "EUR")).endswith(
-        "Your node does this automatically, spending up to 20 euro a month."
+        "passby does this automatically, spending up to 20 euro a month."
     )
     assert len({rule_words(rule) for rule in READY.values()}) == len(READY)

@@ -31,8 +31,8 @@ def test_a_maker_s_recall_takes_a_word_and_one_that_nobody_can_prove_only_inform
     plain = added(bo, product=product)
     anna.home.post("/v1/own-notices", {"kind": "recall", "text": "Glass.", "gtin": GTIN})
     wait_for("the recall", lambda: "Recalled by Anna" in bo.read(coded))
-    assert "nothing proves who made it" not in bo.read(coded)
-    assert "nothing proves who made it" in bo.read(plain)
+    assert "couldn't verify that Anna made this item" not in bo.read(coded)
+    assert "couldn't verify that Anna made this item" in bo.read(plain)
     assert "List this item" in bo.read(plain)
     assert bo.post(f"{plain}/offer", way="give").status == 303
     assert bo.post(f"{coded}/offer", way="give").status == 422

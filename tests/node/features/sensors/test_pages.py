@@ -33,8 +33,8 @@ def test_a_shelf_that_runs_low_asks_its_person_and_then_the_neighbours(
     file = tmp_path / "shelf.json"
     says(file, ("oil-shelf", "%", 0.9, 50), ("oil-shelf", "%", 0.8, 2))
     assert anna.post("/sensors/sources", address=f"file:{file}").status == 303
-    asked = wait_for("the sensor", lambda: _with(anna, "/sensors", "from “oil-shelf”"))
-    assert "A level of 80 % from “oil-shelf”: which thing is it?" in asked
+    asked = wait_for("the sensor", lambda: _with(anna, "/sensors", "“oil-shelf” reports"))
+    assert "“oil-shelf” reports a level of 80 %. Which item is it for?" in asked
     # The thing that is called alike is chosen already.
     page = anna.get("/sensors").page
     (thing,) = re.findall(r'<option value="(\w+)" selected>', page)
@@ -56,10 +56,10 @@ def test_a_shelf_that_runs_low_asks_its_person_and_then_the_neighbours(
     for _ in range(2):
         done = anna.post(yes, once="1")
         assert done.goes_to.endswith("?done=asked")
-    assert "Your neighbours see that you look for it." in anna.read(done.goes_to)
+    assert "Your wanted listing is live." in anna.read(done.goes_to)
     request = done.goes_to.partition("?")[0]
     wait_for("the request", lambda: bo.get(request).status == 200)  # HTTP's
-    assert "ask your neighbours" not in anna.read("/")
+    assert "post a Wanted listing" not in anna.read("/")
 
 
 def test_a_sensor_that_lies_is_named_where_its_thing_stands(
@@ -70,7 +70,7 @@ def test_a_sensor_that_lies_is_named_where_its_thing_stands(
     file = tmp_path / "tank.json"
     says(file, ("rain", "%", 0.7, 1))
     anna.post("/sensors/sources", address=f"file:{file}")
-    wait_for("the sensor", lambda: _with(anna, "/sensors", "from “rain”"))
+    wait_for("the sensor", lambda: _with(anna, "/sensors", "“rain” reports"))
     thing = tank.rpartition("/")[2]
     anna.post("/sensors", sensor="tank.json#rain", thing=thing, quantity="level")
     says(file, ("rain", "%", 0.6, 0))
@@ -93,7 +93,7 @@ def test_what_a_rule_did_alone_is_told_and_taken_back(both: tuple[Browser, Brows
     said = "when the flour is under 200 g, ask for more, without asking"
     assert anna.post("/rules", words=said).goes_to == "/rules?done=added#own"
     anna.post(f"{flour}/left", left="0")
-    home = wait_for("the deed", lambda: _with(anna, "/", "Flour: your neighbours were asked"))
+    home = wait_for("the deed", lambda: _with(anna, "/", "Flour: Wanted listing posted"))
     assert "Undo" in home
     (notice,) = [one for one in anna.home.get("/v1/news")["notices"] if "Flour" in one["text"]]
     assert (notice["kind"], "passby item rule undo" in notice["text"]) == ("rule", True)
@@ -111,7 +111,7 @@ def test_what_should_always_be_there_is_looked_after(both: tuple[Browser, Browse
     assert anna.post(f"{glue}/least", least="250 ml").goes_to == f"{glue}?done=noted"
     assert "at least 250 ml" in anna.read(glue)
     anna.post(f"{glue}/left", left="125")
-    page = wait_for("the proposal", lambda: _with(anna, "/rules", "Glue: ask your neighbours"))
+    page = wait_for("the proposal", lambda: _with(anna, "/rules", "Glue: post a Wanted listing"))
     assert "Your minimum stock is 250 ml." in page
 
 
