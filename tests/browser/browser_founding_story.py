@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import ExitStack
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
@@ -103,19 +104,19 @@ def test_the_founding_story(phones: list[Phone]) -> None:
 def _register_the_bottle(volt: Phone, sam: Phone) -> None:
     volt.follow("Things", "Products you make")
     volt.write("Product name", FLUID)
-    volt.write("Content of each", "946 ml")
+    volt.write("Contents per item", "946 ml")
     volt.press("button", "Register product")
     volt.follow("Item codes")
-    code = volt.page.get_by_label("Code of item 1", exact=True).input_value()
+    code = volt.page.get_by_label("Code for item 1", exact=True).input_value()
 
-    sam.follow("Things", "Add a thing")
-    sam.unfold("Bar code")
-    sam.write("Bar code", code)
-    sam.unfold("Good until")
-    sam.write("Good until", "5 weeks")
-    sam.press("button", "Keep it")
+    sam.follow("Things", "Add item")
+    sam.unfold("Barcode")
+    sam.write("Barcode", code)
+    sam.unfold("Best-before date")
+    sam.page.get_by_label("Best before").fill(str(datetime.now(UTC).date() + timedelta(weeks=5)))
+    sam.press("button", "Save")
     sam.press("button", "Opened")
-    expect(sam.page.get_by_role("list", name="Its life")).to_contain_text("Opened")
+    expect(sam.page.get_by_role("list", name="History")).to_contain_text("Opened")
 
 
 def _save_the_commute(dana: Phone, hugo: Phone) -> None:
@@ -143,11 +144,11 @@ def _list_half_of_the_bottle(sam: Phone) -> None:
     sam.page.get_by_label("Half: 473 ml").check(force=True)
     sam.write("Fits", "Volvo V70")
     sam.write("cost new", "24 euro")
-    sam.press("button", "Offer it")
+    sam.press("button", "Sell")
     sam.sees("Check the price")
     sam.sees(re.compile(r"Suggested price: €\s6"))
     assert sam.node.get("/v1/book", own=1)["lots"] == []
-    sam.press("button", "Offer it")
+    sam.press("button", "Sell")
     sam.sees("It is up.")
 
 
@@ -198,9 +199,9 @@ def _pick_up(dana: Phone, sam: Phone) -> None:
     dana.press("button", "Everything is OK")
     sam.sees("Confirm payment")
 
-    dana.sees("It came with its history: 2 owners, opened.")
-    dana.follow("It is among your things.")
-    history = dana.page.get_by_role("list", name="Its life")
+    dana.sees("History: 2 owners, opened.")
+    dana.follow("Saved to your items.")
+    history = dana.page.get_by_role("list", name="History")
     for event in ("Added to inventory", "Opened", "Changed owner"):
         expect(history).to_contain_text(event)
     dana.sees("maker, Volt")
@@ -210,7 +211,7 @@ def _subscribe_to_refills(dana: Phone, volt: Phone, hugo: Phone) -> None:
     dana.go_home()
     volt.follow(FLUID)
     volt.write("Price per refill", "19.90")
-    volt.write("Interval", "15000 km")
+    volt.write("Refill interval", "15000")
     volt.press("button", "Send refill offer")
     dana.sees("from Volt, every 15000 km")
     dana.press("button", "Subscribe")

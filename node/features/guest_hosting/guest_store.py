@@ -39,7 +39,7 @@ from passby.node.features.guest_hosting.limits import (
 )
 from passby.node.home.atomic_files import PrivateFile, is_there, unwritable
 from passby.node.home.backup import Backup
-from passby.node.home.config import Config, render
+from passby.node.home.config import TILE_ATTRIBUTION, TILE_SERVER, Config, render
 from passby.node.home.data_directory import SEED_BYTES, Home
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -373,7 +373,8 @@ def _digest(key: str) -> str:
 #
 # A guest's node connects only to the operator's node, over loopback. It has no other access to this
 # machine or its network: it watches no folder, starts no program and maps no router port. It
-# notifies the guest's phone only through the push services of known browsers.
+# notifies the guest's phone only through the push services of known browsers, and downloads map
+# tiles only from the host's tile server.
 
 _CHOSEN: Final = (
     *("name", "cell", "place", "pay_to", "language", "currency", "measure", "notify_quiet"),
@@ -388,6 +389,7 @@ _CHOSEN: Final = (
         "log_level",
         "hints",
         "fits_alerts",
+        "map_tiles",
         "pool",
         "page_language",
         "theme",
@@ -410,6 +412,10 @@ _FIXED_SETTINGS: Final[dict[str, Any]] = {
     "notify": "off",
     "notify_command": None,
     "food_facts": False,
+    # Unused: the street map reads these from the host's settings.
+    "tile_server": TILE_SERVER,
+    "tile_attribution": TILE_ATTRIBUTION,
+    "tile_contact": None,
     "page": "127.0.0.1:0",
     "page_home": "off",
     "certificate": None,

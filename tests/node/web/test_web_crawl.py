@@ -27,6 +27,7 @@ BY_SCRIPT: Final = {
     ("POST", "/outbox"): "outbox.js: test_outbox.py",
     ("POST", "/sign-out"): "it would end the crawl: test_sign_out.py",
     ("POST", "/road/position"): "road.js",
+    ("GET", "/tiles/{server}/{z}/{x}/{y}"): "street_map.js",
     ("POST", "/photo"): "who has the model: test_photo_recognition.py",
     ("POST", "/photo/offers"): "who has the model: test_photo_recognition.py",
     ("POST", "/photo/names"): "photo_names.js asks",

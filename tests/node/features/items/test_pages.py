@@ -29,10 +29,10 @@ def test_a_name_is_enough_and_a_sentence_says_more(both: tuple[Browser, Browser]
     whole = "drill, brand Bosch, serial B-1, in the garage, best before march 2091"
     drill = anna.read(added(anna, whole))
     assert "Garage Good until 31 March 2091" in drill
-    assert "Maker Bosch Serial number B-1" in drill
+    assert "Brand Bosch Serial number B-1" in drill
     paint = anna.read(added(anna, **typed))
     assert "Cellar, Shelf 2 500 ml" in paint
-    assert "It cost €12" in paint
+    assert "Purchase price €12" in paint
     umbrella = added(anna, "umbrella")
     assert "Umbrella" in anna.read("/things?view=items")
     assert anna.post("/at-home/add", what="").status == 422
@@ -49,7 +49,7 @@ def test_a_bar_code_names_what_is_here_already(both: tuple[Browser, Browser]) ->
     anna, _ = both
     code = "(01)04006381333931(10)L7"
     paste = added(anna, "wallpaper paste", code=code)
-    assert "Batch L7 Bar code 4006381333931" in anna.read(paste)
+    assert "Batch L7 Barcode 4006381333931" in anna.read(paste)
     again = anna.get("/at-home/add", code="4006381333931", live="1")
     assert f'<a href="{paste}">Wallpaper paste</a>' in again.page
     assert "Wallpaper paste" in anna.read(added(anna, "", code="4006381333931"))
@@ -65,7 +65,7 @@ def test_a_photo_of_a_bar_code_fills_in_its_field(both: tuple[Browser, Browser])
     assert (read.status, 'value="4006381333931"' in read.page) == (200, True)
     assert 'value="Glue"' in read.page
     none = anna.post_file("/at-home/add", "code-photo", photo(), **sent)
-    assert "Bar code" in words(none).partition("What do you have?")[2]
+    assert "barcode" in words(none).partition("Add item")[2]
     assert (none.status, "4006381333931" in none.page) == (422, False)
     assert "Glue" not in anna.read("/things?view=items")
 
@@ -89,10 +89,10 @@ def test_things_are_found_by_name_place_and_tag(both: tuple[Browser, Browser]) -
     answer = anna.post(f"{tent}/note", name="Tent", place="Attic", tags="summer, camping")
     assert answer.goes_to == f"{tent}?done=noted"
     for asked in ("tent", "camping attic", "SUMMER"):
-        found = anna.read("/things?view=items", q=asked)
+        found = anna.read("/things", q=asked)
         assert ("Tent" in found, "Skis" in found) == (True, False), asked
-    assert "Skis" in anna.read("/things?view=items", room="Attic")
-    assert "Nothing here is called that." in anna.read("/things?view=items", q="zebra")
+    assert "Skis" in anna.read("/things", room="Attic")
+    assert "No items match your search." in anna.read("/things", q="zebra")
 
 
 @pytest.mark.e2e
@@ -106,9 +106,9 @@ def test_what_happened_is_one_tap_and_taken_back_by_another(both: tuple[Browser,
     assert words(shown).count("New chain") == 1
     assert asked_again_at(shown) == {bike}
     anna.post(f"{bike}/happened", kind="wasted")
-    assert "Nothing of it is here any more." in anna.read(bike)
+    assert "You no longer have this item." in anna.read(bike)
     assert anna.post(f"{bike}/undo").goes_to == f"{bike}?done=undone"
-    assert "What happened to it?" in anna.read(bike)
+    assert "Add to history" in anna.read(bike)
     # The Enter key in the field beside the buttons presses none of them.
     assert anna.post(f"{bike}/happened", kind="", word="New chain").status == 422
     assert anna.post(f"{bike}/forget").goes_to == "/things?done=forgotten"
@@ -123,19 +123,19 @@ def test_what_went_without_an_offer_is_noted_and_its_offer_taken_back(
     lamps = added(anna, "4 garden lamps")
     assert "Half: 2" in anna.read(lamps)
     anna.post(f"{lamps}/offer", way="give", much="all")
-    assert "on offer than is left" not in anna.read(lamps)
+    assert "more than you have left" not in anna.read(lamps)
     one = anna.post(f"{lamps}/apart", much="1").goes_to.partition("?")[0]
-    assert "More of it is on offer than is left." in anna.read(lamps)
+    assert "You've listed more than you have left." in anna.read(lamps)
     anna.post(f"{lamps}/withdraw")
     shown = anna.read(lamps)
-    assert ("than is left" in shown, "On offer" in shown) == (False, True)
+    assert ("than you have left" in shown, "Your listings" in shown) == (False, True)
     anna.post(f"{lamps}/happened", kind="handed_on", word="To my sister")
     assert "Sold or given away" in anna.read(lamps)
-    assert "It is still on offer." in anna.read(lamps)
+    assert "This item is still listed." in anna.read(lamps)
     anna.post(f"{lamps}/withdraw")
     shown = anna.read(lamps)
-    assert ("still on offer" in shown, "On offer" in shown) == (False, False)
-    assert "still on offer" not in anna.read(one)
+    assert ("still listed" in shown, "Your listings" in shown) == (False, False)
+    assert "still listed" not in anna.read(one)
 
 
 @pytest.mark.e2e
@@ -173,14 +173,14 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     anna, bo = both
     oil = added(anna, "1 litre of chain oil", place="Secret drawer")
     anna.post(f"{oil}/happened", kind="opened")
-    assert "What is the price?" in words(anna.post(f"{oil}/offer", way="sell"))
+    assert "Enter a price." in words(anna.post(f"{oil}/offer", way="sell"))
     up = anna.post(f"{oil}/offer", way="sell", much="half", price="4 euro")
     path = up.goes_to.partition("?")[0]
-    assert "Chain oil" in anna.read(oil).partition("On offer")[2]
+    assert "Chain oil" in anna.read(oil).partition("Your listings")[2]
     assert f'href="{oil}"' in anna.get(path).page
     seen(bo, path.rpartition("/")[2])
     page = wait_for("its life", lambda: _with(bo.read(path, whole="1"), "1 owner, opened."))
-    assert "Just verified by your node" in page
+    assert "Records verified Details passby just checked" in page
     assert "Secret" not in page
     trade = bo.post(f"{path}/ask", amount="500").goes_to
     trade_id = trade.rpartition("/")[2]
@@ -192,8 +192,8 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     assert anna.post(f"{trade}/hand-over", code=code).status == 303
     bo.home.wait_for_state(trade_id, "IN_CUSTODY")
     bo.post(f"{trade}/received")
-    got = wait_for("the thing", lambda: _with(bo.read(trade), "It came with its history: 2 owners"))
-    assert "It is among your things." in got
+    got = wait_for("the thing", lambda: _with(bo.read(trade), "History: 2 owners"))
+    assert "Saved to your items." in got
     assert "Chain oil 500 ml" in bo.read("/things?view=items")
     wait_for("the rest", lambda: "500 ml of 1 l" in anna.read(oil))
 
@@ -213,11 +213,11 @@ def test_what_came_without_a_history_is_kept_by_one_tap(both: tuple[Browser, Bro
     anna.post(f"{trade}/hand-over", code=code)
     bo.home.wait_for_state(trade_id, "IN_CUSTODY")
     bo.post(f"{trade}/received")
-    assert "Keep it among my things" in bo.read(trade)
+    assert "Add to my items" in bo.read(trade)
     first, second = (bo.post("/at-home/got", trade=trade_id) for _ in range(2))
     assert first.goes_to == second.goes_to
     assert "Bought from Anna" in bo.read(first.goes_to)
-    assert "It is among your things." in bo.read(trade)
+    assert "Saved to your items." in bo.read(trade)
 
 
 @pytest.mark.e2e
@@ -238,9 +238,9 @@ def test_a_false_history_is_a_clear_warning_and_an_absent_one_is_none() -> None:
     )
     thing = {"path": "/thing/1"}
     told = page.render(history=OfferHistory("false", fault="bad-link"), thing=thing, owner="Bo")
-    assert ('role="alert"' in told, "Better not buy this." in told) == (True, True)
+    assert ('role="alert"' in told, "We recommend not buying" in told) == (True, True)
     calm = page.render(history=OfferHistory("away"), thing=thing, owner="Bo")
-    assert ("alert" in calm, "which comes once Bo is here" in calm) == (False, True)
+    assert ("alert" in calm, "when Bo is back online" in calm) == (False, True)
 
 
 def _with(page: str, text: str) -> str:
@@ -258,19 +258,21 @@ def test_a_recall_is_somebodys_turn_until_it_is_answered(both: tuple[Browser, Br
     kettle = added(bo, "", code=code)
     told = {"kind": "recall", "maker": "Teaworks", "text": "It leaks."}
     anna.home.post("/v1/own-notices", told | {"gtin": product["gtin"], "batch": "K1"})
-    page = wait_for("the recall", lambda: _with(bo.read("/"), "Teaworks recalls: Kettle It leaks."))
+    page = wait_for(
+        "the recall", lambda: _with(bo.read("/"), "Recall from Teaworks: Kettle It leaks.")
+    )
     assert "Your turn" in page
     shown = bo.get(kettle)
-    assert "Offer it although it is recalled." in shown.page
+    assert "List it anyway." in shown.page
     (notice,) = re.findall(r'name="notice" value="(\w+)"', shown.page)
     for _ in range(2):
         done = bo.post(f"{kettle}/answer", notice=notice, answer="What now?", once="1")
         assert done.goes_to == f"{kettle}?done=answered"
-    assert "You answered: What now?" in bo.read(kettle)
-    assert "Teaworks recalls" not in bo.read("/")
+    assert "Your reply: What now?" in bo.read(kettle)
+    assert "Recall from Teaworks" not in bo.read("/")
     (maker,) = re.findall(r'name="maker" value="(\w+)"', shown.page)
     bo.post(f"{kettle}/mute", maker=maker)
-    assert "You hear nothing of Teaworks." in bo.read(kettle)
+    assert "You've muted Teaworks." in bo.read(kettle)
     bo.post(f"{kettle}/mute", maker=maker, again="yes")
     assert "It leaks." in bo.read(kettle)
 

@@ -86,7 +86,7 @@ def test_whoever_scans_a_thing_sees_what_its_owner_has_chosen(
         "name": "Gazelle",
         "best_before": "Good until",
         "repairs": "New <b>chain</b>",
-        "recalls": "None is known.",
+        "recalls": "No known recalls.",
         "battery": "Chemistry NMC",
         "give_back": "Ring at number 12",
         "offer": "€20",
@@ -146,15 +146,15 @@ def test_a_sheet_has_the_code_and_its_form_says_what_others_see(
     assert f'href="{path}"' in anna.get(f"/at-home/{thing}").page
     printed = anna.get(path)
     assert qr_code.drawn(f"{origin}/life/{thing}").path in printed.page
-    assert "Others see nothing." in words(printed)
+    assert "Others can't see any details." in words(printed)
     empty = anna.post(path, **{"show-give_back": "1"})
-    assert (empty.status, "Write that below" in words(empty)) == (422, True)
+    assert (empty.status, "Enter a message for the finder" in words(empty)) == (422, True)
     assert anna.post(path, host="no address").status == 422
-    assert "No phone can open the code yet" in anna.read(path, host="no address")
+    assert "connect a phone first" in anna.read(path, host="no address")
     done = anna.post(path, host="ada.example", give_back="Call me", **{"show-give_back": "1"})
     again = anna.get(done.goes_to)
     assert qr_code.drawn(f"https://ada.example/life/{thing}").path in again.page
-    assert "works wherever this address leads" in words(again)
+    assert "works anywhere this web address" in words(again)
     assert "Call me" in words(scanned(origin, f"/life/{thing}"))
     assert anna.home.get(f"/v1/things/{thing}")["notes"]["scan_shows"] == ["give_back"]
 
