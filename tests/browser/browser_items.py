@@ -35,7 +35,7 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
         expect(anna_page.get_by_role("list", name="History")).to_contain_text("Opened")
         anna_page.get_by_label("Half: 500 ml").check(force=True)
         anna.press("button", "Give away")
-        expect(anna_page.get_by_text("It is up.")).to_be_visible()
+        expect(anna_page.get_by_text("Your listing is live.")).to_be_visible()
 
         bo.press("link", "Search")
         bo.write("What are you looking for?", thing)
@@ -45,7 +45,7 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
             bo.press("link", "Refresh")
         expect(bo_page.get_by_text("1 owner, opened.")).to_be_visible()
         bo_page.locator("#amount").fill("500")
-        bo.press("button", "Ask for it")
+        bo.press("button", "Send request")
         expect(bo_page.get_by_text("Waiting for Anna to accept")).to_be_visible()
         trade = bo_page.url.rpartition("/")[2]
 
