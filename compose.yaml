@@ -16,6 +16,14 @@ services:
       # Set these in .env. The first two are read only on first start, to create the data directory.
       PASSBY_NAME: ${PASSBY_NAME:-}
       PASSBY_PLACE: ${PASSBY_PLACE:-}
+      # To host guests, set a domain name that points to this machine, and PASSBY_AGREE_TOS=yes
+      # to agree to Let's Encrypt's terms. passby then gets and renews the HTTPS certificate. Ports
+      # 80 and 443 must reach it: see docs/guides/hosting.md, "In a container".
+      PASSBY_DOMAIN: ${PASSBY_DOMAIN:-}
+      PASSBY_AGREE_TOS: ${PASSBY_AGREE_TOS:-}
+      PASSBY_EMAIL: ${PASSBY_EMAIL:-}
+      PASSBY_ACME_DIRECTORY: ${PASSBY_ACME_DIRECTORY:-}
+      PASSBY_ACME_CA_FILE: ${PASSBY_ACME_CA_FILE:-}
       TZ: ${TZ:-UTC}
     # Repeated from the Dockerfile, because Podman's default image format drops HEALTHCHECK.
     healthcheck:

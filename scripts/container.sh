@@ -15,4 +15,14 @@ make_home() (
     echo "No home was made. Change .env, and type again: docker compose up --detach" >&2
     exec sleep infinity
 }
+host_guests() {
+    set -- --domain "$PASSBY_DOMAIN"
+    [ "${PASSBY_AGREE_TOS:-}" != yes ] || set -- "$@" --agree-tos
+    [ -z "${PASSBY_EMAIL:-}" ] || set -- "$@" --email "$PASSBY_EMAIL"
+    [ -z "${PASSBY_ACME_DIRECTORY:-}" ] || set -- "$@" --acme-directory "$PASSBY_ACME_DIRECTORY"
+    [ -z "${PASSBY_ACME_CA_FILE:-}" ] || set -- "$@" --acme-ca-file "$PASSBY_ACME_CA_FILE"
+    passby community host on "$@"
+}
+[ -z "${PASSBY_DOMAIN:-}" ] || host_guests ||
+    echo "Guest hosting was not changed. Check PASSBY_DOMAIN and PASSBY_AGREE_TOS=yes in .env." >&2
 exec passby up

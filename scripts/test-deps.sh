@@ -13,7 +13,8 @@ PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
 # PROGRAM:DEBIAN_PACKAGE. miniupnpd-nftables has the daemon without the miniupnpd system service.
 programs='mosquitto:mosquitto nginx:nginx dbus-daemon:dbus-daemon ip:iproute2 ss:iproute2
-    nft:nftables miniupnpd:miniupnpd-nftables chromium:chromium fish:fish groff:groff-base'
+    nft:nftables miniupnpd:miniupnpd-nftables chromium:chromium fish:fish groff:groff-base
+    pebble:pebble'
 kubo_package=kubo=0.40.1
 kubo_prefix=/opt/passby-test-kubo
 policy=/usr/sbin/policy-rc.d

@@ -208,23 +208,25 @@ def invite_command(session: Session, *, drawn: bool, plain: bool, picture: Path 
         )
     check_picture(picture, session.line("invite --save invite.svg"))
     response = admin_endpoints.create_invite(session)
-    link = clean(response["link"])
+    web_links = [hook(session) for hook in (() if session.as_json else command_hooks("invite"))]
+    link = clean(next(filter(None, web_links), response["link"]))
     if picture is not None:
         save_qr(link, picture)
     session.out(response, lambda: [link])
     if note := response.get("note"):
         session.note(f"  {clean(note)}")
-    for hook in () if session.as_json else command_hooks("invite"):
-        hook(session)
     if picture is not None:
         session.note(_("  Saved the QR code to {picture}.", picture=picture))
     if drawn or (sys.stdout.isatty() and not session.as_json and not plain):
         import segno
 
         segno.make(link, error="l").terminal(compact=True)
-        click.echo(
-            _("Ask your neighbour to run: passby join {link}", link=shell_word(link)), err=True
+        hint = (
+            _("Ask your neighbour to scan this code or open the link.")
+            if any(web_links)
+            else _("Ask your neighbour to run: passby join {link}", link=shell_word(link))
         )
+        click.echo(hint, err=True)
 
 
 @command(

@@ -33,6 +33,8 @@ _MACHINE_SETTINGS: Final = (
     *("certificate", "certificate_key", "guests_link", "guests_open", "metrics"),
     *("notify_command", "stock_folder", "public_discovery", "discovery_servers"),
     *("public_addresses", "trusted_proxies"),
+    *("guests_board", "guests_domain"),
+    *("acme_directory", "acme_ca_file", "acme_email", "acme_agreed"),
 )
 """Machine-specific settings, which are not replaced by those in the backup.
 

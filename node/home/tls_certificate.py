@@ -130,6 +130,8 @@ class WebCertificate:
 
 def guests_origin(config: Config) -> str | None:
     """Return the HTTPS base URL of the web UI for hosted guest users, or None if none."""
+    if config.guests_link is None and config.guests_domain is not None:
+        return f"https://{config.guests_domain}"
     certificate = WebCertificate.of(config)
     if config.guests_link is not None or certificate is None or config.guests == "off":
         return config.guests_link

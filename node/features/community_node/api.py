@@ -277,7 +277,7 @@ class OfferReportsFeature(NodeFeature):
             self._taken_down.add(
                 TakenDownOffer(original_id.hex(), entry.id.hex(), name, why, now_ms)
             )
-            text = _("I've taken down “{name}” on my node: {why}", name=name, why=why)
+            text = _("I've hidden “{name}” in my community: {why}", name=name, why=why)
         elif takedown is None:
             raise RefusedError(
                 "You haven't taken this offer down.",
@@ -285,7 +285,7 @@ class OfferReportsFeature(NodeFeature):
             )
         else:
             self._taken_down.put_back(takedown)
-            text = _("I've restored “{name}” on my node.", name=takedown.name)
+            text = _("“{name}” is visible in my community again.", name=takedown.name)
         note = ""
         try:
             await self._service.threads.ask(entry.id.hex(), text)

@@ -10,6 +10,7 @@ from starlette.responses import Response
 from passby.node.api.people import community_note
 from passby.node.features.community_node.link_api import CommunityLinkFeature
 from passby.node.features.community_node.membership_api import MembershipFeature
+from passby.node.home.guest_address import usable_guests_origin
 from passby.node.web import qr_code
 from passby.node.web.request_context import Path, RequestContext, Slots
 
@@ -39,12 +40,17 @@ async def _poster(context: RequestContext) -> Response:
     community = await context.node.feature(CommunityLinkFeature).show()
     if community["link"] is None:
         return context.redirect("/street/link")
-    code = qr_code.drawn(community["link"])
+    config = context.node.config()
+    origin = usable_guests_origin(context.node.home, config) if config.guests_open else None
+    signup_url = origin and f"{origin}/{'board' if config.guests_board else 'come'}"
+    # `passby join` finds the community link in the fragment, which browsers never send.
+    scanned = f"{signup_url}#{community['link']}" if signup_url else community["link"]
     source = context.query.get("source", "").strip()[:_SOURCE_CHARS_MAX]
     return await context.page(
         "community_poster",
         community=community,
-        code=code,
+        code=qr_code.drawn(scanned),
+        signup_url=signup_url,
         source=source,
         source_max=_SOURCE_CHARS_MAX,
     )

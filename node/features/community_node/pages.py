@@ -34,7 +34,7 @@ async def step(visit: RequestContext) -> Response:
         case "take-down" | "put-back" as action:
             reason = form.get("why", "").strip()
             if action == "take-down" and not reason:
-                raise UsageError(_("Say why: its owner is told."))
+                raise UsageError(_("Enter a reason. It will be sent to the seller."))
             body = {"lot": form.get("lot", ""), "why": reason if action == "take-down" else ""}
             await visit.do(visit.node.feature(OfferReportsFeature).take_down, **body)
         case _:
@@ -60,9 +60,9 @@ async def report(visit: RequestContext) -> Response:
 def reasons() -> dict[str, str]:
     """Return the translated label of each reason for reporting an offer, by its API name."""
     return {
-        "unsafe": _("Somebody could get hurt"),
-        "forbidden": _("It is not allowed"),
-        "fraud": _("It is a fraud"),
+        "unsafe": _("Unsafe item"),
+        "forbidden": _("Prohibited item"),
+        "fraud": _("Suspected scam"),
     }
 
 

@@ -7,6 +7,8 @@ A *guest* is such a user, and the *operator* is the owner of the hosting node. T
 - `gateway`: the web server that routes each browser request to the right guest's node.
 - `guest_store`: the guests' data directories and sign-up links on disk.
 - `signup`: the pages and routes with which a person becomes a guest.
+- `hosting_api`: the routes with which the operator sets up hosting.
+- `certificate_renewal`: obtains and renews the HTTPS certificate of the operator's domain.
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import sys
 import time
+from contextlib import suppress
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final
 
 import click
@@ -13,8 +15,13 @@ from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, clean
 from passby.node.features.autostart.commands import has_unit
 from passby.node.features.autostart.service_files import SYSTEM_HOME
+from passby.node.features.guest_hosting.hosting_api import HostingFeature
+from passby.node.features.guest_hosting.hosting_settings import HostingChoices, turn_hosting_on
+from passby.node.features.guest_hosting.responses import HostingStatus
+from passby.node.home.guest_address import managed_domain, usable_guests_origin
 from passby.node.home.shell_quoting import shell_word
 from passby.node.home.tls_certificate import guests_origin
+from passby.node.parsing.display_formatting import numeric_date
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
@@ -25,21 +32,37 @@ host_command = CommandGroup(
     "host", help="Host nodes for neighbours who don't have a computer of their own."
 )
 host_command.examples = (
-    "passby community host on --link https://elm-street.example",
+    "passby community host on --domain market.example.org --agree-tos",
     "passby community host add Marta",
     "passby community host list",
 )
-_LOOPBACK: Final = "127.0.0.1"
-_ALL_INTERFACES: Final = "0.0.0.0"  # noqa: S104 - with a certificate, guests connect remotely
-_DEFAULT_PORT: Final = 4490
-_STOP_TIMEOUT_S: Final = 20.0
-_POLL_INTERVAL_S: Final = 0.1
+_HTTPS_TIMEOUT_S: Final = 240
+_POLL_INTERVAL_S: Final = 0.5
 
 
 @host_command.add(
     "on",
+    "passby community host on --domain market.example.org --agree-tos",
+    "passby community host on --open --board",
     "passby community host on --link https://elm-street.example",
     "passby community host on --port 4491",
+)
+@click.option(
+    "--domain",
+    metavar="NAME",
+    help="The domain name that guests open. passby gets and renews its HTTPS certificate.",
+)
+@click.option(
+    "--agree-tos", is_flag=True, help="Agree to the certificate authority's terms of service."
+)
+@click.option("--email", metavar="ADDRESS", help="A contact address for the certificate authority.")
+@click.option(
+    "--acme-directory", metavar="URL", help="Use this certificate authority, not Let's Encrypt."
+)
+@click.option(
+    "--acme-ca-file",
+    type=click.Path(exists=True, dir_okay=False, resolve_path=True),
+    help="The root certificate with which to verify the ACME directory.",
 )
 @click.option(
     "--link",
@@ -55,26 +78,42 @@ _POLL_INTERVAL_S: Final = 0.1
     default=None,
     help="Let anyone who opens a shared offer sign up, or only people you invite.",
 )
-def host_on(session: Session, *, link: str | None, port: int | None, is_open: bool | None) -> None:
+@click.option(
+    "--board/--no-board",
+    default=None,
+    help="Show visitors a public board of the listings whose owners agree.",
+)
+def host_on(
+    session: Session,
+    *,
+    link: str | None,
+    port: int | None,
+    is_open: bool | None,
+    domain: str | None = None,
+    agree_tos: bool = False,
+    email: str | None = None,
+    acme_directory: str | None = None,
+    acme_ca_file: str | None = None,
+    board: bool | None = None,
+) -> None:
     """Host guests on this computer.
 
-    Guests need HTTPS, because keys and session tokens could otherwise be intercepted. Without
-    --link or a certificate in the settings, only browsers on this computer can reach their web
-    app.
+    Guests need HTTPS, because keys and session tokens could otherwise be intercepted. With
+    --domain, passby sets it up: point the domain to your public IP address, and forward ports 80
+    and 443 on your router to ports 4489 and 4490 of this computer.
+
+    Without --domain, --link or a certificate in the settings, only browsers on this computer can
+    reach the guests' web app.
     """
-    if sys.platform != "linux":
-        raise RefusedError(_("Guest hosting requires Linux."))
     config = session.home.config()
-    current_port = config.guests.rpartition(":")[2] if config.guests != "off" else _DEFAULT_PORT
-    has_proxy = config.guests_link is not None if link is None else True
-    address = _LOOPBACK if has_proxy or config.certificate is None else _ALL_INTERFACES
-    settings = {"guests": f"{address}:{port or current_port}"}
-    if is_open is not None:
-        settings["guests_open"] = "true" if is_open else "false"
-    if link is not None:
-        settings["guests_link"] = link.strip().rstrip("/")
-    _apply_settings(session, settings)
-    session.out(_status(session), lambda: _status_lines(session))
+    choices = HostingChoices(
+        domain, agree_tos, email, acme_directory, acme_ca_file, link, port, is_open, board
+    )
+    turn_hosting_on(session.home, choices)
+    _restart(session)
+    _wait_for_https(session)
+    status = _status(session)
+    session.out(status, lambda: _status_lines(session, status))
     if config.guests == "off" and has_unit(session):
         session.note(
             _(
@@ -86,6 +125,11 @@ def host_on(session: Session, *, link: str | None, port: int | None, is_open: bo
                 ),
             )
         )
+    if status["https"] and status["https"]["state"] == "failed":
+        raise LocalError(
+            _("Could not set up HTTPS."),
+            _("Try again: {command}", command=session.line("community host on")),
+        )
 
 
 @host_command.add("off", "passby community host off")
@@ -94,24 +138,50 @@ def host_off(session: Session) -> None:
 
     Their data is kept, and their nodes resume after `passby community host on`.
     """
-    _apply_settings(session, {"guests": "off"})
-    session.out(_status(session), lambda: _status_lines(session))
+    session.home.change_setting("guests", "off")
+    _restart(session)
+    status = _status(session)
+    session.out(status, lambda: _status_lines(session, status))
 
 
-def _apply_settings(session: Session, settings: dict[str, str]) -> None:
-    """Write the changed settings, and restart the node if it is running."""
-    from passby.node.cli.option_parsers import change
-
-    for key, value in settings.items():
-        change(session, key, value)
-    if session.home.daemon_pid() is not None:
+def _restart(session: Session) -> None:
+    """Make a running node apply the settings, or check its certificate if they are unchanged."""
+    if session.home.daemon_pid() is None:
+        return
+    if managed_domain(session.home.config()):
+        session.call(HostingFeature.check)
+    else:
         admin_endpoints.restart(session)
+
+
+def _https_status(session: Session) -> HostingStatus | None:
+    """Return the node's hosting status, or None if it is not running or manages no domain."""
+    if session.home.daemon_pid() is None or not managed_domain(session.home.config()):
+        return None
+    with suppress(LocalError):  # it is restarting
+        return session.call(HostingFeature.status)
+    return None
+
+
+def _wait_for_https(session: Session) -> None:
+    """Wait until a running node has obtained its certificate or failed to, or until a timeout."""
+    domain = managed_domain(session.home.config())
+    if domain is None or session.home.daemon_pid() is None:
+        return
+    session.note(_("Setting up {domain}…", domain=domain))
+    deadline_s = time.monotonic() + _HTTPS_TIMEOUT_S
+    while time.monotonic() < deadline_s:
+        status = _https_status(session)
+        if status and status["state"] not in {"restart_needed", "starting"}:
+            return
+        time.sleep(_POLL_INTERVAL_S)
 
 
 @host_command.add("status", "passby community host status")
 def host_status(session: Session) -> None:
-    """Show how many guests you host and the resources they use."""
-    session.out(_status(session), lambda: _status_lines(session))
+    """Show whether HTTPS works, how many guests you host and the resources they use."""
+    status = _status(session)
+    session.out(status, lambda: _status_lines(session, status))
 
 
 def _status(session: Session) -> dict[str, Any]:
@@ -134,6 +204,7 @@ def _status(session: Session) -> dict[str, Any]:
         "memory_left": resources.memory,
         "disk_left": resources.disk,
         "full": why_full(resources),
+        "https": _https_status(session),
     }
 
 
@@ -146,8 +217,23 @@ def _shared_pids(guests: Guests) -> set[int]:
     return set() if launcher is None else {launcher, *children_of(launcher)} - guest_pids
 
 
-def _status_lines(session: Session) -> list[str]:
-    state = _status(session)
+def _https_lines(status: HostingStatus) -> list[str]:
+    """Describe the domain's certificate, and each problem with it."""
+    lines = []
+    if status["state"] == "restart_needed":
+        lines.append(_("Restart passby to apply your changes"))
+    elif status["state"] == "starting":
+        lines.append(_("Setting up {domain}…", domain=status["domain"]))
+    elif status["url"] and (certificate := status["certificate"]):
+        day = numeric_date(datetime.fromtimestamp(certificate["until_ms"] / 1000, UTC).date())
+        lines.append(_("The HTTPS certificate is valid until {day}.", day=day))
+    for problem in status["problems"]:
+        lines.append(clean(problem["text"]))
+        lines += [f"  {clean(text)}" for text in (problem["command"], problem["detail"]) if text]
+    return lines
+
+
+def _status_lines(session: Session, state: dict[str, Any]) -> list[str]:
     if not state["on"]:
         line = _("Guest hosting is off.")
         return [line, *formatting.facts([("to change this", session.line("community host on"))])]
@@ -160,6 +246,8 @@ def _status_lines(session: Session) -> list[str]:
             if session.home.daemon_pid() is None
             else _("Your node has just restarted. Guests will be able to connect in a moment.")
         )
+    if state["https"] and state["https"]["state"] != "ready":
+        headline = _("Guest hosting is on, but phones can't connect yet.")
     link = state["link"] or _(
         "{address} (only from browsers on this computer)", address=f"http://{state['address']}"
     )
@@ -189,6 +277,7 @@ def _status_lines(session: Session) -> list[str]:
                 ("to add a guest", state["full"] or session.line("community host add NAME")),
             ]
         ),
+        *(_https_lines(state["https"]) if state["https"] else ()),
     ]
 
 
@@ -205,13 +294,14 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
     The link is valid for seven days. For an existing guest, it signs in another browser and is
     valid for ten minutes.
     """
+    from passby.node.features.guest_hosting.guest_admin import sign_in_path
     from passby.node.features.guest_hosting.guest_store import normalise_name
     from passby.node.features.guest_hosting.limits import check_load, check_space, room_at
 
     guest_name, guests = normalise_name(" ".join(name)), _guests(session)
     origin = _base(session)
     if guest_name in guests.names():
-        link = f"{origin}{_sign_in_path(session, guests, guest_name)}"
+        link = f"{origin}{sign_in_path(guests, guest_name, session.line('up'))}"
     else:
         resources = room_at(session.home.path)
         check_space(resources)
@@ -235,8 +325,14 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
             _(
                 "This link only works once, and only in a browser on this computer. To use"
                 " phones, your guests need an HTTPS address: {command}",
-                command=session.line("community host on --link https://elm-street.example"),
+                command="passby community host on --help",
             )
+        )
+        return
+    if usable_guests_origin(session.home.path, session.home.config()) is None:
+        status_command = session.line("community host status")
+        session.note(
+            _("The link won't work until HTTPS is set up: {command}", command=status_command)
         )
         return
     session.note(
@@ -259,16 +355,6 @@ def _base(session: Session) -> str:
             _("Guest hosting isn't turned on yet."), "Turn it on first: `passby community host on`"
         )
     return guests_origin(config) or f"http://{config.guests}"
-
-
-def _sign_in_path(session: Session, guests: Guests, name: str) -> str:
-    """Return the URL path of a new single-use link that signs a browser in as an existing guest."""
-    from passby.node.features.guest_hosting.node_transport import NodeTransport
-
-    home = guests.home(name)
-    link = admin_endpoints.create_sign_in_link(NodeTransport(home, session.line("up")))["link"]
-    key = link.rpartition("/")[2]
-    return f"/enter/{home.ledger_key().public.hex()[:8]}-{key}"
 
 
 @host_command.add("list", "passby community host list", "passby community host list --json")
@@ -322,6 +408,7 @@ def host_remove(session: Session, *, name: tuple[str, ...]) -> None:
 
     The guest's data stays on your disk until you delete it. This command prints its location.
     """
+    from passby.node.features.guest_hosting.guest_admin import remove_guest
     from passby.node.features.guest_hosting.guest_store import normalise_name
 
     guest_name, guests = normalise_name(" ".join(name)), _guests(session)
@@ -329,20 +416,9 @@ def host_remove(session: Session, *, name: tuple[str, ...]) -> None:
         result = {"name": guest_name, "left": None}
         session.out(result, lambda: [_("{name}’s link is no longer valid.", name=guest_name)])
         return
-    guests.leave(guest_name)
-    guests.wake()
-    deadline_s = time.monotonic() + _STOP_TIMEOUT_S
-    while guests.home(guest_name).daemon_pid() is not None:
-        if time.monotonic() > deadline_s:
-            raise LocalError(
-                _("{name}’s node hasn't stopped yet.", name=guest_name),
-                _(
-                    "Try again: {command}",
-                    command=session.line(f"community host remove {shell_word(guest_name)}"),
-                ),
-            )
-        time.sleep(_POLL_INTERVAL_S)
-    archive_path = guests.put_away(guest_name, formatting.now_ms())
+    command = session.line(f"community host remove {shell_word(guest_name)}")
+    hint = _("Try again: {command}", command=command)
+    archive_path = remove_guest(guests, guest_name, formatting.now_ms(), hint)
     session.out(
         {"name": guest_name, "left": str(archive_path)},
         lambda: [

@@ -50,6 +50,9 @@ class GuestSupervisor:
             config.certificate,
             config.certificate_key,
             "open" if config.guests_open else None,
+            "board" if config.guests_board else None,
+            config.guests_domain,
+            config.acme_directory,
         )
         launch_settings = (
             near_address(addresses),

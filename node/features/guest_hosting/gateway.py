@@ -2,8 +2,9 @@
 
 A guest's session token is a cookie whose digest is stored in the guest's data directory. Without a
 valid token, only sign-in links, invitation pages, shared offers and positions that carry a position
-token reach a guest's node. Requests are accepted only over HTTPS or from this machine, because
-tokens and link keys could be intercepted on any other connection.
+token reach a guest's node. The public board is served by the operator's node. Requests are
+accepted only over HTTPS or from this machine, because tokens and link keys could be intercepted on
+any other connection.
 """
 
 from __future__ import annotations
@@ -72,9 +73,11 @@ _INVITATION_PATH: Final = re.compile(
     r"/hello/([0-9a-f]{8})/([\w-]{32})(/[\w.+~-]{1,120})?", re.ASCII
 )
 """Path of an invitation page, or of a resource that belongs to that page."""
+_BOARD_PATH: Final = re.compile(r"/board(?:/([0-9a-f]{64})(?:/(?:small|large)\.jpg|(/request))?)?")
+"""Path of the public board, or of a listing on it."""
 _OFFER_ID: Final = re.compile("[0-9a-f]{12,64}")
 _OPERATOR_ONLY_PATHS: Final = re.compile(
-    r"/(?:sensors|join|invite|sheet|street|node/phones|node/restore)(?:/|$)"
+    r"/(?:sensors|join|invite|sheet|street|hosting|node/phones|node/restore)(?:/|$)"
 )
 """Paths closed to guests, because they concern the operator's files, addresses and ports."""
 _TAKES_ROOM: Final = re.compile(
@@ -95,10 +98,20 @@ class GuestGateway:
         neighbour: the multiaddr at which guests' nodes reach the operator's node on this machine.
         names: the host names under which guests connect over HTTPS.
         is_open: whether people can sign up without an invitation from the operator.
+        has_board: whether visitors can see the public board.
     """
 
-    def __init__(self, guests: Guests, neighbour: str, names: PageNames, *, is_open: bool) -> None:
+    def __init__(
+        self,
+        guests: Guests,
+        neighbour: str,
+        names: PageNames,
+        *,
+        is_open: bool,
+        has_board: bool = False,
+    ) -> None:
         self._guests = guests
+        self._has_board = has_board
         self._is_open = is_open
         self._names = names
         self._templates = make_environment()
@@ -116,7 +129,8 @@ class GuestGateway:
         self._guest_rate_limits: Buckets[str] = Buckets(
             REQUESTS_PER_MINUTE / 60, REQUESTS_AT_ONCE, 2 * GUESTS_MAX
         )
-        self._anonymous_rate_limits = SignupRateLimiter(guests, is_led=bool(names.link))
+        is_behind_proxy = bool(names.link) and names.certificate is None
+        self._anonymous_rate_limits = SignupRateLimiter(guests, is_led=is_behind_proxy)
 
     def app(self) -> SecurityHeaders:
         return SecurityHeaders(self._handle)
@@ -157,8 +171,8 @@ class GuestGateway:
         scheme = scope["scheme"] = self._names.scheme(scope, host)
         is_private = scheme == "https" or is_here(scope["server"])
         if not is_private or not is_called(host, self._names.hosts(scope)):
-            hint = _("Ask the person who runs this server for its https address.")
-            message = _("This connection is not private.")
+            hint = _("Ask your host for the address that starts with https.")
+            message = _("This connection isn't secure.")
             return self._page("error", 403, message=message, hint=hint)
         # OwnTracks sends no `Origin` header, and no cookie authorises its requests.
         if _position_recipient(scope) is None and is_foreign(
@@ -178,7 +192,7 @@ class GuestGateway:
         Raises:
             LocalError: the request is refused or rate-limited, or the node is not running.
         """
-        path, now_s = scope["path"], time.monotonic()
+        path = scope["path"]
         if path.startswith("/static/") or path == "/kept":
             await self._own_routes(scope, receive, send)
             return
@@ -210,6 +224,9 @@ class GuestGateway:
         if invitation_match := _INVITATION_PATH.fullmatch(path):
             await self._show_invitation(invitation_match, guest, scope, receive, send)
             return
+        if self._has_board and is_read and (board_match := _BOARD_PATH.fullmatch(path)):
+            await self._show_board(board_match, guest, scope, receive, send)
+            return
         shared_match = _SHARED_OFFER_PATH.fullmatch(path) if is_read else None
         if shared_match is not None and not shared_match[3]:
             await self._show_shared(shared_match, scope, receive, send)
@@ -224,16 +241,27 @@ class GuestGateway:
             await response(scope, receive, send)
             return
         if guest is None:
-            await self._signed_out_page()(scope, receive, send)
+            # A former guest gets the signed-out page, which offers their stored backup.
+            is_visitor = not any(name.startswith("passby-") for name in cookies)
+            to_board = self._has_board and is_visitor and is_read and path == "/"
+            response = RedirectResponse("/board", 303) if to_board else self._signed_out_page()
+            await response(scope, receive, send)
             return
-        if not self._guest_rate_limits.take(guest.name, now_s):
+        await self._serve_guest(guest, cookies, scope, receive, send)
+
+    async def _serve_guest(
+        self, guest: KnownGuest, cookies: dict[str, str], scope: Scope, receive: Receive, send: Send
+    ) -> None:
+        """Forward a signed-in guest's request to their node, within their limits."""
+        path = scope["path"]
+        if not self._guest_rate_limits.take(guest.name, time.monotonic()):
             raise _RateLimitError(_("Too many requests. Try again in a minute."))
         if path == "/invite":
             await (await self._invite_page(guest, scope))(scope, receive, send)
             return
         if _OPERATOR_ONLY_PATHS.match(path):
             raise RefusedError(
-                _("Only the person who runs this server can do that."),
+                _("Only your host can do that."),
                 _("You can do it if you run passby on your own computer."),
             )
         if scope["method"] == "POST" and _TAKES_ROOM.fullmatch(path):
@@ -347,35 +375,64 @@ class GuestGateway:
             path = let_in(self._guests, invitation["link"], machine_clock()) + offer_query
         await RedirectResponse(path, 303)(scope, receive, send)
 
+    async def _show_board(
+        self,
+        path_match: re.Match[str],
+        guest: KnownGuest | None,
+        scope: Scope,
+        receive: Receive,
+        send: Send,
+    ) -> None:
+        """Serve the public board from the operator's node, or a request for a listing on it."""
+        if path_match[2]:
+            self._rate_limit_anonymous(scope)
+            response = await self._request_offer(path_match[1], guest)
+            await response(scope, receive, send)
+            return
+        page = QueryParams(scope["query_string"]).get("page", "")
+        target = path_match[0] + (f"?page={page}" if re.fullmatch("[0-9]{1,4}", page) else "")
+        await self._proxy.answer(OPERATOR, target.encode(), "", scope, receive, send)
+
+    def _seller(self, key_prefix: str) -> tuple[str, Home] | None:
+        """Return the proxy name and data directory of the guest or operator with this key."""
+        if (guest := self._sessions.called(f"passby-{key_prefix}")) is not None:
+            return guest.name, self._guests.home(guest.name)
+        operator = Home(self._guests.operator)
+        is_operator = operator.ledger_key().public.hex().startswith(key_prefix)
+        return (OPERATOR, operator) if is_operator else None
+
     async def _show_shared(
         self, path_match: re.Match[str], scope: Scope, receive: Receive, send: Send
     ) -> None:
-        """Serve the public page of a guest's shared offer.
+        """Serve the public page of an offer that a guest or the operator has shared.
 
-        Responds with 404 if the guest is unknown or the operator has taken the offer down.
+        Responds with 404 if the seller is unknown or the operator has taken the offer down.
         """
-        seller = self._sessions.called(f"passby-{path_match[1]}")
+        seller = self._seller(path_match[1])
         if seller is None or is_taken_down(self._guests.operator, path_match[2]):
             await self._offer_gone_page()(scope, receive, send)
             return
-        await self._proxy.answer(seller.name, path_match[0].encode(), "", scope, receive, send)
+        await self._proxy.answer(seller[0], path_match[0].encode(), "", scope, receive, send)
 
     async def _request_shared_offer(
         self, path_match: re.Match[str], guest: KnownGuest | None
     ) -> Response:
-        """Respond to a visitor who wants to request a shared offer.
+        """Like `_request_offer`, but respond with 404 if a visitor names an unshared offer."""
+        if guest is None:
+            seller = self._seller(path_match[1])
+            is_public = seller and is_shared(seller[1], path_match[2])
+            if not is_public or is_taken_down(self._guests.operator, path_match[2]):
+                return self._offer_gone_page()
+        return await self._request_offer(path_match[2], guest)
 
-        A signed-in guest is redirected to the offer on their own node. Anyone else gets a page that
-        explains how to get a node, or a 404 if the offer is not shared or has been taken down.
-        """
+    async def _request_offer(self, offer_id: str, guest: KnownGuest | None) -> Response:
+        """Redirect a signed-in guest to the offer, and explain to anyone else how to join."""
         if guest is not None:
-            return RedirectResponse(f"/thing/{path_match[2]}", 303)
-        seller = self._sessions.called(f"passby-{path_match[1]}")
-        is_public = seller and is_shared(self._guests.home(seller.name), path_match[2])
-        if not is_public or is_taken_down(self._guests.operator, path_match[2]):
-            return self._offer_gone_page()
-        signup_path = f"{OPEN_DOOR}?thing={path_match[2]}" if self._is_open else None
-        return self._page("shared_ask", 200, invite=await self._open_invite(), come=signup_path)
+            return RedirectResponse(f"/thing/{offer_id}", 303)
+        signup_path = f"{OPEN_DOOR}?thing={offer_id}" if self._is_open else None
+        host = Home(self._guests.operator).config().name
+        invite = await self._open_invite()
+        return self._page("shared_ask", 200, invite=invite, come=signup_path, host=host)
 
     async def _open_invite(self) -> str:
         """Return an open invite link to the node of the operator who hosts the guests.
@@ -396,12 +453,13 @@ class GuestGateway:
         signup_url = None
         if self._is_open:
             invitation = await self._api_get(self._guests.home(guest.name), "/v1/invitation")
-            signup_url = invitation["page"] or f"{origin}{OPEN_DOOR}"
+            # The fragment is never sent to the server, but `passby join` finds its link there.
+            signup_url = f"{invitation['page'] or origin + OPEN_DOOR}#{link}"
         return self._page(
             "guest_invite",
             200,
             link=link,
-            code=qr_code.drawn(signup_url or link, error="l"),
+            code=signup_url and qr_code.drawn(signup_url, error="l"),
             come=signup_url,
             host=Home(self._guests.operator).config().name,
         )
@@ -419,7 +477,7 @@ class GuestGateway:
         return RedirectResponse(path + offer_query, 303)
 
     def _offer_gone_page(self) -> Response:
-        return self._page("scanned_nothing", 404, message=_("This offer is no longer available."))
+        return self._page("scanned_nothing", 404, message=_("This listing is no longer available."))
 
     def _signed_out_page(self) -> Response:
         """Return the 401 page for a browser that has no valid session token.
@@ -427,7 +485,7 @@ class GuestGateway:
         The page also gives access to a guest's backup, if the browser has stored one.
         """
         heading = _("You're not signed in")
-        text = _("Open your sign-in link, or ask the person who runs this server for one.")
+        text = _("Open your sign-in link, or ask your host for a new one.")
         return self._page("kept", 401, heading=heading, text=text)
 
     async def _offline_page(self, __: Request) -> Response:

@@ -10,7 +10,7 @@ import socket
 import sys
 import traceback
 from dataclasses import replace
-from typing import NoReturn, cast
+from typing import Final, NoReturn, cast
 
 import trio
 from hypercorn.trio import serve
@@ -22,8 +22,10 @@ from passby.node.features.guest_hosting.guest_process import end_with_parent
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import SETTLE_EVERY_S
 from passby.node.features.guest_hosting.node_transport import NodeTransport
+from passby.node.features.guest_hosting.public_ports import HTTPS_PORT, listen_on
 from passby.node.home.config import Config as Settings
 from passby.node.home.data_directory import Home
+from passby.node.home.guest_address import certificate_path, managed_domain
 from passby.node.home.port_owner import explain_port_in_use
 from passby.node.home.tls_certificate import WebCertificate
 from passby.node.trust.invite_link import Invite
@@ -31,6 +33,9 @@ from passby.node.web.security import PageNames
 from passby.node.web.server import PageServer
 from passby.protocol.errors import Exit, LocalError
 from passby.protocol.i18n import gettext as _
+
+_BIND_RETRY_S: Final = 2
+"""Seconds between attempts to listen on port 443 while it is in use or not permitted."""
 
 
 def listen_for_browsers(address: str) -> socket.socket:
@@ -78,19 +83,44 @@ def answer_browsers(
 
 
 async def _serve(guests: Guests, neighbour: str, port: socket.socket, settings: Settings) -> None:
-    proxy_host = (settings.guests_link or "").removeprefix("https://")
-    # With `guests_link` set, a reverse proxy terminates TLS.
-    certificate = None if proxy_host else WebCertificate.of(settings)
-    config = PageServer(certificate)
-    config.bind = [f"fd://{port.fileno()}"]
+    if domain := managed_domain(settings):
+        path = certificate_path(guests.operator, settings)
+        names = PageNames(domain, WebCertificate(path, path))
+    elif settings.guests_link:  # a reverse proxy terminates TLS
+        names = PageNames(settings.guests_link.removeprefix("https://"))
+    else:
+        names = PageNames("", WebCertificate.of(settings))
     gateway = GuestGateway(
-        guests, neighbour, PageNames(proxy_host, certificate), is_open=settings.guests_open
+        guests, neighbour, names, is_open=settings.guests_open, has_board=settings.guests_board
     )
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(settle_guests, guests)
-        app = cast("ASGIFramework", gateway.app())
-        await serve(app, config, mode="asgi", shutdown_trigger=_wait_for_stop_signal)
-        nursery.cancel_scope.cancel()
+    app, stopped = cast("ASGIFramework", gateway.app()), trio.Event()
+    host, own_port = port.getsockname()[:2]
+
+    async def serve_on(listeners: list[socket.socket]) -> None:
+        config = PageServer(names.certificate)
+        config.bind = [f"fd://{listener.detach()}" for listener in listeners]
+        await serve(app, config, mode="asgi", shutdown_trigger=stopped.wait)
+
+    async def serve_public_port() -> None:
+        """Serve on port 443 too, as soon as it is available. `https_diagnosis` reports failures."""
+        while not stopped.is_set():
+            try:
+                listeners = listen_on(host, HTTPS_PORT)
+            except OSError:
+                with trio.move_on_after(_BIND_RETRY_S):
+                    await stopped.wait()
+            else:
+                await serve_on(listeners)
+
+    async with trio.open_nursery() as background:
+        background.start_soon(settle_guests, guests)
+        async with trio.open_nursery() as servers:
+            if domain and own_port != HTTPS_PORT:
+                servers.start_soon(serve_public_port)
+            servers.start_soon(serve_on, [port])
+            await _wait_for_stop_signal()
+            stopped.set()
+        background.cancel_scope.cancel()
 
 
 async def _wait_for_stop_signal() -> None:

@@ -4,6 +4,7 @@
       NAME/                 a guest's data directory, laid out like that of any node
         came-by.json        the operator's invite, if the guest signed up with one
       .invited/NAME.json    mode 0600, a sign-up link that has not been used yet
+      .https/               the ACME account key and the certificate for `guests_domain`
       .coming/NAME/         a data directory that is being created
       .leaving/NAME         marks a guest whose node must not be started again
       .left/NAME-MOMENT/    a removed guest's data directory, until the operator deletes it
@@ -39,7 +40,7 @@ from passby.node.features.guest_hosting.limits import (
 )
 from passby.node.home.atomic_files import PrivateFile, is_there, unwritable
 from passby.node.home.backup import Backup
-from passby.node.home.config import Config, render
+from passby.node.home.config import LETS_ENCRYPT, Config, render
 from passby.node.home.data_directory import SEED_BYTES, Home
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -422,6 +423,12 @@ _FIXED_SETTINGS: Final[dict[str, Any]] = {
     "guests": "off",
     "guests_link": None,
     "guests_open": False,
+    "guests_board": False,
+    "guests_domain": None,
+    "acme_directory": LETS_ENCRYPT,
+    "acme_ca_file": None,
+    "acme_email": None,
+    "acme_agreed": None,
     "offers_max": GUEST_OFFERS_MAX,
 }
 

@@ -17,14 +17,15 @@ if TYPE_CHECKING:
 
 def _services() -> Sequence[type[NodeFeature]]:
     from passby.node.features.guest_hosting.api import GuestBackupsFeature
+    from passby.node.features.guest_hosting.hosting_api import HostingFeature
 
-    return [GuestBackupsFeature]
+    return [GuestBackupsFeature, HostingFeature]
 
 
 def _web() -> WebUi:
-    from passby.node.features.guest_hosting import pages
+    from passby.node.features.guest_hosting import hosting_pages, pages
 
-    return WebUi(paths=pages.PATHS)
+    return WebUi(paths=[*pages.PATHS, *hosting_pages.PATHS], slots=hosting_pages.SLOTS)
 
 
 def _on_restore(backup: Backup) -> Backup:
@@ -46,6 +47,7 @@ FEATURE: Final = Manifest(
     commands=(CommandRef("host", "Devices, backup"),),
     web=_web,
     templates="templates",
+    static="static",
     on_restore=_on_restore,
     companion_process=_supervisor,
 )

@@ -33,7 +33,7 @@ from passby.protocol.errors import LocalError, NotRunningError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 OPERATOR: Final = ""
-"""Pseudo guest name for the operator's node, which serves invitation pages. No guest can use it."""
+"""Pseudo guest name for the operator's node, which serves public pages. No guest can use it."""
 
 log = logging.getLogger(__name__)
 _HOP_BY_HOP_HEADERS: Final = frozenset(
@@ -153,7 +153,7 @@ class ReverseProxy:
         except _CONNECTION_ERRORS as error:
             log.info("%s's node does not answer: %r", guest, error)
             self._addresses.pop(guest, None)
-            raise NotRunningError(_("Your node is still starting.")) from None
+            raise NotRunningError(_("passby is still starting.")) from None
 
     async def _address(self, guest: str) -> str:
         """Return the cached "host:port" of a guest's web UI. The port changes on each restart."""
@@ -165,7 +165,7 @@ class ReverseProxy:
             lambda: admin_endpoints.list_browser_sessions(client)
         )
         if response["address"] is None:
-            raise NotRunningError(_("Your node is still starting."))
+            raise NotRunningError(_("passby is still starting."))
         self._addresses[guest] = response["address"]
         return self._addresses[guest]
 

@@ -21,6 +21,7 @@ from passby.node.features.invitations.responses import (
     RecommendedHost,
     ValidInvitation,
 )
+from passby.node.home.guest_address import usable_guests_origin
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -44,7 +45,6 @@ class InvitationsFeature(NodeFeature):
     @route("GET /v1/invitation")
     async def new(self) -> InvitationJson:
         """Create an invitation for someone who has not installed passby yet."""
-        from passby.node.home.tls_certificate import guests_origin
         from passby.node.trust.invite_link import Invite
 
         node = self._node
@@ -52,18 +52,21 @@ class InvitationsFeature(NodeFeature):
         token = Invite.parse(invite["link"]).token
         assert token is not None
         # The guest gateway forwards to the local web UI, so both must be enabled.
-        guest_origin = guests_origin(node.config()) if node.config().guests != "off" else None
+        guest_origin = usable_guests_origin(node.home, node.config())
         guest_origin = guest_origin if node.passes.address else None
         origin = guest_origin or node.passes.origin_outside()
         key = node.participant.joining.page_key(token)
         page = origin and f"{origin}/hello/{node.participant.chains.author.hex()[:8]}/{key}"
         options = await self._join_options()
+        # Browsers never send the fragment to the server, and `passby join` finds its link there.
+        url = f"{page}#{invite['link']}" if page else invite["link"]
         return {
             **invite,
+            "url": url,
             "page": page,
             "takes_guests": guest_origin is not None,
             **options,
-            "message": _invitation_text(invite["link"], page, options),
+            "message": _invitation_text(url, options, takes_guests=guest_origin is not None),
         }
 
     @route("GET /v1/invitation/{id}")
@@ -95,7 +98,7 @@ class InvitationsFeature(NodeFeature):
         parsed = _ORIGIN.fullmatch(normalised)
         if normalised and parsed is None:
             raise UsageError(
-                _("Guests need an https address."),
+                _("Enter an address that starts with https://."),
                 _("Example: https://elm-street.example"),
             )
         self._guest_host_file.write(f"https://{parsed[1]}/come" if parsed else "")
@@ -109,7 +112,7 @@ class InvitationsFeature(NodeFeature):
         return {"street": self._guest_host_file.read() or None, "packages": packages}
 
 
-def _invitation_text(link: str, page: str | None, options: JoinOptions) -> str:
+def _invitation_text(url: str, options: JoinOptions, *, takes_guests: bool) -> str:
     """Return the text to send with an invite, written for someone who does not know passby."""
     lines = [
         _(
@@ -117,18 +120,21 @@ def _invitation_text(link: str, page: str | None, options: JoinOptions) -> str:
             " and selling things."
         )
     ]
-    if page:
-        # Browsers never send the fragment to the server, and any passby version finds its link
-        # there.
-        lines += [_("Take a look and join us:"), f"{page}#{link}"]
+    if takes_guests:
+        lines += [_("Take a look and join us:"), url]
     else:
         if options["street"]:
             lines += [_("Get started in your browser, with nothing to install:"), options["street"]]
-        lines += [
-            _("To use it on your own computer, I can send you the passby installer."),
-            _("Then paste this under “I have a link from a neighbour”:"),
-            link,
-        ]
+        if url.startswith("https:"):
+            lines += [_("See my listings, and how to install passby on your computer:"), url]
+        elif url.startswith("http:"):
+            lines += [_("On my Wi-Fi, this link shows my listings and how to install passby:"), url]
+        else:
+            lines += [
+                _("To use it on your own computer, I can send you the passby installer."),
+                _("Then paste this invite link into passby:"),
+                url,
+            ]
     lines += [
         _("SHA-256 checksum of {name}: {sha256}", **package) for package in options["packages"]
     ]

@@ -1,4 +1,4 @@
-"""Adds the URL of the invitation's web page to the output of `passby invite`."""
+"""Makes `passby invite` print a link that phones can open, or say that they cannot."""
 
 from __future__ import annotations
 
@@ -11,9 +11,21 @@ from passby.node.manifest import CommandHook
 from passby.protocol.i18n import gettext as _
 
 
-def _print_page_url(session: Session) -> None:
-    if page := session.call(InvitationsFeature.new)["page"]:
+def _link_for_phones(session: Session) -> str | None:
+    """Return an HTTPS invite link that leads to guest sign-up, or None if there is none."""
+    invitation = session.call(InvitationsFeature.new)
+    if invitation["takes_guests"]:
+        return invitation["url"]
+    if page := invitation["page"]:
         session.note(_("  For people without passby, in a browser: {page}", page=clean(page)))
+    session.note(
+        _(
+            "  Joining with this link requires passby on a computer. To invite people with only a"
+            " phone, see: {command}",
+            command="passby community host on --help",
+        )
+    )
+    return None
 
 
-HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"invite": _print_page_url}
+HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"invite": _link_for_phones}

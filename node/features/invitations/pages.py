@@ -66,7 +66,7 @@ class InvitationPages:
         if any(package["name"] == name for package in invite["packages"]):
             if request.method == "HEAD" or self._downloads.take(key, time.monotonic()):
                 return _download(self._node, str(name))
-            message = _("This link has fetched passby often enough for now.")
+            message = _("Too many downloads with this link.")
             return self._render("error", 429, message=message, hint=_("Try again in an hour."))
         if name:
             return await self._picture(name)
@@ -127,7 +127,9 @@ async def _invite_slot(visit: RequestContext) -> dict[str, object]:
     )
     return {
         **invitation,
-        "scanned": invitation["page"] or invitation["street"] or invitation["link"],
+        "scanned": invitation["url"]
+        if invitation["page"]
+        else invitation["street"] or invitation["link"],
         "ways": options_html,
     }
 
@@ -139,7 +141,7 @@ async def package(visit: RequestContext) -> Response:
         offered.name != name
         for offered in await visit.node.feature(InvitationsFeature).packages.handed_out()
     ):
-        raise RefusedError(_("This is not here any more."))
+        raise RefusedError(_("This file is no longer available."))
     return _download(visit.node, name)
 
 

@@ -46,11 +46,15 @@ class InvitationJson(InviteJson, JoinOptions):
     """An invitation for someone who has not installed passby yet.
 
     Attributes:
+        url: The link to share: `page` with `link` as its fragment, or just `link` if there is no
+            page. `passby join` accepts both.
         page: The URL of the invitation's web page, or null if others cannot reach your web app.
-        takes_guests: True if your node hosts guests, who use passby in a browser.
+        takes_guests: True if your node hosts guests at a working HTTPS address, so that `url`
+            leads to sign-up.
         message: A ready-made text to send to the invited person.
     """
 
+    url: str
     page: str | None
     takes_guests: bool
     message: str

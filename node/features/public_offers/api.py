@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from passby.node.api.listing_types import LotJson
 from passby.node.feature import NodeFeature, route
 from passby.node.features.public_offers.responses import OfferLink, PublicOffer, SharedOffers
+from passby.node.home.guest_address import usable_guests_origin
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -65,9 +66,9 @@ class PublicOffersFeature(NodeFeature):
         original_id = listing["id"]
         if listing["side"] != "offer" or not (listing["own"] or listing["other_device"]):
             raise UsageError(_("You can only create a public page for your own offers."))
-        if on and self._running.passes.origin_outside() is None:
+        if on and self.origin() is None:
             raise RefusedError(
-                _("This node's web app isn't reachable from other devices yet."),
+                _("Sharing isn't available yet."),
                 _("To allow access from your network: passby config set page_home 0.0.0.0:4481"),
             )
         others = tuple(lot_id for lot_id in self._shared.read() if lot_id != original_id)
@@ -75,9 +76,18 @@ class PublicOffersFeature(NodeFeature):
         link = self._link(original_id) if on else None
         return {"id": original_id, "link": link, "from_afar": self._is_public()}
 
+    def origin(self) -> str | None:
+        """Return the origin of the public pages, preferring that of guest hosting, or None."""
+        return self._guests_origin() or self._running.passes.origin_outside()
+
+    def _guests_origin(self) -> str | None:
+        # The guest gateway forwards to the local web UI, so both must be enabled.
+        running = self._running
+        return running.passes.address and usable_guests_origin(running.home, running.config())
+
     def _is_public(self) -> bool:
         """Return whether the public pages have an HTTPS origin, reachable from outside the LAN."""
-        return (self._running.passes.origin_outside() or "").startswith("https:")
+        return (self.origin() or "").startswith("https:")
 
     @route("GET /v1/shared/{id}")
     def shown(self, id: str) -> PublicOffer:
@@ -104,10 +114,8 @@ class PublicOffersFeature(NodeFeature):
 
     def come(self) -> str | None:
         """Return the URL for signing up as a guest without an invite, or None if that is off."""
-        from passby.node.home.tls_certificate import guests_origin
-
         config = self._running.config()
-        origin = guests_origin(config) if config.guests_open else None
+        origin = usable_guests_origin(self._running.home, config) if config.guests_open else None
         return f"{origin}/come" if origin else None
 
     def _open_listing(self, original_id: str) -> LotJson | None:
@@ -120,7 +128,7 @@ class PublicOffersFeature(NodeFeature):
         )
 
     def _link(self, original_id: str) -> str | None:
-        origin = self._running.passes.origin_outside()
+        origin = self.origin()
         if origin is None:
             return None
         return f"{origin}/see/{self._node.chains.author.hex()[:8]}/{original_id[:_URL_ID_DIGITS]}"

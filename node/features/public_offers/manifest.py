@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from passby.node.manifest import Manifest, WebUi
+from passby.node.manifest import CommandRef, Manifest, WebUi
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -14,19 +14,22 @@ if TYPE_CHECKING:
 
 def _services() -> Sequence[type[NodeFeature]]:
     from passby.node.features.public_offers.api import PublicOffersFeature
+    from passby.node.features.public_offers.board_api import BoardFeature
 
-    return [PublicOffersFeature]
+    return [PublicOffersFeature, BoardFeature]
 
 
 def _web() -> WebUi:
-    from passby.node.features.public_offers import pages
+    from passby.node.features.public_offers import board_pages, pages
 
-    return WebUi(paths=pages.PATHS, slots=pages.SLOTS, public_pages=pages.PUBLIC_PAGES)
+    paths = [*pages.PATHS, *board_pages.PATHS]
+    return WebUi(paths=paths, slots=pages.SLOTS, public_pages=pages.PUBLIC_PAGES)
 
 
 FEATURE: Final = Manifest(
     package=__package__,
     services=_services,
+    commands=(CommandRef("board", "Devices, backup"),),
     web=_web,
     templates="templates",
 )

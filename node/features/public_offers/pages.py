@@ -20,6 +20,7 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from passby.node.api.listing_types import LotJson
 from passby.node.api.service import Service
 from passby.node.features.public_offers.api import PublicOffersFeature
+from passby.node.features.public_offers.board_pages import BoardPages, consent_control
 from passby.node.features.public_offers.responses import PublicOffer
 from passby.node.home.browser_sessions import BrowserSession
 from passby.node.network.token_bucket import Bucket
@@ -50,11 +51,12 @@ def ways_to_ask(templates: Environment, invite: str, come: str | None) -> str:
 
 
 class SharedPages:
-    """Serves the public, unauthenticated pages of shared offers."""
+    """Serves the public, unauthenticated pages of shared offers and of the public board."""
 
     def __init__(self, node: Service, templates: Environment) -> None:
         self._node = node
         self._templates = templates
+        self._board = BoardPages(node, templates)
         self._rate = Bucket(SHARED_PER_MINUTE / 60, SHARED_AT_ONCE, time.monotonic())
 
     def paths(self, holder: Callable[[Request], BrowserSession | None]) -> dict[str, _Handler]:
@@ -66,6 +68,7 @@ class SharedPages:
             )
 
         return {
+            **self._board.paths(),
             "/see/{node}/{offer}.jpg": lambda request: self._handle(request, self._picture),
             "/see/{node}/{offer}/ask": ask,
             "/see/{node}/{offer}": lambda request: self._handle(request, self._page),
@@ -78,7 +81,7 @@ class SharedPages:
             return self._error_page(429, _("Too many requests. Try again in a minute."))
         shared = self._node.feature(PublicOffersFeature).shown(request.path_params["offer"])
         if shared["offer"] is None:
-            return self._error_page(404, _("This offer is no longer available."))
+            return self._error_page(404, _("This listing is no longer available."))
         return await handler(shared["offer"], shared)
 
     def _error_page(self, status: int, message: str) -> Response:
@@ -126,23 +129,26 @@ async def share(visit: RequestContext) -> Response:
     if is_on and visit.is_hosted and not sharing.all()["from_afar"]:
         # Only the host's operator can fix this, so give the guest a different hint.
         raise RefusedError(
-            _("Only this machine’s own browsers can open your pages yet."),
-            _("Ask whoever runs it for an address that begins with https."),
+            _("Sharing isn't available yet."),
+            _("Ask your host to set up a web address."),
         )
     await visit.do(sharing.share, visit.part("id"), on=is_on)
     return visit.redirect(f"/thing/{visit.part('id')}?done={'shared' if is_on else 'unshared'}")
 
 
 async def _share_link_slot(visit: RequestContext, lot: LotJson, *, is_on_offer: bool) -> Markup:
-    shared = visit.node.feature(PublicOffersFeature).all()
-    return visit.piece(
+    sharing = visit.node.feature(PublicOffersFeature)
+    shared = sharing.all()
+    link_control = visit.piece(
         "shared_link",
         visit=visit,
         id=lot["id"],
         link=next((offer["link"] for offer in shared["offers"] if offer["id"] == lot["id"]), None),
         from_afar=shared["from_afar"],
+        can_share=shared["from_afar"] if visit.is_hosted else sharing.origin() is not None,
         is_on_offer=is_on_offer,
     )
+    return link_control + consent_control(visit, lot, is_on_offer=is_on_offer)
 
 
 # The printable sheet for a noticeboard: the user's offers and a QR code for joining, on one page.
@@ -190,13 +196,7 @@ async def sheet(visit: RequestContext) -> Response:
 def _line(visit: RequestContext, lot: LotJson) -> dict[str, Any]:
     """Return the template values, including the price label, for an offer on the printout."""
     view = thing_view(lot, visit.now_ms, visit.zone)
-    loan_label = _("to borrow") if lot["lent_s"] else ""
-    price = "" if loan_label and view.is_free else view.tag
-    return {
-        "view": view,
-        "text": lot["text"],
-        "price": ", ".join(part for part in (loan_label, price) if part),
-    }
+    return {"view": view, "text": lot["text"], "price": view.tag}
 
 
 async def _sheet_link_slot(visit: RequestContext) -> Markup:

@@ -1,0 +1,62 @@
+"""The plain HTTP server that answers ACME HTTP-01 challenges and redirects all else to HTTPS."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
+from functools import partial
+from typing import cast
+from urllib.parse import quote
+
+import trio
+from hypercorn.trio import serve
+from hypercorn.typing import ASGIFramework
+from starlette.applications import Starlette
+from starlette.requests import Request
+from starlette.responses import PlainTextResponse, RedirectResponse, Response
+from starlette.routing import Route
+
+from passby.node.features.guest_hosting.public_ports import HTTP_PORT, LocalPorts, listen_on
+from passby.node.web.server import PageServer
+
+
+@asynccontextmanager
+async def challenge_server(
+    domain: str, ports: LocalPorts, responses: Mapping[str, str]
+) -> AsyncIterator[dict[int, OSError]]:
+    """Serve on port 80 and on `ports.http` while the block runs. Yields the bind errors by port.
+
+    Args:
+        domain: the host name to redirect to. The request's `Host` header is never used.
+        ports: where to listen.
+        responses: the response to each pending challenge, by URL path. May change at any time.
+    """
+
+    async def respond(request: Request) -> Response:
+        path = request.scope["path"]
+        if (response := responses.get(path)) is not None:
+            return PlainTextResponse(response)
+        if path.startswith("/.well-known/acme-challenge/"):
+            return PlainTextResponse("Unknown challenge.\n", 404)
+        return RedirectResponse(f"https://{domain}{quote(path, errors='replace')}", 302)
+
+    config, errors, stopped = PageServer(None), dict[int, OSError](), trio.Event()
+    addresses: list[str] = []
+    for port in {HTTP_PORT, ports.http}:
+        try:
+            addresses += [f"fd://{listener.detach()}" for listener in listen_on(ports.host, port)]
+        except OSError as error:
+            errors[port] = error
+    config.bind = addresses
+    app = cast("ASGIFramework", Starlette(routes=[Route("/{path:path}", respond)]))
+    async with trio.open_nursery() as nursery:
+        if addresses:
+            # Shielded, so that a node restart cannot leak a socket that hypercorn hasn't adopted.
+            with trio.CancelScope(shield=True):
+                await nursery.start(
+                    partial(serve, app, config, mode="asgi", shutdown_trigger=stopped.wait)
+                )
+        try:
+            yield errors
+        finally:
+            stopped.set()

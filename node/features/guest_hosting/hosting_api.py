@@ -1,0 +1,189 @@
+"""API routes with which the operator sets up guest hosting and manages guests."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Annotated
+
+from msgspec import Meta
+
+from passby.node.feature import NodeFeature, route
+from passby.node.features.guest_hosting.hosting_settings import (
+    HostingChoices,
+    local_ports,
+    turn_hosting_on,
+)
+from passby.node.features.guest_hosting.responses import (
+    GuestSignInLink,
+    HostingState,
+    HostingStatus,
+    RemovedGuest,
+)
+from passby.node.home.data_directory import Home
+from passby.node.home.guest_address import managed_domain, usable_guests_origin
+from passby.node.home.tls_certificate import guests_origin
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.service import Service
+    from passby.node.features.guest_hosting.certificate_renewal import CertificateRenewal
+    from passby.node.home.config import Config
+
+_Text = Annotated[str, Meta(max_length=500)]
+
+
+class HostingFeature(NodeFeature):
+    """Turns guest hosting on and off, and keeps the certificate of its domain valid."""
+
+    def __init__(self, node: Service) -> None:
+        from passby.node.features.guest_hosting.guest_store import Guests
+
+        self._node, self._home, self._guests = node, Home(node.home), Guests(node.home)
+        config = node.config()
+        self._started_with = _hosting_settings(config)
+        self._renewal: CertificateRenewal | None = None
+        if managed_domain(config):
+            from passby.node.features.guest_hosting import certificate_renewal
+
+            self._renewal = certificate_renewal.CertificateRenewal(node.home, config)
+            node.tasks["certificate renewal"] = self._renewal.run
+
+    @route("GET /v1/hosting")
+    def status(self) -> HostingStatus:
+        """Return the status of guest hosting and of its HTTPS certificate."""
+        config = self._home.config()
+        renewal = None if self._needs_restart(config) else self._renewal
+        validity = renewal.validity() if renewal else None
+        url, ports = usable_guests_origin(self._home.path, config), local_ports(config)
+        findings = renewal.findings if renewal and not renewal.is_busy else []
+        return {
+            "state": self._state(config, url),
+            "url": url,
+            "domain": managed_domain(config),
+            "certificate": {"renews_ms": _ms(validity.renews), "until_ms": _ms(validity.ends)}
+            if validity
+            else None,
+            "retry_ms": _ms(renewal.retry_at) if renewal and renewal.retry_at else None,
+            "problems": [finding.as_json() for finding in findings],
+            "http_port": ports.http,
+            "https_port": ports.https,
+            "open": config.guests_open,
+            "board": config.guests_board,
+            "guests": self._guests.to_run(),
+        }
+
+    def _state(self, config: Config, url: str | None) -> HostingState:
+        if self._needs_restart(config):
+            return "restart_needed"
+        if config.guests == "off":
+            return "off"
+        if self._renewal is None:
+            return "ready" if url else "local"
+        if self._renewal.is_busy:
+            return "starting"
+        is_down = any(finding.kind == "gateway" for finding in self._renewal.findings)
+        return "failed" if is_down or url is None else "ready"
+
+    def _needs_restart(self, config: Config) -> bool:
+        return _hosting_settings(config) != self._started_with
+
+    @route("POST /v1/hosting")
+    def turn_on(
+        self,
+        *,
+        domain: _Text | None = None,
+        agree_tos: bool = False,
+        email: _Text | None = None,
+        acme_directory: _Text | None = None,
+        acme_ca_file: _Text | None = None,
+        link: _Text | None = None,
+        open: bool | None = None,
+        board: bool | None = None,
+    ) -> HostingStatus:
+        """Turn guest hosting on, or change its settings. If any have changed, the node restarts.
+
+        An omitted field keeps its value, and an empty one is reset. Poll `GET /v1/hosting` until
+        the state is neither `restart_needed` nor `starting`.
+
+        Args:
+            domain: The domain name for guests. The node obtains and renews its certificate.
+            agree_tos: True to agree to the certificate authority's terms of service. Required for
+                `domain`, once per authority.
+            email: A contact address for the certificate authority.
+            acme_directory: The authority's ACME directory URL. The default is Let's Encrypt.
+            acme_ca_file: The path of a PEM file with the root certificate that verifies that URL.
+            link: Instead of `domain`, the HTTPS address of your own reverse proxy.
+            open: True lets anyone sign up. False admits only people with an invite.
+            board: True shows visitors a public board of the listings whose owners agree.
+
+        Raises:
+            UsageError: a field is invalid, or `agree_tos` is missing.
+        """
+        choices = HostingChoices(
+            domain, agree_tos, email, acme_directory, acme_ca_file, link, open=open, board=board
+        )
+        turn_hosting_on(self._home, choices)
+        return self.check()
+
+    @route("POST /v1/hosting/off")
+    def turn_off(self) -> HostingStatus:
+        """Stop hosting guests, and restart the node. Their data and the certificate are kept."""
+        self._home.change_setting("guests", "off")
+        return self.check()
+
+    @route("POST /v1/hosting/check")
+    def check(self) -> HostingStatus:
+        """Check the HTTPS address again now, and order a certificate if one is due.
+
+        If the hosting settings have changed, the node restarts to apply them.
+        """
+        if self._needs_restart(self._home.config()):
+            self._node.restart()
+        elif self._renewal is not None:
+            self._renewal.retry()
+        return self.status()
+
+    @route("POST /v1/hosting/sign-in")
+    async def sign_in_link(self, name: _Text) -> GuestSignInLink:
+        """Create a sign-in link for a guest who has a new phone or has been signed out.
+
+        Args:
+            name: The guest's name, as listed by `GET /v1/hosting`.
+        """
+        import trio
+
+        from passby.node.features.guest_hosting.guest_admin import sign_in_path
+
+        config = self._home.config()
+        if name not in self._guests.to_run():
+            raise RefusedError(_("There is no guest named {name}.", name=name))
+        if config.guests == "off":
+            raise RefusedError(_("Guest hosting isn't turned on yet."))
+        path = await trio.to_thread.run_sync(sign_in_path, self._guests, name)
+        return {"name": name, "link": (guests_origin(config) or f"http://{config.guests}") + path}
+
+    @route("POST /v1/hosting/remove")
+    async def remove(self, name: _Text) -> RemovedGuest:
+        """Remove a guest. Their data stays on your disk until you delete it.
+
+        Args:
+            name: The guest's name, as listed by `GET /v1/hosting`.
+        """
+        import trio
+
+        from passby.node.features.guest_hosting.guest_admin import remove_guest
+
+        now_ms = _ms(datetime.now(UTC))
+        path = await trio.to_thread.run_sync(remove_guest, self._guests, name, now_ms)
+        return {"name": name, "left": str(path)}
+
+
+def _hosting_settings(config: Config) -> list[object]:
+    """Return the values of the settings that hosting reads when the node starts."""
+    keys = (key for key in config.__struct_fields__ if key.startswith(("guests", "acme_")))
+    return [getattr(config, key) for key in keys]
+
+
+def _ms(moment: datetime) -> int:
+    return round(moment.timestamp() * 1000)

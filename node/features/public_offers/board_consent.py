@@ -1,0 +1,96 @@
+"""The owner's side of public boards: which of our offers they may show, and telling them so."""
+
+from __future__ import annotations
+
+import logging
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import trio
+
+from passby.node.features.public_offers.board_protocol import send_consent
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.network.interface import Network, PeerId
+from passby.node.parsing.json_value import HexText
+from passby.protocol.errors import RemoteError
+
+log = logging.getLogger(__name__)
+_POLL_S: Final = 3
+"""Seconds between checks for newly connected peers."""
+_REFRESH_S: Final = 600
+"""Seconds after which a peer is told again, which renews the consent and finds new boards."""
+_RETRY_FIRST_S: Final = 3
+"""Delay after a failed request. It doubles up to `_REFRESH_S`, since old nodes always fail."""
+
+
+class _Delivery(NamedTuple):
+    """The latest attempt to tell one peer, on the connection that began at `connected_s`."""
+
+    connected_s: float
+    offer_ids: tuple[str, ...]
+    next_s: float
+    retry_s: float
+    origin: str | None
+
+
+class BoardConsent:
+    """Stores the user's consent, and keeps all connected peers informed of it.
+
+    A node whose user has never put an offer on a board sends nothing.
+    """
+
+    def __init__(self, path: Path, network: Network) -> None:
+        self._file = PrivateFile[tuple[HexText, ...]](path, tuple[HexText, ...], ())
+        self._network = network
+        self._is_used = path.exists()
+        self._deliveries: dict[PeerId, _Delivery] = {}
+        self._changed = trio.Event()
+
+    def offer_ids(self) -> tuple[str, ...]:
+        """Return the original ids in hex of the offers that boards may show."""
+        return self._file.read()
+
+    def replace(self, offer_ids: tuple[str, ...]) -> None:
+        """Save the consent. Peers are told in the background."""
+        self._file.write(offer_ids)
+        self._is_used = True
+        self._changed.set()
+
+    def origins(self) -> set[str]:
+        """Return the origins of the boards that connected peers have reported."""
+        return {delivery.origin for delivery in self._deliveries.values() if delivery.origin}
+
+    async def run(self) -> None:
+        """Tell each peer when it connects and when the consent changes, until cancelled."""
+        while True:
+            self._changed = trio.Event()
+            if not self._is_used:
+                await self._changed.wait()
+                continue
+            connected = self._network.connected_since()
+            self._deliveries = {
+                peer: delivery
+                for peer, delivery in self._deliveries.items()
+                if delivery.connected_s == connected.get(peer)
+            }
+            async with trio.open_nursery() as nursery:
+                for peer, connected_s in connected.items():
+                    nursery.start_soon(self._tell_if_due, peer, connected_s)
+            with trio.move_on_after(_POLL_S):
+                await self._changed.wait()
+
+    async def _tell_if_due(self, peer: PeerId, connected_s: float) -> None:
+        offer_ids, now_s, last = self.offer_ids(), trio.current_time(), self._deliveries.get(peer)
+        if last is not None and last.offer_ids != offer_ids:
+            last = None
+        if last is not None and now_s < last.next_s:
+            return
+        try:
+            origin = await send_consent(self._network, peer, offer_ids)
+        except RemoteError as error:
+            log.debug("could not send the board consent to %s: %s", peer, error)
+            retry_s = min(2 * last.retry_s, _REFRESH_S) if last else _RETRY_FIRST_S
+            delivery = _Delivery(connected_s, offer_ids, now_s + retry_s, retry_s, None)
+        else:
+            delivery = _Delivery(connected_s, offer_ids, now_s + _REFRESH_S, _RETRY_FIRST_S, origin)
+        self._deliveries[peer] = delivery

@@ -1,0 +1,70 @@
+"""A public board shows a listing only while its own author agrees."""
+
+from __future__ import annotations
+
+import json
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+from tests.node.web.browsers import CELL
+from tests.node.web.every_state import listed, lot
+
+from passby.node.clock import machine_clock
+from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
+from passby.protocol.errors import LocalError
+
+pytestmark = pytest.mark.e2e
+
+
+def test_the_board_follows_consent_edits_pauses_and_moderation(tmp_path: Path) -> None:
+    hub_port, bo_port, guests_port = free_ports(3)
+    hub = LocalNode(tmp_path / "hub", "Ada", CELL, hub_port, machine_clock())
+    bo = LocalNode(tmp_path / "bo", "Bo", CELL, bo_port, machine_clock())
+    hub.home.change_setting("guests", f"127.0.0.1:{guests_port}")
+    hub.home.change_setting("guests_link", "https://market.example.org")
+    hub.home.change_setting("guests_board", "true")
+
+    def expect_board(*names: str) -> None:
+        wait_for(
+            f"a board with {names}",
+            lambda: {offer["name"] for offer in hub.get("/v1/board")["offers"]} == set(names),
+        )
+
+    with ExitStack() as nodes:
+        hub.start()
+        nodes.callback(hub.stop)
+        hub.wait_until_up()
+        (private,) = listed(hub, lot("Private piano"))
+        # Bo's node claims consent for an offer that is not Bo's.
+        (bo.home.path / "board-consent.json").write_text(json.dumps([private]))
+        bo.start()
+        nodes.callback(bo.stop)
+        bo.wait_until_up()
+        bo.post("/v1/join", {"address": hub.get("/v1/invitation")["url"]})
+        boards = wait_for("the board's address", lambda: bo.get("/v1/board/own")["boards"])
+        assert boards == ["https://market.example.org/board"]
+        assert private in (hub.home.path / "board.json").read_text()
+        assert hub.get("/v1/board")["offers"] == []
+        bo.wait_for_offer(private)
+        with pytest.raises(LocalError, match="listed on this device"):
+            bo.post(f"/v1/lots/{private}/board")
+
+        early = lot("Friends first", trusted_until_ms=machine_clock() + 3_600_000)
+        ladder, drill, friends, __ = listed(bo, lot("Ladder"), lot("Drill"), early, lot("Kettle"))
+        for offer_id in (friends, drill):
+            bo.post(f"/v1/lots/{offer_id}/board")
+        assert bo.run_command("community", "board", "add", "ladder").returncode == 0
+        expect_board("Ladder", "Drill")
+        assert b"Ladder" in bo.run_command("community", "board", "list").stdout
+
+        bo.post(f"/v1/lots/{ladder}/change", {"lot": {"name": "Long ladder"}})
+        expect_board("Long ladder", "Drill")
+        bo.post(f"/v1/lots/{drill}/pause")
+        expect_board("Long ladder")
+        bo.post(f"/v1/lots/{drill}/resume")
+        expect_board("Long ladder", "Drill")
+        hub.post("/v1/taken-down", {"lot": drill, "why": "Broken cable"})
+        expect_board("Long ladder")
+        bo.post(f"/v1/lots/{ladder}/board", {"on": False})
+        expect_board()
