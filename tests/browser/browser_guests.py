@@ -121,12 +121,12 @@ def move_in(page: Page, link: str, written: str = "Later") -> list[str]:
         fields = page.locator("#paper input")
         for field in fields.all():
             field.fill("paper")
-        page.get_by_role("button", name="Move in").click()
+        page.get_by_role("button", name="Create account").click()
         expect(page.get_by_text("Those words don't match your recovery phrase.")).to_be_visible()
         page.get_by_text(written, exact=True).click()
         for field in fields.all():
             field.fill(words[int(field.get_attribute("data-number") or 0) - 1])
-    page.get_by_role("button", name="Move in").click()
+    page.get_by_role("button", name="Create account").click()
     expect(page.get_by_role("link", name="Offer something")).to_be_visible()
     return words
 
@@ -191,7 +191,7 @@ def test_a_guest_trades_by_clicks_with_a_neighbour_elsewhere(
     ada, _ = hosts
     with phone(browser) as (page, sent), browsing(browser, bo) as bos:
         words = move_in(page, ada.command("add", "Marta", "--anyway")["link"])
-        expect(page.get_by_text("Your 24 words are not on paper yet.")).to_be_visible()
+        expect(page.get_by_text("You haven't saved your recovery phrase yet.")).to_be_visible()
         offer(page, "Rocking horse")
         trade = ask_for(bos, "Rocking horse")
         say_yes(page, "The blue door")
@@ -219,7 +219,7 @@ def test_a_guests_browser_keeps_words_sealed_and_texts_that_did_not_reach_the_ho
 ) -> None:
     with phone(browser) as (page, _):
         words = move_in(page, hosts[0].command("add", "Uma", "--anyway")["link"])
-        reminder = page.get_by_text("Your 24 words are not on paper yet.")
+        reminder = page.get_by_text("You haven't saved your recovery phrase yet.")
         expect(reminder).to_be_visible()
         stored = page.evaluate(STORED)
         assert "a key to read" not in stored
@@ -278,13 +278,13 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
         for name, thing in THINGS.items():
             link = gone.command("add", name, "--anyway")["link"]
             with phone(browser) if name != "Lea" else nullcontext((later, sent)) as (page, _):
-                written = "Later" if name in {"Lea", "Cem"} else "They are on paper"
+                written = "Later" if name in {"Lea", "Cem"} else "I’ve written them down"
                 words[name] = " ".join(move_in(page, link, written))
                 agreed(page, bos, bo, thing)
                 if name == "Cem":
                     go(page, "/node/leave")
                     with page.expect_download() as download:
-                        page.get_by_text("Save a copy").click()
+                        page.get_by_text("Download backup").click()
                     download.value.save_as(saved)
                 if name == "Ola":
                     go(page, "/node/phone")
@@ -313,14 +313,14 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
                 download.value.save_as(copy)
             with phone(browser) if page is None else nullcontext((page, sent)) as (new, _):
                 new.goto(eva.command("add", name, "--anyway")["link"])
-                new.get_by_text("I have been here before").click()
+                new.get_by_text("I already have an account").click()
                 if name in {"Wim", "Ola"}:
                     new.get_by_label("Your recovery phrase").fill(words[name])
                 if copy is not None:
-                    new.get_by_label("Your copy").set_input_files(copy)
-                new.get_by_role("button", name="Bring everything back").click()
+                    new.get_by_label("Backup file", exact=True).set_input_files(copy)
+                new.get_by_role("button", name="Restore my account").click()
                 expect(new.get_by_role("heading", name="Your street")).to_be_visible()
-                unwritten = new.get_by_text("Your 24 words are not on paper yet.")
+                unwritten = new.get_by_text("You haven't saved your recovery phrase yet.")
                 expect(unwritten).to_be_visible(visible=name in {"Lea", "Cem"})
             again = eva.node(name).call("GET", "/v1/id")["author"]
             wait_for("the seal", lambda device=devices[name]: is_sealed(bo, device))
@@ -345,7 +345,7 @@ def ask_for(page: Page, thing: str) -> str:
     link = page.get_by_role("link", name=thing)
     wait_for(thing, lambda: page.reload() and link.count())
     link.first.click()
-    page.get_by_role("button", name="Ask for it").click()
+    page.get_by_role("button", name="I'm interested").click()
     expect(page.get_by_text("’s turn")).to_be_visible()
     return page.url.rpartition("/")[2]
 
@@ -369,15 +369,17 @@ def test_a_seal_that_the_host_holds_back_is_obeyed_once_a_neighbour_is_shown_it(
 ) -> None:
     ada, eva = hosts
     with phone(browser) as (page, sent), browsing(browser, bo) as bos:
-        words = move_in(page, ada.command("add", "Kim", "--anyway")["link"], "They are on paper")
+        words = move_in(
+            page, ada.command("add", "Kim", "--anyway")["link"], "I’ve written them down"
+        )
         offer(page, "Kettle")
         device = ada.node("Kim").call("GET", "/v1/id")["author"]
         wait_for("Kim’s things", lambda: "Kettle" in json.dumps(bo.get("/v1/book", own=0)))
         page.route("**/node/devices/seal", lambda route: route.abort())
         go(page, "/node/leave")
         page.get_by_label("Your recovery phrase").fill(" ".join(words))
-        page.get_by_role("button", name="Block it").click()
-        shown = page.get_by_label("The link")
+        page.get_by_role("button", name="Remove access").click()
+        shown = page.get_by_label("Link", exact=True)
         expect(shown).to_have_value(re.compile("^passby://seal/.+"))
         link = shown.input_value()
         assert not is_sealed(ada, device)
@@ -385,7 +387,7 @@ def test_a_seal_that_the_host_holds_back_is_obeyed_once_a_neighbour_is_shown_it(
         go(bos, "/people")
         bos.get_by_text("Somebody has left a machine?").click()
         bos.get_by_label(re.compile("Put in the link")).fill(link)
-        bos.get_by_role("button", name="Block it").click()
+        bos.get_by_role("button", name="Remove access").click()
         expect(bos.get_by_text("This device is blocked.")).to_be_visible()
         expect(bos.get_by_text("Offered Kettle")).to_be_visible()
         for each in (ada, eva):

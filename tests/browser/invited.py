@@ -70,10 +70,10 @@ def ask_first_question(page: Page, link: str, ada: LocalNode, thing: str) -> Non
     """Open an invitation and ask about a thing; return once Ada has the question."""
     page.goto(link)
     page.get_by_role("button", name=thing).click()
-    page.get_by_label("What do neighbours call you?").click()
+    page.get_by_label("Your name").click()
     page.keyboard.type("Cleo")
     page.get_by_text("Later", exact=True).click()
-    page.get_by_role("button", name="Move in").click()
+    page.get_by_role("button", name="Create account").click()
     page.get_by_label("Ask Ada something first").click()
     page.keyboard.type(QUESTION)
     page.get_by_role("button", name="Send").click()

@@ -48,6 +48,20 @@ def test_compose_says_itself_what_an_engine_would_not() -> None:
         assert f"{name.replace('-', '_')}: {value}" in compose
 
 
+def test_a_domain_in_the_environment_turns_hosting_on(tmp_path: Path) -> None:
+    (tmp_path / "passby").write_text('#!/bin/sh\necho "$@"\n')
+    (tmp_path / "passby").chmod(0o755)
+    (tmp_path / "config.toml").touch()
+    environment = {"PATH": str(tmp_path), "PASSBY_HOME": str(tmp_path), "PASSBY_DOMAIN": "a.org"}
+    for answer, flag in (("yes", " --agree-tos"), ("no", ""), ("", "")):
+        calls = subprocess.check_output(
+            ["/bin/sh", ROOT / "scripts/container.sh"],
+            env=environment | {"PASSBY_AGREE_TOS": answer},
+            text=True,
+        )
+        assert calls == f"community host on --domain a.org{flag}\nup\n"
+
+
 def test_only_a_new_home_needs_a_name_and_without_one_the_container_stays(tmp_path: Path) -> None:
     compose = (ROOT / "compose.yaml").read_text("utf-8")
     assert ":?" not in compose

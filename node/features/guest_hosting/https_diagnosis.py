@@ -86,7 +86,7 @@ def of_probe(
     def text() -> str:
         return " ".join(
             (
-                _("passby couldn't reach itself on port 443 of {domain}.", domain=domain),
+                _("This computer can't reach port 443 of {domain}.", domain=domain),
                 _check_route(addresses, HTTPS_PORT, ports.https),
                 _("Some routers block this test, so try the address on mobile data too."),
             )
@@ -144,14 +144,14 @@ def _not_bound(kind: HostingProblemKind, ports: LocalPorts, port: int, error: OS
         return Finding(
             kind,
             lambda: _(
-                "passby isn't allowed to use port {port} itself. That's fine if your router"
+                "The system doesn't let passby use port {port}. That's fine if your router"
                 " forwards the port. On a server without a router, an administrator can allow it"
                 " with this command:",
                 port=port,
             ),
             command=_ALLOW_LOW_PORTS,
         )
-    return Finding(kind, lambda: _("passby couldn't open port {port}.", port=port), str(error))
+    return Finding(kind, lambda: _("Couldn't open port {port}.", port=port), str(error))
 
 
 def _other_cause(cause: Cause) -> tuple[HostingProblemKind, str]:

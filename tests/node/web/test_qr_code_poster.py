@@ -14,7 +14,7 @@ def test_the_sheet_has_what_is_on_offer_and_lets_everybody_in_without_trust(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both
-    assert "A market for our house" in anna.read("/sheet")
+    assert "A marketplace for our neighbourhood" in anna.read("/sheet")
     listed(anna, name="Sledge", lent_s=86_400)
     anna.post(f"/thing/{listed(anna, name='Kayak')}/pause")
     listed(anna, name="Oars", side="request")

@@ -274,7 +274,7 @@ def test_people_and_settings_are_changed_by_forms(anna: LocalNode, owner: tuple[
 @pytest.mark.e2e
 def test_a_street_is_served_by_a_button(anna: LocalNode, owner: tuple[str, str]) -> None:
     origin, cookie = owner
-    assert "Serve my street" in ask(origin, "/street", Cookie=cookie).page
+    assert "Become a community node" in ask(origin, "/street", Cookie=cookie).page
     assert ask(origin, "/street/serve", {"on": "yes"}, Cookie=cookie).goes_to == "/street"
     assert anna.get("/v1/street")["on"]
     refused = ask(origin, "/street/take-down", {"lot": "00"}, Cookie=cookie)

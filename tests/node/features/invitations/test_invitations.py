@@ -64,7 +64,7 @@ def test_the_page_shows_offers_and_hands_out_the_package_that_the_message_names(
     assert f"{NAME}: {sha256(data).hexdigest()}" in made["message"]
     page = opened(ada, made["page"])
     assert "Ladder &lt;b&gt;" in page.page
-    ways = ("Ladder", "Begin in this browser", "double click", "With a terminal")
+    ways = ("Ladder", "Sign up for free", "double click", "Install from the command line")
     assert sorted(ways, key=words(page).index) == list(ways)
     assert opened(ada, f"{made['page']}/{NAME}").page == data.decode()
     assert owner.get(f"/invite/package/{NAME}").page == data.decode()

@@ -19,7 +19,7 @@ def test_it_opens_in_the_home_network_and_leads_to_the_streets_host(
     origin, _, rest = made["page"].partition("/hello/")
     page = words(ask(origin, f"/hello/{rest}"))
     assert "Harp" in page
-    assert "Begin in this browser" not in page
+    assert "Sign up for free" not in page
     anna.post("/invite/street", street="oak.example")
     assert f"https://oak.example/come?thing={lot}" in ask(origin, f"/hello/{rest}").page
     bo.post("/join", address=made["message"])

@@ -58,7 +58,7 @@ def test_the_board_follows_consent_edits_pauses_and_moderation(tmp_path: Path) -
         expect_board("Ladder", "Drill")
         assert b"Ladder" in bo.run_command("community", "board", "list").stdout
 
-        bo.post(f"/v1/lots/{ladder}/change", {"lot": {"name": "Long ladder"}})
+        bo.post(f"/v1/lots/{ladder}/edit", {"changes": {"name": "Long ladder"}})
         expect_board("Long ladder", "Drill")
         bo.post(f"/v1/lots/{drill}/pause")
         expect_board("Long ladder")
