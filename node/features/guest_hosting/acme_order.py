@@ -82,8 +82,8 @@ def order_certificate(home: Path, config: Config, responses: MutableMapping[str,
     if config.acme_agreed != config.acme_directory:
         raise OrderError(Cause.TERMS)
     try:
-        import josepy
         from acme import errors, messages
+        from josepy.errors import Error as JoseError
         from requests import exceptions
     except ImportError as error:
         raise OrderError(Cause.LIBRARY, error) from error
@@ -103,7 +103,7 @@ def order_certificate(home: Path, config: Config, responses: MutableMapping[str,
     except exceptions.SSLError as error:
         raise OrderError(Cause.UNTRUSTED, error) from error
     # The library turns some connection errors into ValueError.
-    except (exceptions.RequestException, errors.Error, josepy.Error, ValueError, KeyError) as error:
+    except (exceptions.RequestException, errors.Error, JoseError, ValueError, KeyError) as error:
         raise OrderError(Cause.UNREACHABLE, str(error) or type(error).__name__) from error
     except OSError as error:
         raise OrderError(Cause.STORAGE, error) from error
@@ -143,21 +143,23 @@ def _order(home: Path, config: Config, responses: MutableMapping[str, str]) -> N
 
 def _sign_in(home: Path, config: Config) -> ClientV2:
     """Return a client for our account at the authority, registering the account if necessary."""
-    import josepy
     from acme import errors, messages
     from acme.client import ClientNetwork, ClientV2
+    from josepy.errors import Error as JoseError
+    from josepy.jwa import ES256
+    from josepy.jwk import JWK, JWKEC
 
     path, key = account_key_path(home, config), None
-    with suppress(FileNotFoundError, josepy.Error):  # an account can simply be replaced
-        key = josepy.JWK.load(path.read_bytes())
-    if not isinstance(key, josepy.JWKEC):
+    with suppress(FileNotFoundError, JoseError):  # an account can simply be replaced
+        key = JWK.load(path.read_bytes())
+    if not isinstance(key, JWKEC):
         replace_private(path, _new_key())
-        key = josepy.JWK.load(path.read_bytes())
+        key = JWK.load(path.read_bytes())
     # The library passes `verify_ssl` on to `requests`, which also accepts the path of a CA file.
     verify = str(Path(config.acme_ca_file).expanduser()) if config.acme_ca_file else True
     network = ClientNetwork(
         key,
-        alg=josepy.ES256,
+        alg=ES256,
         verify_ssl=cast("bool", verify),
         user_agent="passby",
         timeout=_REQUEST_TIMEOUT_S,

@@ -50,7 +50,7 @@ class HostingFeature(NodeFeature):
             node.tasks["certificate renewal"] = self._renewal.run
 
     @route("GET /v1/hosting")
-    def status(self) -> HostingStatus:
+    async def status(self) -> HostingStatus:
         """Return the status of guest hosting and of its HTTPS certificate."""
         config = self._home.config()
         renewal = None if self._needs_restart(config) else self._renewal
@@ -89,7 +89,7 @@ class HostingFeature(NodeFeature):
         return _hosting_settings(config) != self._started_with
 
     @route("POST /v1/hosting")
-    def turn_on(
+    async def turn_on(
         self,
         *,
         domain: _Text | None = None,
@@ -124,16 +124,16 @@ class HostingFeature(NodeFeature):
             domain, agree_tos, email, acme_directory, acme_ca_file, link, open=open, board=board
         )
         turn_hosting_on(self._home, choices)
-        return self.check()
+        return await self.check()
 
     @route("POST /v1/hosting/off")
-    def turn_off(self) -> HostingStatus:
+    async def turn_off(self) -> HostingStatus:
         """Stop hosting guests, and restart the node. Their data and the certificate are kept."""
         self._home.change_setting("guests", "off")
-        return self.check()
+        return await self.check()
 
     @route("POST /v1/hosting/check")
-    def check(self) -> HostingStatus:
+    async def check(self) -> HostingStatus:
         """Check the HTTPS address again now, and order a certificate if one is due.
 
         If the hosting settings have changed, the node restarts to apply them.
@@ -142,7 +142,7 @@ class HostingFeature(NodeFeature):
             self._node.restart()
         elif self._renewal is not None:
             self._renewal.retry()
-        return self.status()
+        return await self.status()
 
     @route("POST /v1/hosting/sign-in")
     async def sign_in_link(self, name: _Text) -> GuestSignInLink:

@@ -28,7 +28,7 @@ def _hosting(context: RequestContext) -> HostingFeature:
 
 
 async def _show(context: RequestContext) -> Response:
-    status, config = _hosting(context).status(), context.node.config()
+    status, config = await _hosting(context).status(), context.node.config()
     certificate, retry_ms = status["certificate"], status["retry_ms"]
 
     def day(at_ms: int) -> str:
@@ -59,11 +59,11 @@ async def _save(context: RequestContext) -> Response:
 
 
 async def _turn_off(context: RequestContext) -> Response:
-    return await _after(context, _hosting(context).turn_off())
+    return await _after(context, await _hosting(context).turn_off())
 
 
 async def _check(context: RequestContext) -> Response:
-    return await _after(context, _hosting(context).check())
+    return await _after(context, await _hosting(context).check())
 
 
 async def _after(context: RequestContext, status: HostingStatus) -> Response:
@@ -90,7 +90,7 @@ async def _remove(context: RequestContext) -> Response:
 async def _settings_row(context: RequestContext) -> Markup:
     if context.is_hosted:
         return Markup()
-    return context.piece("hosting_row", status=_hosting(context).status())
+    return context.piece("hosting_row", status=await _hosting(context).status())
 
 
 PATHS: Final[list[Path]] = [

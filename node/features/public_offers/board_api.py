@@ -54,7 +54,7 @@ class BoardFeature(NodeFeature):
     # --- the user's own offers ---
 
     @route("GET /v1/board/own")
-    def own(self) -> OwnBoardOffers:
+    async def own(self) -> OwnBoardOffers:
         """List your open offers that public boards may show, and the boards that you know of."""
         offers = filter(None, map(self._open_offer, self._consent.offer_ids()))
         origins = self._consent.origins() | set(filter(None, [self._origin()]))
@@ -64,7 +64,7 @@ class BoardFeature(NodeFeature):
         }
 
     @route("POST /v1/lots/{id}/board")
-    def allow(self, id: str, *, on: bool = True) -> OwnBoardOffers:
+    async def allow(self, id: str, *, on: bool = True) -> OwnBoardOffers:
         """Let the community nodes that you connect to show one of your offers to anyone.
 
         A board shows the title, photo, price, description and area, but not your name.
@@ -90,7 +90,7 @@ class BoardFeature(NodeFeature):
             )
         self._consent.replace((*others, listing["id"]) if on else others)
         self._order = (0, [])
-        return self.own()
+        return await self.own()
 
     def is_allowed(self, offer_id: str) -> bool:
         """Return whether the user has agreed to show the own offer with this original id."""

@@ -112,7 +112,7 @@ async def _allow(context: RequestContext) -> Response:
     return context.redirect(f"/thing/{offer_id}#public-board")
 
 
-def consent_control(context: RequestContext, offer: LotJson, *, is_on_offer: bool) -> Markup:
+async def consent_control(context: RequestContext, offer: LotJson, *, is_on_offer: bool) -> Markup:
     """Render the control that adds one of the user's listings to public boards, or removes it."""
     if offer["side"] != "offer" or not offer["own"] or not context.is_owner:
         return Markup()
@@ -120,7 +120,7 @@ def consent_control(context: RequestContext, offer: LotJson, *, is_on_offer: boo
     is_allowed = board.is_allowed(offer["id"])
     if not (is_allowed or is_on_offer):
         return Markup()
-    boards = board.own()["boards"] if is_allowed else []
+    boards = (await board.own())["boards"] if is_allowed else []
     return context.piece(
         "board_consent", visit=context, id=offer["id"], is_allowed=is_allowed, boards=boards
     )

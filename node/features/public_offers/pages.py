@@ -148,7 +148,7 @@ async def _share_link_slot(visit: RequestContext, lot: LotJson, *, is_on_offer: 
         can_share=shared["from_afar"] if visit.is_hosted else sharing.origin() is not None,
         is_on_offer=is_on_offer,
     )
-    return link_control + consent_control(visit, lot, is_on_offer=is_on_offer)
+    return link_control + await consent_control(visit, lot, is_on_offer=is_on_offer)
 
 
 # The printable sheet for a noticeboard: the user's offers and a QR code for joining, on one page.

@@ -64,7 +64,7 @@ def test_the_page_shows_offers_and_hands_out_the_package_that_the_message_names(
     assert f"{NAME}: {sha256(data).hexdigest()}" in made["message"]
     page = opened(ada, made["page"])
     assert "Ladder &lt;b&gt;" in page.page
-    ways = ("Ladder", "Sign up for free", "double click", "Install from the command line")
+    ways = ("Ladder", "Sign up for free", "Double-click", "Install from the command line")
     assert sorted(ways, key=words(page).index) == list(ways)
     assert opened(ada, f"{made['page']}/{NAME}").page == data.decode()
     assert owner.get(f"/invite/package/{NAME}").page == data.decode()
@@ -102,8 +102,8 @@ def test_an_invitation_gives_one_place_whatever_its_guest_is_called(ada: Operato
 
     # She invites, too: to the door that is open to all, and not to her own node.
     shown = ask(door(ada), "/invite", Cookie=cleo.cookie, **LED).page
-    (hers,) = re.findall(r'href="(https://elm.example/hello/[^"]+)"', shown)
-    assert "Cleo / Tom invites you" in words(opened(ada, hers))
+    (hers,) = re.findall(r">(https://elm.example/hello/[^#]+)#passby://join/", shown)
+    assert "Cleo / Tom has invited you" in words(opened(ada, hers))
     assert "passby://" not in opened(ada, hers).page
     assert opened(ada, f"{hers}/begin", {"thing": "ab" * 32}).goes_to == f"/come?thing={'ab' * 32}"
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import io
 import json
-from contextlib import ExitStack
+from contextlib import ExitStack, closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
+from PIL import Image
 from tests.node.web.browsers import CELL
 from tests.node.web.every_state import listed, lot
 
@@ -31,6 +34,15 @@ def test_the_board_follows_consent_edits_pauses_and_moderation(tmp_path: Path) -
             lambda: {offer["name"] for offer in hub.get("/v1/board")["offers"]} == set(names),
         )
 
+    def visit(path: str) -> tuple[int, bytes]:
+        """Request a page as the reverse proxy would, without a session."""
+        connection = HTTPConnection("127.0.0.1", guests_port)
+        with closing(connection), suppress(ConnectionError):
+            connection.request("GET", path, headers={"Host": "market.example.org"})
+            response = connection.getresponse()
+            return response.status, response.read()
+        return 0, b""
+
     with ExitStack() as nodes:
         hub.start()
         nodes.callback(hub.stop)
@@ -51,12 +63,21 @@ def test_the_board_follows_consent_edits_pauses_and_moderation(tmp_path: Path) -
             bo.post(f"/v1/lots/{private}/board")
 
         early = lot("Friends first", trusted_until_ms=machine_clock() + 3_600_000)
-        ladder, drill, friends, __ = listed(bo, lot("Ladder"), lot("Drill"), early, lot("Kettle"))
+        photo = io.BytesIO()
+        Image.new("RGB", (64, 48), "teal").save(photo, "JPEG")
+        picture = bo.client.call("POST", "/v1/pictures", body=photo.getvalue())["picture"]
+        pictured = lot("Ladder", pictures=[picture], text="<b>Wooden</b>")
+        ladder, drill, friends, kettle = listed(bo, pictured, lot("Drill"), early, lot("Kettle"))
         for offer_id in (friends, drill):
             bo.post(f"/v1/lots/{offer_id}/board")
         assert bo.run_command("community", "board", "add", "ladder").returncode == 0
         expect_board("Ladder", "Drill")
         assert b"Ladder" in bo.run_command("community", "board", "list").stdout
+        wait_for("the gateway", lambda: visit("/board")[0] == 200)
+        assert f'src="/board/{ladder}/small.jpg"'.encode() in visit("/board")[1]
+        assert visit(f"/board/{ladder}/small.jpg")[1].startswith(b"\xff\xd8")
+        assert b"&lt;b&gt;Wooden" in visit(f"/board/{ladder}")[1]
+        assert {visit(f"/board/{hidden}")[0] for hidden in (private, friends, kettle)} == {404}
 
         bo.post(f"/v1/lots/{ladder}/edit", {"changes": {"name": "Long ladder"}})
         expect_board("Long ladder", "Drill")
@@ -68,3 +89,4 @@ def test_the_board_follows_consent_edits_pauses_and_moderation(tmp_path: Path) -
         expect_board("Long ladder")
         bo.post(f"/v1/lots/{ladder}/board", {"on": False})
         expect_board()
+        assert visit(f"/board/{ladder}/small.jpg")[0] == 404
