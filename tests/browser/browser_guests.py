@@ -127,7 +127,7 @@ def move_in(page: Page, link: str, written: str = "Later") -> list[str]:
         for field in fields.all():
             field.fill(words[int(field.get_attribute("data-number") or 0) - 1])
     page.get_by_role("button", name="Create account").click()
-    expect(page.get_by_role("link", name="Offer something")).to_be_visible()
+    expect(page.get_by_role("link", name="Inbox").first).to_be_visible()
     return words
 
 
@@ -138,8 +138,8 @@ def go(page: Page, path: str) -> None:
 
 def offer(page: Page, thing: str) -> None:
     go(page, "/offer")
-    page.get_by_label("What is it?").fill(f"{thing}, free")
-    page.get_by_role("button", name="Offer it").click()
+    page.get_by_label("Quick fill").fill(f"{thing}, free")
+    page.get_by_role("button", name="Publish").click()
     expect(page.get_by_text(thing).first).to_be_visible()
 
 
@@ -201,10 +201,10 @@ def test_a_guest_trades_by_clicks_with_a_neighbour_elsewhere(
         code = " ".join(bos.locator("#slip").inner_text().split())
         go(page, f"/trade/{trade}")
         page.locator("#code").fill(code)
-        page.get_by_role("button", name="Hand it over").click()
+        page.get_by_role("button", name="Confirm handover").click()
         bo.wait_for_state(trade, "IN_CUSTODY")
         go(bos, f"/trade/{trade}")
-        bos.get_by_role("button", name="Yes, thank you").click()
+        bos.get_by_role("button", name="Everything is OK").click()
         bo.wait_for_state(trade, "SETTLED")
 
         offer(page, "Desk lamp")
@@ -232,23 +232,23 @@ def test_a_guests_browser_keeps_words_sealed_and_texts_that_did_not_reach_the_ho
         )
         page.reload()
         expect(reminder).to_be_visible()
-        assert page.evaluate("localStorage.length") == 0
+        assert page.evaluate("Object.keys(localStorage)") == ["passby-session"]
         go(page, "/node/words")
         expect(page.locator("form .words li")).to_have_text(words)
 
         go(page, "/offer")
-        page.get_by_label("What is it?").fill("Sledge, free")
+        page.get_by_label("Quick fill").fill("Sledge, free")
         page.context.set_offline(True)
-        page.get_by_role("button", name="Offer it").click()
+        page.get_by_role("button", name="Publish").click()
         page.wait_for_url("chrome-error://**")
         page.context.set_offline(False)
         page.goto(f"http://{hosts[0].home.config().guests}/offer")
-        expect(page.get_by_label("What is it?")).to_have_value("Sledge, free")
-        page.get_by_role("button", name="Offer it").click()
-        expect(page.get_by_text("It is up.")).to_be_visible()
+        expect(page.get_by_label("Quick fill")).to_have_value("Sledge, free")
+        page.get_by_role("button", name="Publish").click()
+        expect(page.get_by_text("Your listing is live.")).to_be_visible()
         page.wait_for_function("!sessionStorage.length")
         go(page, "/offer")
-        expect(page.get_by_label("What is it?")).to_have_value("")
+        expect(page.get_by_label("Quick fill")).to_have_value("")
 
 
 def agreed(page: Page, bos: Page, bo: LocalNode, thing: str) -> None:
@@ -288,9 +288,9 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
                     download.value.save_as(saved)
                 if name == "Ola":
                     go(page, "/node/phone")
-                    page.get_by_role("button", name="Show the code").click()
-                    second.goto(page.get_by_label("Or open this there").input_value())
-                    expect(second.get_by_text("Your street")).to_be_visible()
+                    page.get_by_role("button", name="Show QR code").click()
+                    second.goto(page.get_by_label("Or open this link on the phone").input_value())
+                    expect(second.get_by_role("link", name="Inbox").first).to_be_visible()
         for page in (second, later):
             page.reload()
             # Not `wait_for_function`, to which a promise is true whatever it comes to.
@@ -306,7 +306,7 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
             copy = saved if name == "Cem" else None
             page = {"Lea": later, "Ola": second}.get(name)
             if page is not None:  # what the browser has kept is there without the host
-                page.reload()
+                go(page, "/")
                 copy = tmp_path / f"{name}.backup"
                 with page.expect_download() as download:
                     page.locator("#copies button").click()
@@ -315,11 +315,11 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
                 new.goto(eva.command("add", name, "--anyway")["link"])
                 new.get_by_text("I already have an account").click()
                 if name in {"Wim", "Ola"}:
-                    new.get_by_label("Your recovery phrase").fill(words[name])
+                    new.get_by_label("Your recovery phrase", exact=True).fill(words[name])
                 if copy is not None:
                     new.get_by_label("Backup file", exact=True).set_input_files(copy)
                 new.get_by_role("button", name="Restore my account").click()
-                expect(new.get_by_role("heading", name="Your street")).to_be_visible()
+                expect(new.get_by_role("link", name="Inbox").first).to_be_visible()
                 unwritten = new.get_by_text("You haven't saved your recovery phrase yet.")
                 expect(unwritten).to_be_visible(visible=name in {"Lea", "Cem"})
             again = eva.node(name).call("GET", "/v1/id")["author"]
@@ -341,21 +341,21 @@ def has_agreed(home: LocalNode, device: str) -> bool:
 
 def ask_for(page: Page, thing: str) -> str:
     """Find a thing and ask for it; return the trade."""
-    page.get_by_role("link", name="Near you").first.click()
+    page.get_by_role("link", name="Search").first.click()
     link = page.get_by_role("link", name=thing)
     wait_for(thing, lambda: page.reload() and link.count())
     link.first.click()
-    page.get_by_role("button", name="I'm interested").click()
-    expect(page.get_by_text("’s turn")).to_be_visible()
+    page.get_by_role("button", name="Send request").click()
+    expect(page.get_by_text("to accept or decline")).to_be_visible()
     return page.url.rpartition("/")[2]
 
 
 def say_yes(page: Page, place: str = "") -> None:
     go(page, "/")
-    yes = page.get_by_role("button", name="Say yes")
+    yes = page.get_by_role("button", name="Accept")
     expect(yes).to_be_visible()
     if place:
-        page.get_by_label("Where do they come to?").fill(place)
+        page.get_by_label("Pickup address").fill(place)
     yes.click()
 
 
@@ -385,19 +385,19 @@ def test_a_seal_that_the_host_holds_back_is_obeyed_once_a_neighbour_is_shown_it(
         assert not is_sealed(ada, device)
 
         go(bos, "/people")
-        bos.get_by_text("Somebody has left a machine?").click()
-        bos.get_by_label(re.compile("Put in the link")).fill(link)
-        bos.get_by_role("button", name="Remove access").click()
-        expect(bos.get_by_text("This device is blocked.")).to_be_visible()
-        expect(bos.get_by_text("Offered Kettle")).to_be_visible()
+        bos.get_by_text("Block a neighbour’s old device").click()
+        bos.get_by_label(re.compile("Paste the link")).fill(link)
+        bos.get_by_role("button", name="Block device").click()
+        expect(bos.get_by_text("This device has been removed")).to_be_visible()
+        expect(bos.get_by_text("Listed Kettle")).to_be_visible()
         for each in (ada, eva):
             wait_for("the seal", lambda each=each: is_sealed(each, device))
         go(page, "/")
-        expect(page.get_by_text("You have moved out")).to_be_visible()
+        expect(page.get_by_text("You've moved your account")).to_be_visible()
         page.evaluate("navigator.serviceWorker.ready.then(() => true)")
         page.context.set_offline(True)
         page.reload()
         expect(page.get_by_text("reach your passby server")).to_be_visible()
         page.context.set_offline(False)
-        expect(page.get_by_text("You have moved out")).to_be_visible()
+        expect(page.get_by_text("You've moved your account")).to_be_visible()
         assert_unsent(words, sent)

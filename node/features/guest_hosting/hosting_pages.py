@@ -15,7 +15,7 @@ from passby.node.home.config import LETS_ENCRYPT
 from passby.node.parsing.display_formatting import numeric_date
 from passby.node.web import formatting, qr_code
 from passby.node.web.request_context import Path, RequestContext, Slots
-from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.errors import ConfigError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 _PAGE: Final = "/hosting"
@@ -90,7 +90,11 @@ async def _remove(context: RequestContext) -> Response:
 async def _settings_row(context: RequestContext) -> Markup:
     if context.is_hosted:
         return Markup()
-    return context.piece("hosting_row", status=await _hosting(context).status())
+    try:
+        status = await _hosting(context).status()
+    except ConfigError:  # Settings must still open when config.toml is invalid
+        return Markup()
+    return context.piece("hosting_row", status=status)
 
 
 PATHS: Final[list[Path]] = [

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -18,6 +19,8 @@ def _link_for_phones(session: Session) -> str | None:
         return invitation["url"]
     if page := invitation["page"]:
         session.note(_("  For people without passby, in a browser: {page}", page=clean(page)))
+    if not sys.stdout.isatty():  # the hint goes with the QR code, which only a terminal shows
+        return None
     session.note(
         _(
             "  Joining with this link requires passby on a computer. To invite people with only a"

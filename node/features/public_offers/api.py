@@ -83,7 +83,7 @@ class PublicOffersFeature(NodeFeature):
     def _guests_origin(self) -> str | None:
         # The guest gateway forwards to the local web UI, so both must be enabled.
         running = self._running
-        return running.passes.address and usable_guests_origin(running.home, running.config())
+        return running.passes.address and usable_guests_origin(running.home, running.settings)
 
     def _is_public(self) -> bool:
         """Return whether the public pages have an HTTPS origin, reachable from outside the LAN."""
