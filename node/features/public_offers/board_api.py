@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from passby.node.network.interface import PeerId, Stream
 
 log = logging.getLogger(__name__)
-PAGE_SIZE: Final = 24
+_PAGE_SIZE: Final = 24
 """Listings per page of the board. Each has a thumbnail, which counts against the rate limit."""
 _ORDER_TTL_MS: Final = 30_000
 """How long the board's order is cached. Each listing is checked again whenever it is shown."""
@@ -122,12 +122,12 @@ class BoardFeature(NodeFeature):
         Args:
             page: The page number. A page has up to 24 offers.
         """
-        ordered, start = await self._ordered_ids() if self.is_on else [], (page - 1) * PAGE_SIZE
+        ordered, start = await self._ordered_ids() if self.is_on else [], (page - 1) * _PAGE_SIZE
         origin = self._origin()
         return {
             "url": origin and f"{origin}/board",
-            "offers": list(filter(None, map(self.shown, ordered[start : start + PAGE_SIZE]))),
-            "more": len(ordered) > start + PAGE_SIZE,
+            "offers": list(filter(None, map(self.shown, ordered[start : start + _PAGE_SIZE]))),
+            "more": len(ordered) > start + _PAGE_SIZE,
         }
 
     def shown(self, offer_id: str) -> LotJson | None:
