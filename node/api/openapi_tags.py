@@ -62,13 +62,13 @@ TAGS: Final = (
         "community",
         "Community nodes and moderation",
         "Running a node for others, and reporting or hiding offers",
-        "communities flags street taken-down",
+        "communities flags hosting street taken-down",
     ),
     Tag(
         "listings",
         "Listings",
         "Publishing, editing, pausing, closing and sharing listings",
-        "away ended lots shared",
+        "away board ended lots shared",
     ),
     Tag(
         "search",

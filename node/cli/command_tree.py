@@ -156,6 +156,7 @@ _MOVES: Final = {
     "community mailbox": "mailbox",
     "community witness": "witness",
     "community host": "host",
+    "community board": "board",
     "ledger proof": "proof",
     "ledger erase": "erase",
     "ledger policy": "policy",

@@ -59,6 +59,13 @@ _TOPIC: Final = r"^https?://[a-z0-9.-]+(:[0-9]{1,5})?/[\w-]{1,64}\Z"
 _NTFY_AUTH: Final = r"^([!-9;-~]+|[^:\x00-\x1f\x7f]*:[^\x00-\x1f\x7f]+)\Z"
 """Matches an access token, or USER:PASSWORD."""
 _HTTPS: Final = r"^https://[a-z0-9.-]+(:\d{1,5})?\Z"
+_DOMAIN: Final = r"^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z][a-z0-9-]{0,61}[a-z0-9]\Z"
+_EMAIL: Final = r"^[\w.+'-]+@[\w-]+(\.[\w-]+)+\Z"
+_AcmeDirectory = Annotated[str, Meta(max_length=500, pattern=r"^https://[\w.:\[\]-]+(/[!-~]*)?\Z")]
+_INVITATION_PAGE: Final = re.compile(r"^https?://[^#\s]+#(?=passby://join/)")
+"""Matches the web address in front of an invite, which is left out of the settings."""
+LETS_ENCRYPT: Final = "https://acme-v02.api.letsencrypt.org/directory"
+"""The ACME directory of the default certificate authority."""
 
 
 def everywhere(port: int) -> tuple[str, str]:
@@ -115,6 +122,12 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     guests: Annotated[str, Meta(pattern=r"^(off|(\d{1,3}(\.\d{1,3}){3}):\d{1,5})\Z")] = "off"
     guests_link: Annotated[str, Meta(max_length=200, pattern=_HTTPS)] | None = None
     guests_open: bool = False
+    guests_board: bool = False
+    guests_domain: Annotated[str, Meta(max_length=190, pattern=_DOMAIN)] | None = None
+    acme_directory: _AcmeDirectory = LETS_ENCRYPT
+    acme_ca_file: Annotated[str, Meta(min_length=1, max_length=500)] | None = None
+    acme_email: Annotated[str, Meta(max_length=254, pattern=_EMAIL)] | None = None
+    acme_agreed: _AcmeDirectory | None = None
     page_link: Annotated[str, Meta(max_length=200, pattern=_HTTPS)] | None = None
     certificate: Annotated[str, Meta(min_length=1, max_length=500)] | None = None
     certificate_key: Annotated[str, Meta(min_length=1, max_length=500)] | None = None
@@ -309,6 +322,8 @@ def render(config: Config) -> str:
 def first_config(fields: dict[str, object]) -> Config:
     """Build the settings of a new node from user input. Raises `UsageError` if it is invalid."""
     check_discovery_servers(fields.get("discovery_servers"))
+    if isinstance(entries := fields.get("bootstrap"), list | tuple):
+        fields = {**fields, "bootstrap": [_INVITATION_PAGE.sub("", entry) for entry in entries]}
     try:
         config = parse(render_fields(fields), "init")
     except ConfigError as error:
@@ -450,7 +465,7 @@ def _parse_value(key: str, typed: str) -> str | int | bool | list[str] | None:
         case tuple():
             # Also accept TOML's list syntax, with brackets and quotes.
             parts = (part.strip(" \"'") for part in typed.strip().strip("[]").split(","))
-            return [part for part in parts if part]
+            return [_INVITATION_PAGE.sub("", part) for part in parts if part]
         case None if typed.lower() in {"none", ""}:
             return None
         case _:

@@ -47,7 +47,7 @@ class Invite:
 
     @staticmethod
     def is_link(text: str) -> bool:
-        return text.strip().startswith(SCHEME)
+        return _without_page(text).startswith(SCHEME)
 
     @staticmethod
     def link_in(text: str) -> str:
@@ -67,7 +67,8 @@ class Invite:
 
     @classmethod
     def parse(cls, link: str) -> Self:
-        if link.strip().startswith(COMMUNITY_PREFIX):
+        link = _without_page(link)
+        if link.startswith(COMMUNITY_PREFIX):
             community = CommunityLink.parse(link)
             cell = f"{community.cell:x}"
             return cls(community.multiaddrs(), cell, community.name, community=community)
@@ -93,6 +94,11 @@ class Invite:
                 return cls(multiaddrs, cell, name, author, token)
             case _:
                 raise _unreadable()
+
+
+def _without_page(text: str) -> str:
+    """Return the invite in the fragment of an invitation page's URL, or else the stripped text."""
+    return re.sub(rf"^https?://[^#\s]+#(?={SCHEME})", "", text.strip())
 
 
 def _unreadable() -> UsageError:

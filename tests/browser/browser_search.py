@@ -161,14 +161,14 @@ def test_a_third_neighbour_asks_a_question_within_eight_clicks_of_the_invitation
         (link,) = re.findall(r"https://\S+", page.locator("#address").input_value())
     with new_phone(browser) as (page, clicks):
         page.goto(link)
-        expect(page.get_by_role("heading", name="Ada invites you")).to_be_visible()
+        expect(page.get_by_role("heading", name="Ada has invited you")).to_be_visible()
         look_at(page, "invitation")
         ask_first_question(page, link, ada, "Wooden ladder")
         assert 0 < len(clicks) <= CLICKS_MAX
         assert ada.guests.names() == ["Cleo"]
         wait_for("Ada's trust", lambda: "Cleo" in str(ada.get("/v1/vouches")))
         page.goto(link)
-        press(page, "I have moved in already")
+        press(page, "I've already signed up")
         expect(page.get_by_role("link", name="Cleo")).to_be_visible()
 
 

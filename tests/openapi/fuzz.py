@@ -42,6 +42,8 @@ response_schema_conformance.enabled = true
 """
 _STOP_ROUTES: Final = ("POST /v1/repairs/ledger", "POST /v1/restart", "POST /v1/shutdown")
 """Routes that can stop or restart the node. Each gets a single request, after all other routes."""
+_SKIPPED_ROUTES: Final = ("POST /v1/hosting", "POST /v1/hosting/off", "POST /v1/hosting/check")
+"""Routes that could open public ports and contact a real certificate authority."""
 _OPEN_TRADES: Final = 6
 
 
@@ -97,7 +99,8 @@ def fuzz(tools: Path, scratch: Path, options: list[str]) -> bool:
         # The hooks prefer recent ids, so Anna's own come last.
         (scratch / "calls.json").write_text(json.dumps([*bo.calls, *anna.calls]))
         with relay(anna.node.home.socket_path) as url:
-            results = [run(url, f"--exclude-name-regex=^({'|'.join(_STOP_ROUTES)})$", *options)]
+            excluded = "|".join((*_STOP_ROUTES, *_SKIPPED_ROUTES))
+            results = [run(url, f"--exclude-name-regex=^({excluded})$", *options)]
         # Bo's node takes these, because fuzzed settings may keep Anna's from starting again.
         with relay(bo.node.home.socket_path, START_WITHIN_S) as url:
             once = ("--phases=fuzzing", "--mode=positive", "--max-examples=1")

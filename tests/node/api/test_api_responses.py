@@ -47,6 +47,15 @@ NOT_ASKED: Final = {
     "GET /v1/invitation",  # `tests/node/features/invitations/test_invitations.py`
     "GET /v1/invitation/{id}",
     "POST /v1/invitation/street",
+    "GET /v1/hosting",  # `tests/node/features/guest_hosting/test_certificate_renewal.py`
+    "POST /v1/hosting",
+    "POST /v1/hosting/off",
+    "POST /v1/hosting/check",
+    "POST /v1/hosting/sign-in",  # `tests/browser/browser_hosting.py`
+    "POST /v1/hosting/remove",
+    "GET /v1/board",  # `tests/node/features/public_offers/test_board_api.py`
+    "GET /v1/board/own",
+    "POST /v1/lots/{id}/board",
     "GET /v1/shared",
     "GET /v1/shared/{id}",
     "POST /v1/code",  # takes a photo: `tests/node/pictures`

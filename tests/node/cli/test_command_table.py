@@ -36,7 +36,7 @@ WANTED = (
     " start open"
     " sensor rule"
     " thing maker refill"
-    " host"
+    " host board"
     " health logs upgrade street report share read"
 )
 

@@ -232,6 +232,8 @@ class Visitor:
                     new or old, dict.fromkeys({one.name for one in form.texts}, text)
                 )
                 new = same_on(Page(form.page, refused.page), form)
+        if form.action == "/hosting":  # it would open ports and contact a certificate authority
+            return
         if form.action == "/node/restore":  # it would end this home
             return
         for typed in list(self._well_filled(form)) or [{}]:

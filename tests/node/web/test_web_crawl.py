@@ -38,6 +38,10 @@ BY_SCRIPT: Final = {
     ("POST", "/refills/{id}/fetch"): "owners whose maker is in another area",
     ("POST", "/street/leave"): "members of a community: test_membership_api.py",
     ("GET", "/arriving"): "guests of a host",
+    ("POST", "/hosting/off"): "hosts of guests: browser_hosting.py",
+    ("POST", "/hosting/check"): "hosts of guests: browser_hosting.py",
+    ("POST", "/hosting/sign-in"): "hosts of guests: browser_hosting.py",
+    ("POST", "/hosting/remove"): "hosts of guests: browser_hosting.py",
     ("GET", "/invite/package/{name}"): "who has a package: test_invitations.py",
     ("POST", "/invite/package"): "who has a package: test_invitations.py",
 }

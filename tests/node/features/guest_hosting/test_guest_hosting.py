@@ -94,7 +94,7 @@ def test_a_guest_does_not_reach_what_is_the_operators(ada: Operator) -> None:
     assert ask(kim.origin, "/", Cookie=kim.cookie, Host="192.0.2.1:80").status == 403
     lot = offered(ada.node("Kim"), "Lamp")
     refused = kim.post(f"/thing/{lot}/share").page
-    assert "Ask whoever runs it for an address that begins with https." in refused
+    assert "Ask your host to set up a web address." in refused
     assert "passby config" not in refused
     foreign = ask(kim.origin, "/node/again", {}, Cookie=kim.cookie, Origin="https://other.example")
     assert foreign.status == 403
