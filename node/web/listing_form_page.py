@@ -13,6 +13,7 @@ from passby.node.api.listing_types import LotJson
 from passby.node.market.name_classifier import OTHER
 from passby.node.parsing.listing_types import ListingDraft
 from passby.node.parsing.month_arithmetic import MONTH_S
+from passby.node.parsing.region import currency_sign
 from passby.node.parsing.sentence_to_lot import NAME_MAX
 from passby.node.parsing.unit_table import SYMBOLS
 from passby.node.web import formatting
@@ -78,7 +79,7 @@ async def render_listing_form(
         limits={"name": NAME_MAX, "text": TEXT_MAX, "place": PLACE_MAX},
         options=_options(visit, values),
         per_unit=_per_unit_label(values["unit"]),
-        currency=_currency_sign(visit.node.settings.currency),
+        currency=currency_sign(visit.node.settings.currency),
         price_note=price_note(previewed, now_ms),
         place_note=_place_note(visit, values["place"], listing),
         others=await _nearby_price_range(visit, lot),
@@ -104,10 +105,6 @@ def _previewed(visit: RequestContext, lot: ListingDraft) -> LotJson:
     ends = (previewed["until_ms"], lot.get("best_before_ms"), window and window["until_ms"])
     previewed["until_ms"] = min(end for end in ends if isinstance(end, int))
     return previewed
-
-
-def _currency_sign(currency: str) -> str:
-    return formatting.money(0, currency).replace("0", "").strip(" .,\N{NO-BREAK SPACE}") or currency
 
 
 def _per_unit_label(code: str) -> str:

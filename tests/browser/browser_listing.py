@@ -61,6 +61,8 @@ def test_apples_are_listed_per_kg_requested_with_a_total_and_edited(
         bo.get_by_role("button", name="Full screen").click()
         expect(bo.get_by_alt_text("Photo 2 of 2")).to_be_in_viewport(ratio=0.9)
         bo.keyboard.press("Escape")
+        expect(bo.locator(".enlarged")).to_have_count(0)
+        expect(bo.get_by_alt_text("Photo 2 of 2")).to_be_in_viewport(ratio=0.9)
         expect(bo.get_by_role("link", name="Verify quantity")).to_be_hidden()
         bo.locator("#records summary").click()
         bo.get_by_role("link", name="Verify quantity").click()
@@ -68,6 +70,7 @@ def test_apples_are_listed_per_kg_requested_with_a_total_and_edited(
         bo.get_by_label("Quantity (kg)").fill("3")
         bo.get_by_label("Pickup date").fill(str(date.today() + timedelta(days=2)))  # noqa: DTZ011
         bo.get_by_label("Pickup time").fill("18:00")
+        expect(bo.get_by_text("Make an offer").first).to_be_visible()
         request = bo.get_by_role("button", name="Send request · €6", exact=True)
         expect(request).to_be_visible()
         check(bo)

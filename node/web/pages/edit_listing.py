@@ -152,6 +152,8 @@ async def _read(
     after = {
         key: value for key, value in changed_listing(before, changes).items() if value is not None
     }
+    if "price" in faults:
+        del after["price"]
     address = listing.address if "place" in edited else ""
     return listing._replace(lot=after, faults=faults, address=address), changes
 

@@ -327,7 +327,8 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         quotes=[
             own_lot.named_price(quote, lot["unit"])
             for quote in quotes
-            if quote["lot"] in {lot["id"], lot["entry"]}
+            # A quote about the listing itself answers a price offer, and is shown with that.
+            if quote["lot"] in {lot["id"], lot["entry"]} - {quote["about"]}
         ],
         asked=next(
             (
