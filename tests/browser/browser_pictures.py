@@ -80,10 +80,11 @@ def setup_page(browser: Browser, data_dir: Path) -> Iterator[Page]:
 
 
 def fill_in_setup(page: Page, name: str) -> None:
-    page.get_by_label("What do neighbours call you?").fill(name)
-    page.get_by_label("Where do you live, roughly?").fill("Amsterdam")
+    page.get_by_label("Your name").fill(name)
+    page.get_by_label("Your area", exact=True).fill("Amsterdam")
     page.get_by_label("No, not now").check()
-    page.get_by_text("They are on paper").click()
+    page.get_by_text("Save your recovery phrase now").click()
+    page.get_by_text("I’ve written them down").click()
 
 
 def click(page: Page, label: str) -> None:
@@ -108,16 +109,16 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
     with setup_page(browser, tmp_path / "anna") as anna, setup_page(browser, tmp_path / "bo") as bo:
         fill_in_setup(anna, "Anna")
         capture(anna, images / "setup.png", 1690)
-        click(anna, "Move in")
+        click(anna, "Create profile")
 
-        click(anna, "Bring a neighbour in")
+        click(anna, "Invite a neighbour")
         invite = anna.get_by_label("Or copy it, with what it is").input_value()
         capture(anna, images / "invite.png", 940)
 
         fill_in_setup(bo, "Bo")
-        bo.get_by_text("I have a link from a neighbour").click()
-        bo.get_by_label("The link").fill(invite)
-        click(bo, "Move in")
+        bo.get_by_text("I have an invite link").click()
+        bo.get_by_label("Invite link", exact=True).fill(invite)
+        click(bo, "Create profile")
         expect(anna.get_by_text("Bo is there.")).to_be_visible()
 
         click(anna, "Add")
@@ -131,12 +132,12 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         click(anna, "Publish")
         expect(anna.get_by_text("Your listing is live.")).to_be_visible()
 
-        click(bo, "Near you")
+        click(bo, "Search")
         # The list updates live, so this waits until the offer has reached Bo's node.
         expect(bo.get_by_role("link", name="Cast-iron frying pan").first).to_be_visible()
         bo.get_by_label("What are you looking for?").fill("frying pan")
-        click(bo, "Find")
-        expect(bo.get_by_role("heading", name="“frying pan” near you")).to_be_visible()
+        bo.get_by_role("button", name="Search", exact=True).click()
+        expect(bo.get_by_role("heading", name="1 result")).to_be_visible()
         capture(bo, images / "search.png", 700)
         click(bo, "Cast-iron frying pan")
         expect(bo.get_by_role("button", name="Send request")).to_be_visible()
@@ -144,29 +145,26 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         click(anna, "Home")
         click(bo, "Send request")
 
-        anna.get_by_label("Where do they come to?").fill("12 Elm Street, top bell")
-        anna.get_by_label("Where do they come to?").blur()
+        anna.get_by_label("Pickup address").fill("12 Elm Street, top bell")
+        anna.get_by_label("Pickup address").blur()
         capture(anna, images / "accept.png", 750)
-        click(anna, "Say yes")
+        click(anna, "Accept")
 
         expect(bo.get_by_text("12 Elm Street, top bell").first).to_be_visible()
         bo.set_viewport_size({"width": TUTORIAL_WIDTH_PX, "height": 830})
-        bo.get_by_role("link", name="Hold to show the words").hover()
-        bo.mouse.down()
         expect(bo.locator("#slip")).to_contain_text(re.compile(r"\w+ \w+ \w+ \w+"))
         code = bo.locator("#slip").inner_text().split()
         capture(bo, images / "handover-code.png", 830)
-        bo.mouse.up()
 
         anna.get_by_role("textbox", name="four words").fill(" ".join(word[:4] for word in code))
         capture(anna, images / "handover.png", 750)
-        click(anna, "Hand it over")
+        click(anna, "Confirm handover")
 
-        click(bo, "Yes, thank you")
-        click(bo, "I have paid")
-        expect(anna.get_by_role("button", name="Yes, the money is here")).to_be_visible()
-        expect(anna.get_by_text("I have paid").first).to_be_visible()
+        click(bo, "Everything is OK")
+        click(bo, "Mark as paid")
+        expect(anna.get_by_role("button", name="Confirm payment")).to_be_visible()
+        expect(anna.get_by_text("marked this as paid").first).to_be_visible()
         capture(anna, images / "payment.png", 600)
-        click(anna, "Yes, the money is here")
-        expect(bo.get_by_text("How was it with Anna?")).to_be_visible()
-        expect(bo.get_by_role("button", name="Leave it for others")).to_be_visible()
+        click(anna, "Confirm payment")
+        expect(bo.get_by_text("How did it go with Anna?")).to_be_visible()
+        expect(bo.get_by_role("button", name="Submit review")).to_be_visible()

@@ -30,7 +30,8 @@ if __name__ == "__main__":
             choose(page, name)
             page.locator("[data-sure]").wait_for()
             named_s = time.monotonic() - began_s
-            page.get_by_role("button", name="Offer it").click()
+            page.get_by_label("Give away").check()
+            page.get_by_role("button", name="Publish").click()
             page.wait_for_url("**/thing/*")
             up_s = time.monotonic() - began_s
             print(

@@ -64,7 +64,7 @@ def test_with_us_units_the_amount_is_asked_for_in_pounds(both: tuple[Browser, Br
         bo.home.post("/v1/settings", {"key": key, "value": value})
     per_lb = {"minor": 200, "per_amount": 454, "currency": "USD", "sold_in": "LBR"}
     hay = seen(bo, listed(anna, name="hay", unit="GRM", amount=45_359, price=per_lb))
-    assert "$2 for 1 lb" in bo.read(hay)
+    assert "$2 / lb" in bo.read(hay)
     assert 'max="100" step="any" value="1"' in bo.get(hay).page
     for typed in ("100.5", "", "1e1"):
         assert bo.post(f"{hay}/ask", customary="LBR", amount=typed).status == 422

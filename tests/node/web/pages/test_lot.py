@@ -37,7 +37,7 @@ def test_one_sentence_puts_something_up_and_a_neighbour_asks_for_it(
     assert 'value="For breakfast"' in refused.page
     asked = bo.post(f"{path}/ask", amount="2", text="For breakfast")
     assert (asked.status, asked.goes_to[:7]) == (303, "/trade/")
-    wait_for("the question", lambda: "Bo would like: Jam" in anna.read(path))
+    wait_for("the question", lambda: "Bo requested “Jam”" in anna.read(path))
 
 
 def test_a_price_for_each_or_for_all_is_asked(both: tuple[Browser, Browser]) -> None:
@@ -74,7 +74,7 @@ def test_a_second_tap_says_nothing_twice(both: tuple[Browser, Browser]) -> None:
     lot = anna.home.get(path.replace("/thing/", "/v1/lots/"))
     assert lot["until_ms"] < time.time_ns() // 1_000_000 + 31 * 24 * HOUR_MS
     asked = bo.post(f"{path}/ask").goes_to
-    wait_for("the question", lambda: "Bo would like: Kettle" in anna.read(path))
+    wait_for("the question", lambda: "Bo requested “Kettle”" in anna.read(path))
     assert {anna.post(f"{asked}/yes", once="4").status for _ in range(2)} == {303}
 
 
@@ -85,10 +85,10 @@ def test_a_refused_form_keeps_what_was_typed_and_its_page_goes_on(
     path = seen(bo, listed(anna, name="Globe"))
     wrong = bo.post(f"{path}/ask", when="some day")
     assert (wrong.status, asked_again_at(wrong)) == (422, {path})
+    assert 'value="2001-01-01"' in bo.post(f"{path}/ask", day="2001-01-01").page
     trade = bo.post(f"{path}/ask", text="For school").goes_to
     wrong = bo.post(f"{trade}/another-day", when="some day")
     assert (wrong.status, asked_again_at(wrong)) == (422, {trade})
-    assert 'value="some day"' in wrong.page
     wrong = anna.post(f"{path}/change", words="purple")
     assert (wrong.status, asked_again_at(wrong)) == (422, {path})
 
@@ -116,11 +116,12 @@ def test_who_comes_later_names_the_price_of_then(both: tuple[Browser, Browser]) 
     assert (times[0], len(times) > 3) == ("0", True)
     # A page that was open for long has times that no other page would have now.
     assert "said=price" in bo.post(f"{path}/ask", come=str(int(times[-1]) - 1)).goes_to
-    wait_for("the price", lambda: "Bo would pay" in anna.read(path))
-    (bid,) = re.findall(r'name="bid" value="(\w+)"', anna.get(path).page)
+    wait_for("the price", lambda: "Bo offered" in anna.read(path))
+    (bid,) = (one["id"] for one in anna.home.get("/v1/quotes")["bids"])
     assert "done=agreed" in anna.post(f"{path}/agree", bid=bid).goes_to
-    wait_for("the yes", lambda: "Anna is offering it to you for" in bo.read(path))
-    (quote,) = re.findall(r'name="quote" value="(\w+)"', bo.get(path).page)
+    wait_for("the yes", lambda: "Anna accepted at" in bo.read(path))
+    assert "is offering it to you" not in bo.read(path)
+    (quote,) = (one["id"] for one in bo.home.get("/v1/quotes")["quotes"])
     assert bo.post(f"{path}/take", quote=quote).goes_to.startswith("/trade/")
 
 
@@ -142,7 +143,7 @@ def test_an_own_thing_is_changed_paused_ended_and_offered_again(
         assert anna.post(f"{path}/end", once="1").goes_to == "/things?done=ended"
     assert "Your listing “Old chair” has ended" in anna.read(path)
     listing = anna.get("/things")
-    assert "Old chair withdrawn" in words(listing)
+    assert "Old chair Removed by you" in words(listing)
     (again,) = re.findall(r'action="(/things/\w+/again)"', listing.page)
     assert "done=up" in anna.post(again).goes_to
 
@@ -154,13 +155,13 @@ def test_my_things_opens_while_a_closed_offer_is_still_listed_as_paused(
     lot = listed(anna, name="Garden hose")
     anna.home.post(f"/v1/lots/{lot}/close")
     replace_private(anna.home.home.offers_path, json.dumps({"paused": {lot: 0}}).encode())
-    assert "Garden hose withdrawn" in words(anna.get("/things"))
+    assert "Garden hose Removed by you" in words(anna.get("/things"))
 
 
 def test_a_wish_stays_at_home_and_a_request_is_answered(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     assert bo.post("/look", what="a sewing machine", who="me").goes_to == "/things?done=wish"
-    assert "Only you know. Nothing yet." in bo.read("/things")
+    assert "No matches yet" in bo.read("/things", view="alerts")
     asked = bo.post("/look", what="a wheelbarrow", who="all")
     path = seen(anna, asked.goes_to.partition("?")[0].rpartition("/")[2])
     assert "Sewing machine" not in anna.read("/near")
@@ -187,7 +188,9 @@ def test_a_guest_sees_what_any_neighbour_sees_and_no_talk(both: tuple[Browser, B
     path = seen(bo, listed(anna, name="Tent"))
     bo.post(f"{path}/question", question="Is it dry?")
     wait_for("the question", lambda: "Is it dry?" in anna.read("/messages"))
-    (thread,) = re.findall(r'href="(/messages/\w+)">Tent', anna.get("/messages").page)
+    (thread,) = re.findall(
+        r'href="(/messages/\w+)">Bo <span class="about">Tent', anna.get("/messages").page
+    )
     guest = Browser(anna.home, "look")
     assert "Tent" in guest.read(path)
     assert 'href="/messages"' not in guest.get(path).page
@@ -199,12 +202,12 @@ def test_home_tells_what_is_unread_found_or_awaited(both: tuple[Browser, Browser
     anna, bo = both
     bo.post("/look", what="a trumpet", who="me")
     path = seen(bo, listed(anna, name="Trumpet"))
-    assert "Somebody has what you look for: Trumpet" in bo.read("/")
+    assert "Match for your alert: Trumpet" in bo.read("/")
     wait_for(
         "notice", lambda: "wish" in {one["kind"] for one in bo.home.get("/v1/news")["notices"]}
     )
     bo.post(f"{path}/question", question="Is it loud?")
-    wait_for("the question", lambda: "Bo writes about: Trumpet Is it loud?" in anna.read("/"))
+    wait_for("the question", lambda: "Bo sent you a message about Trumpet" in anna.read("/"))
 
 
 def test_the_map_counts_what_is_listed(both: tuple[Browser, Browser]) -> None:
@@ -213,14 +216,13 @@ def test_the_map_counts_what_is_listed(both: tuple[Browser, Browser]) -> None:
     anna.post("/look", what="a rowing boat", who="all")
 
     def counts(path: str, **query: str) -> int:
-        patch = r'aria-label="(\d+) items?[^"]*"(?: aria-current="true")?><path'
+        patch = r'aria-label="(\d+) (?:item|listing)s?[^"]*"(?: aria-current="true")?><path'
         return sum(map(int, re.findall(patch, bo.get(path, **query).page)))
 
     wait_for("both", lambda: "Rowing boat" in bo.read("/near"))
-    (near,) = re.findall(r"(\d+) things near you", bo.read("/near"))
-    assert counts("/") == counts("/near") == int(near)
-    assert f"All {near}" in bo.read("/")
-    assert counts("/near", q="harp") == bo.get("/near", q="harp").page.count('id="thing-')
+    (near,) = re.findall(r"(\d+) results", bo.read("/near"))
+    assert counts("/near") == int(near)
+    assert counts("/near", q="harp") == 1
     assert counts("/near", q="xylophone qqq") == 0
 
 

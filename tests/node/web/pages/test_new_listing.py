@@ -198,7 +198,8 @@ def test_a_loan_shows_its_deposit_and_takes_a_pickup_time(both: tuple[Browser, B
     fields = {field.name: field.value for field in form.fields} | {"time": "18:00"}
     assert "Choose a pickup date as well." in words(bo.post(form.action, **fields))
     trade = bo.post(form.action, **fields | {"day": str(SOON)}).goes_to
-    assert bo.home.get(trade.replace("/trade/", "/v1/trades/"))["handover_until_ms"] == at("18:00")
+    (leg,) = bo.home.get(trade.replace("/trade/", "/v1/trades/"))["legs"]
+    assert (leg["handover_until_ms"], leg["deposit_minor"]) == (at("18:00"), 2000)
     sale = lot_of(anna, submit(anna, f"{path}/edit", way="sell", price="35"))
     assert (sale["lent_s"], sale["deposit_minor"], sale["total_minor"]) == (None, None, 3500)
 
