@@ -41,6 +41,7 @@ from passby.node.market.listing_edit_entries import (
     as_told,
     changed_listing,
     first_id,
+    first_of,
     listed_twice,
     listing_of,
     newest_id,
@@ -91,6 +92,11 @@ class OwnOffers:
         """Callbacks that receive the IDs of a replaced listing and of its replacement."""
         self._others: Callable[[], Collection[bytes]] = tuple
         self._may_have_duplicates = True
+        self._withheld: dict[bytes, int] = {}
+        """Maps a paused offer that has no stock left to withhold to its newest version's seq.
+
+        `tidy` skips such an offer until its stock changes or its pause ends.
+        """
         self._chains.on_records(self._on_records)
 
     def first(self, lot: bytes) -> bytes:
@@ -100,7 +106,7 @@ class OwnOffers:
     def newest(self, lot: bytes) -> bytes:
         """Return the ID of the current version of a listing, or `lot` if it was not replaced."""
         own_successor = self._successors.of(lot)
-        return own_successor or newest_id(self._chains, self._node.market, lot)
+        return own_successor or newest_id(self._chains, self._node.market, lot, self._successors)
 
     # --- Changes requested by the user -----------------------------------------------------
 
@@ -302,14 +308,14 @@ class OwnOffers:
         try:
             await self.move_house()
         except LocalError as error:
-            log.warning("own offers stay at the old home until the next start: %s", error)
+            log.warning("your offers stay at the previous location until the next start: %s", error)
         self.have_moved = True
         while True:
             self._due = trio.Event()
             try:
                 await self.tidy()
             except LocalError as error:
-                log.warning("an own offer waits to be brought up to date: %s", error)
+                log.warning("could not update one of your offers; will retry: %s", error)
             now_ms = self._node.clock()
             times = [*self.paused().values(), *(start for start, _ in self.paused_ahead().values())]
             ends_s = [(at_ms - now_ms) / 1000 for at_ms in times if at_ms]
@@ -340,7 +346,7 @@ class OwnOffers:
                 except RestoredError:
                     raise  # the chain is not writable yet, so move everything later
                 except (RefusedError, UsageError) as error:
-                    log.info("%s stays where it was: %s", lot.hex()[:12], error)
+                    log.info("could not move listing %s: %s", lot.hex()[:12], error)
         if previous_home != home:
             self._file.write(msgspec.structs.replace(self._file.read(), home=home))
         return moved
@@ -363,7 +369,7 @@ class OwnOffers:
 
     async def _tidy(self) -> None:
         self._begin_pauses()
-        notes = self._file.read()
+        notes, now_ms = self._file.read(), self._node.clock()
         steps = [
             *(partial(self._withdraw_duplicate, lot) for lot in self._find_duplicates()),
             *(
@@ -373,6 +379,7 @@ class OwnOffers:
             *(
                 partial(self._maintain_pause, first, until)
                 for first, until in self.paused().items()
+                if first not in self._withheld or 0 < until <= now_ms
             ),
         ]
         for step in steps:
@@ -382,7 +389,7 @@ class OwnOffers:
                 raise  # the chain is not writable yet
             except (RefusedError, UsageError) as error:
                 # One offer that cannot be updated must not block the others.
-                log.warning("an own offer stays as it is: %s", error)
+                log.warning("could not update one of your offers: %s", error)
 
     async def _maintain_pause(self, first: bytes, until_ms: int) -> None:
         """Withhold any available stock of a paused offer, or resume it if the pause has ended."""
@@ -396,6 +403,8 @@ class OwnOffers:
             await self._resume(first)
         elif stock.remaining:
             await self._node.append_drafts([pausing(stock, stock.remaining + self._put_by(stock))])
+        else:
+            self._withheld[first] = stock.lot_seq
 
     # --- Duplicates relisted by the user's other devices -------------------------------------
 
@@ -426,7 +435,7 @@ class OwnOffers:
     async def _withdraw_duplicate(self, lot: bytes) -> None:
         record, stock = self._own(lot, newest=False), self._chains.reader.lot(lot)
         if stock is None or not stock.closed:
-            log.info("%s is listed by another device of yours as well", lot.hex()[:12])
+            log.info("%s is also listed by another of your devices", lot.hex()[:12])
             try:
                 await self._node.append_drafts(taken_off(record.entry, stock, is_asked=False))
             except LocalError:
@@ -537,12 +546,20 @@ class OwnOffers:
         ]
         if not stock_records:
             return
+        if self._withheld:
+            changed_seqs = {record.entry.body.stock[0] for record in stock_records}
+            relisted = set(map(first_of, stock_records))
+            self._withheld = {
+                first: lot_seq
+                for first, lot_seq in self._withheld.items()
+                if lot_seq not in changed_seqs and first not in relisted
+            }
         # A file import may have replaced an offer that has reserved stock.
         if replaced := dict(filter(None, map(self._replacement_with_reservations, stock_records))):
             try:
                 self._remember(replaced=replaced)
             except LocalError as error:
-                log.warning("what is let go of stays on an offer's old terms: %s", error)
+                log.warning("released stock stays on the previous version of an offer: %s", error)
         notes = self._file.read()
         if notes.replaced or notes.paused:
             self._due.set()
@@ -585,6 +602,7 @@ class OwnOffers:
         self._file.write(msgspec.structs.replace(notes, replaced=all_replaced, paused=all_paused))
 
     def _forget(self, replaced: bytes = b"", paused: bytes = b"") -> None:
+        self._withheld.pop(paused, None)
         notes = self._file.read()
         self._file.write(
             msgspec.structs.replace(

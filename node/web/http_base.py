@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 import trio
 from jinja2 import BaseLoader, Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup, escape
+from starlette.datastructures import MutableHeaders
 from starlette.requests import Request
 from starlette.responses import FileResponse, Response
 from starlette.staticfiles import StaticFiles
@@ -154,7 +155,7 @@ async def read_form(
     content_type = request.headers.get("content-type", "")
     if request.url.path == RESTORE:
         return await _read_restore_form(request, size)
-    has_photos = hand_in is not None and content_type.startswith("multipart/form-data")
+    has_photos = bool(hand_in or read_code) and content_type.startswith("multipart/form-data")
     if not size.isdigit() or int(size) > (PHOTO_FORM_MAX if has_photos else FORM_MAX):
         hint = (
             _("Try again with fewer photos.")
@@ -165,7 +166,7 @@ async def read_form(
     max_files = FORM_FIELDS_MAX if has_photos else 0
     async with request.form(max_files=max_files, max_fields=FORM_FIELDS_MAX) as form:
         fields = {key: value for key, value in form.items() if isinstance(value, str)}
-        if hand_in is None:
+        if hand_in is None and read_code is None:
             return SentForm(fields)
         pictures = [value for value in form.getlist("pictures") if isinstance(value, str)]
         photos = [
@@ -176,7 +177,8 @@ async def read_form(
         photo_error = None
         for photo in photos[: max(PICTURES_MAX - len(pictures), 0)]:
             try:
-                pictures.append(await hand_in(await photo.read()))
+                if hand_in is not None:
+                    pictures.append(await hand_in(await photo.read()))
             except LocalError as error:
                 photo_error = error
         if pictures:
@@ -253,7 +255,10 @@ STATIC: Final = _CachedStaticFiles(directory=FOLDER / "static")
 
 
 class SecurityHeaders:
-    """ASGI middleware that adds the security headers in `HEADERS` to every response."""
+    """ASGI middleware that adds the security headers in `HEADERS` to every response.
+
+    A response that does not set `Cache-Control` is private, and gets `no-store`.
+    """
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
@@ -267,6 +272,7 @@ class SecurityHeaders:
                     *message.get("headers", ()),
                     *((name.lower().encode(), value.encode()) for name, value in HEADERS.items()),
                 ]
+                MutableHeaders(scope=message).setdefault("Cache-Control", "no-store")
             await send(message)
 
         await self._app(scope, receive, with_headers)

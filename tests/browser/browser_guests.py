@@ -201,10 +201,10 @@ def test_a_guest_trades_by_clicks_with_a_neighbour_elsewhere(
         code = " ".join(bos.locator("#slip").inner_text().split())
         go(page, f"/trade/{trade}")
         page.locator("#code").fill(code)
-        page.get_by_role("button", name="Hand it over").click()
+        page.get_by_role("button", name="Confirm handover").click()
         bo.wait_for_state(trade, "IN_CUSTODY")
         go(bos, f"/trade/{trade}")
-        bos.get_by_role("button", name="Yes, thank you").click()
+        bos.get_by_role("button", name="Everything is OK").click()
         bo.wait_for_state(trade, "SETTLED")
 
         offer(page, "Desk lamp")
@@ -232,7 +232,7 @@ def test_a_guests_browser_keeps_words_sealed_and_texts_that_did_not_reach_the_ho
         )
         page.reload()
         expect(reminder).to_be_visible()
-        assert page.evaluate("localStorage.length") == 0
+        assert page.evaluate("Object.keys(localStorage)") == ["passby-session"]
         go(page, "/node/words")
         expect(page.locator("form .words li")).to_have_text(words)
 
@@ -288,8 +288,8 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
                     download.value.save_as(saved)
                 if name == "Ola":
                     go(page, "/node/phone")
-                    page.get_by_role("button", name="Show the code").click()
-                    second.goto(page.get_by_label("Or open this there").input_value())
+                    page.get_by_role("button", name="Show QR code").click()
+                    second.goto(page.get_by_label("Or open this link on the phone").input_value())
                     expect(second.get_by_text("Your street")).to_be_visible()
         for page in (second, later):
             page.reload()
@@ -346,13 +346,13 @@ def ask_for(page: Page, thing: str) -> str:
     wait_for(thing, lambda: page.reload() and link.count())
     link.first.click()
     page.get_by_role("button", name="Ask for it").click()
-    expect(page.get_by_text("’s turn")).to_be_visible()
+    expect(page.get_by_text("to accept or decline")).to_be_visible()
     return page.url.rpartition("/")[2]
 
 
 def say_yes(page: Page, place: str = "") -> None:
     go(page, "/")
-    yes = page.get_by_role("button", name="Say yes")
+    yes = page.get_by_role("button", name="Accept")
     expect(yes).to_be_visible()
     if place:
         page.get_by_label("Where do they come to?").fill(place)
@@ -376,18 +376,18 @@ def test_a_seal_that_the_host_holds_back_is_obeyed_once_a_neighbour_is_shown_it(
         page.route("**/node/devices/seal", lambda route: route.abort())
         go(page, "/node/leave")
         page.get_by_label("Your recovery phrase").fill(" ".join(words))
-        page.get_by_role("button", name="Block it").click()
+        page.get_by_role("button", name="Block device").click()
         shown = page.get_by_label("The link")
         expect(shown).to_have_value(re.compile("^passby://seal/.+"))
         link = shown.input_value()
         assert not is_sealed(ada, device)
 
         go(bos, "/people")
-        bos.get_by_text("Somebody has left a machine?").click()
-        bos.get_by_label(re.compile("Put in the link")).fill(link)
-        bos.get_by_role("button", name="Block it").click()
-        expect(bos.get_by_text("This device is blocked.")).to_be_visible()
-        expect(bos.get_by_text("Offered Kettle")).to_be_visible()
+        bos.get_by_text("Block a neighbour’s old device").click()
+        bos.get_by_label(re.compile("Paste the link")).fill(link)
+        bos.get_by_role("button", name="Block device").click()
+        expect(bos.get_by_text("This device has been removed")).to_be_visible()
+        expect(bos.get_by_text("Listed Kettle")).to_be_visible()
         for each in (ada, eva):
             wait_for("the seal", lambda each=each: is_sealed(each, device))
         go(page, "/")

@@ -12,7 +12,8 @@ from typing import Any, Final
 
 import click
 
-from passby.node.api import admin_endpoints
+from passby.node.api import admin_endpoints, market_endpoints
+from passby.node.api.listing_types import LotJson
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import EXISTING_FILE
 from passby.node.cli.framework import Session, clean, command, export_all, run_instead, used_alone
@@ -142,7 +143,7 @@ def import_command(
         )
     if whole and (again or first > 1):
         raise UsageError(
-            "--all-of-it compares the whole file, and goes with no --from and no --again.",
+            "--all-of-it compares the whole file, so it can't be combined with --from or --again.",
             _(
                 "Example: {command}",
                 command=session.line(f"listing import {shell_path(file)} --all-of-it"),
@@ -334,12 +335,12 @@ def export_command(
 
     if as_csv and as_schemaorg:
         raise UsageError("Use --csv or --schema-org, not both.")
-    lots: list[dict[str, Any]] = []
+    lots: list[LotJson] = []
     while True:
-        response = session.get(
-            "/v1/book",
+        response = market_endpoints.search(
+            session,
             side="request" if wanted else "offer",
-            own=None if everybody else 1,
+            own=not everybody,
             radius_m=None if everybody else EVERYWHERE_M,
             limit=EXPORT_MAX,
             skip=len(lots),

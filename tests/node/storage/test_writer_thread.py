@@ -306,7 +306,7 @@ async def test_a_backup_restored_to_an_empty_home_refuses_to_append(home: Path) 
     backup(home, "other")
     refusal = await append(home.parent.parent / "other" / "ledger.db")
     assert refusal is not None
-    assert "is gone" in refusal.message
+    assert "is missing" in refusal.message
 
 
 async def test_a_copied_home_refuses_to_append(home: Path) -> None:
@@ -348,9 +348,9 @@ async def test_a_copy_in_use_is_found_out_by_what_it_signs(home: Path) -> None:
     async with open_storage(home, OWN, machine="m") as storage:
         assert storage.refusal is None
         await storage.admit(chain, SignatureCheck.RUNS)
-        with pytest.raises(RefusedError, match="A copy of this home is in use"):
+        with pytest.raises(RefusedError, match="A copy of this data directory is in use"):
             await storage.append(OWN, note)
-    assert "is gone" in str(await append(home))
+    assert "is missing" in str(await append(home))
 
 
 def test_a_clock_that_is_set_after_the_start_makes_no_copy_of_a_home(
@@ -362,7 +362,7 @@ def test_a_clock_that_is_set_after_the_start_makes_no_copy_of_a_home(
     guard = RollbackGuard(home.parent / "head.guard", "m")
     monkeypatch.setattr(clock, lambda: NOW_MS)
     guard.came(Head(5, named("given back"), NOW_MS - 600_000))
-    with pytest.raises(RefusedError, match="A copy of this home is in use"):
+    with pytest.raises(RefusedError, match="A copy of this data directory is in use"):
         guard.came(Head(6, named("signed elsewhere"), NOW_MS + 600_000))
 
 
@@ -371,7 +371,7 @@ async def test_keys_without_guard_and_ledger_do_not_begin_a_second_chain(home: P
     for _ in range(2):
         refusal = await append(home)
         assert refusal is not None
-        assert "is gone" in refusal.message
+        assert "is missing" in refusal.message
 
 
 async def test_a_ledger_put_back_beside_its_guard_catches_up_and_goes_on(home: Path) -> None:
@@ -475,7 +475,7 @@ def test_another_entry_at_the_guarded_seq_refuses(home: Path) -> None:
     guard = RollbackGuard(path, "m")
     guard.write(Head(4, named("written"), NOW_MS))
     guard.close()
-    with pytest.raises(RefusedError, match="is another than the one written"):
+    with pytest.raises(RefusedError, match="differs from the one that was written"):
         RollbackGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("found"))
     RollbackGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("written"))
 

@@ -20,7 +20,7 @@ SEEN_BY: Final[dict[str, tuple[Scope, ...]]] = {
     "Ladder": ("look", "door", "whole"),
     "Ring twice.": ("door", "whole"),  # a message
     "77.77": ("door", "whole"),  # a price that one neighbour names to her alone
-    "You have asked for it": ("door", "whole"),
+    "You’ve requested this item": ("door", "whole"),
     "192.0.2.77": ("whole",),  # whom she has hidden
     "Grandma": ("whole",),  # her name for a place
     "Diary": ("whole",),  # a thing at home
@@ -94,6 +94,8 @@ def test_every_page_shows_each_browser_what_the_table_says(
             is_open = scope == "whole" or path in rights(scope, "opens")
             if method == "POST":
                 is_open = may(scope, method, address)
+            if path.startswith("/tiles/"):
+                is_open = False  # until the owner agrees to load map tiles
             assert (answer.status != 403) == is_open, (method, address, answer.status)
             assert answer.status != 500, (method, address)
     assert {text for text in SEEN_BY if text in read} == {

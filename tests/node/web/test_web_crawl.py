@@ -15,7 +15,6 @@ NEW_HOME: Final = {
     ("POST", "/node/words"),
     ("GET", "/repairs"),
     ("POST", "/repairs/{step}"),
-    ("GET", "/invite/code.svg"),
 }
 """What only a home shows without neighbours, written words or a file that can be read."""
 BY_SCRIPT: Final = {
@@ -27,9 +26,13 @@ BY_SCRIPT: Final = {
     ("POST", "/outbox"): "outbox.js: test_outbox.py",
     ("POST", "/sign-out"): "it would end the crawl: test_sign_out.py",
     ("POST", "/road/position"): "road.js",
+    ("GET", "/tiles/{server}/{z}/{x}/{y}"): "street_map.js",
     ("POST", "/photo"): "who has the model: test_photo_recognition.py",
     ("POST", "/photo/offers"): "who has the model: test_photo_recognition.py",
     ("POST", "/photo/names"): "photo_names.js asks",
+    ("GET", "/invite/code.svg"): "pages of earlier releases",
+    ("GET", "/trade/{id}/words"): "bookmarks: test_trade.py",
+    ("GET", "/trade/{id}/return-words"): "bookmarks: test_trade.py",
     ("GET", "/state"): "live.js fetches it",
     ("GET", "/node/lost/{device}"): "who has another device",
     ("POST", "/node/lost/{device}"): "who has another device",
