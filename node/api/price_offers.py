@@ -221,7 +221,7 @@ class PriceOffersApi(ApiComponent):
         node, leg = self._node, request.legs[0]
         asked_minor = owed_minor(node.chains, request, leg)
         if total_minor == asked_minor:
-            raise UsageError(_("That's already the price. Enter another one, or accept."))
+            raise UsageError(_("That’s already the price. Enter another one, or accept."))
         proposal, note = find_entry(node.chains, request.id.hex()), plain_text(text or "")
         until_ms = node.clock() + QUOTE_FOR_S * 1000
         node.quotes.quote(proposal, lot, leg.amount, total_minor, until_ms, None, to=request.taker)

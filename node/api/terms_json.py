@@ -194,7 +194,7 @@ def _deposit_json(node: Participant, trade: Trade, deposit: Deposit, party: byte
 def _borrowers_deposit(deposit: Deposit, who: str, money: str, *, is_confirmed: bool) -> str:
     match deposit.state:
         case "not_agreed":
-            return _("You haven't agreed to the {money} deposit, so you don't owe it.", money=money)
+            return _("You haven’t agreed to the {money} deposit, so you don’t owe it.", money=money)
         case "due":
             return _(
                 "Pay {who} a {money} deposit at pickup. You get it back when you return the item.",
@@ -205,7 +205,7 @@ def _borrowers_deposit(deposit: Deposit, who: str, money: str, *, is_confirmed: 
             return _("{who} has your {money} deposit.", who=who, money=money)
         case "paid":
             return _(
-                "You marked the {money} deposit as paid. {who} hasn't confirmed it yet.",
+                "You marked the {money} deposit as paid. {who} hasn’t confirmed it yet.",
                 who=who,
                 money=money,
             )
@@ -225,7 +225,7 @@ def _lenders_deposit(deposit: Deposit, who: str, money: str, *, is_confirmed: bo
     match deposit.state:
         case "not_agreed":
             return _(
-                "{who} hasn't agreed to your {money} deposit, probably because their app is too old"
+                "{who} hasn’t agreed to your {money} deposit, probably because their app is too old"
                 " to show it. This loan has no deposit unless you arrange one in the chat.",
                 who=who,
                 money=money,
@@ -233,7 +233,7 @@ def _lenders_deposit(deposit: Deposit, who: str, money: str, *, is_confirmed: bo
         case "due":
             return _("{who} pays you a {money} deposit at pickup.", who=who, money=money)
         case "paid" if is_confirmed:
-            return _("You have {who}'s {money} deposit.", who=who, money=money)
+            return _("You have {who}’s {money} deposit.", who=who, money=money)
         case "paid":
             return _("{who} marked the {money} deposit as paid.", who=who, money=money)
         case "to_return":
@@ -288,7 +288,7 @@ def _issue_words(issue: IssueJson, who: str, *, is_buyer: bool) -> str:
         case "declined", _, True:
             return _("{who} declined your request. The original price applies.", who=who)
         case "declined", _, False:
-            return _("You declined {who}'s request. The original price applies.", who=who)
+            return _("You declined {who}’s request. The original price applies.", who=who)
         case "disputed", _, True:
             return _("You opened a dispute. Try to sort it out with {who} in the chat.", who=who)
         case "disputed", _, False:
@@ -330,5 +330,5 @@ def _collection_json(
     if not is_own:
         words = _("{who} marked this as collected.", who=who)
     else:
-        words = _("You marked this as collected. {who} hasn't confirmed it.", who=who)
+        words = _("You marked this as collected. {who} hasn’t confirmed it.", who=who)
     return {"by": collection.by, "at_ms": collection.at_ms, "words": words}

@@ -247,8 +247,8 @@ class _TradeJsonBuilder:
         steps = _next_steps(node, trade)
         issue = node.follow_ups.issue(trade)
         is_returning = issue is not None and issue.is_return_agreed
+        negotiated = negotiated_terms(node, trade, self._party, issue)
         return {
-            **negotiated_terms(node, trade, self._party, issue),
             "id": trade.id.hex(),
             "state": str(trade.state),
             "fulfilled": is_fulfilled(trade),
@@ -310,6 +310,19 @@ class _TradeJsonBuilder:
             "may_leave": node.desk.may_leave(trade, me),
             "witnesses": self._witnesses_json(),
             "pickup_ms": pickup_before(self._postponed_until_ms or trade.legs[0].handover_until_ms),
+            "replaced_by": negotiated["replaced_by"],
+            "replaces": negotiated["replaces"],
+            "price_note": negotiated["price_note"],
+            "price_offer": negotiated["price_offer"],
+            "can_negotiate": negotiated["can_negotiate"],
+            "deposits": negotiated["deposits"],
+            "issue": negotiated["issue"],
+            "can_report_issue": negotiated["can_report_issue"],
+            "issue_remedies": negotiated["issue_remedies"],
+            "collected": negotiated["collected"],
+            "can_mark_collected": negotiated["can_mark_collected"],
+            "status_note": negotiated["status_note"],
+            "needs_reply": negotiated["needs_reply"],
         }
 
     def _reschedule_json(self) -> OpenPostponement | None:

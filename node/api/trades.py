@@ -483,9 +483,9 @@ class TradesApi(ApiComponent):
         - `say`: send a message to the other parties. Fields: `text` (required).
         - `rate`: rate the trade once the goods are handed over. The rating is published when the
           trade is settled. Fields: `stars` (required), `text`.
-        - `collected`: either party marks a gift as collected, without exchanging the code in person.
-        - `deposit-paid`, `deposit-returned`: either party reports that a loan's deposit was paid, or
-          was paid back.
+        - `collected`: either party marks a gift as collected, without showing or entering a code.
+        - `deposit-paid`, `deposit-returned`: either party reports that a loan's deposit was paid,
+          or was paid back.
         - `issue`: after the handover, the buyer reports a problem and asks for a discount or a
           return. This also signs the receipt for the goods. Fields: `problem` and `remedy` (both
           required), `amount_minor`, `amount`, `text`.
@@ -597,8 +597,7 @@ class TradesApi(ApiComponent):
             return replacement
         raise LocalError(
             _(
-                "Accepted. You lowered the price after the request was sent, so {who} will"
-                " get the new price once their node is online.",
+                "Accepted. {who} will get the new price as soon as they’re online.",
                 who=node.names.shown(proposal.taker),
             ),
             exit_code=Exit.DONE,
@@ -633,7 +632,7 @@ class TradesApi(ApiComponent):
 
     async def _report_issue(self, trade_id: bytes, body: StepBody) -> None:
         if body.problem is None:
-            raise UsageError(_("Choose what's wrong."))
+            raise UsageError(_("Choose what’s wrong."))
         if body.remedy is None:
             raise UsageError(_("Choose a discount or a return."))
         await self._node.follow_ups.report_issue(

@@ -169,10 +169,8 @@ def _buy_once(
             propose_line = _asking(session, lot, quantity, quote, text) + " --anyway" * anyway
             raise UsageError(line, _("To request it: {asking}", asking=propose_line))
         seen = _confirm_terms(lot, quantity, quote, line, text, dates)
-        if quote is None:  # a quote's terms cannot change
+        if quote is None or lot.get("deposit_minor"):  # a quote's price cannot change
             body["seen"] = seen
-        elif lot.get("deposit_minor"):
-            body["seen"] = [{"deposit_minor": lot["deposit_minor"]}]
     elif quote is None:
         body["seen"] = []
         if deal.price is not None and named_minor is not None:

@@ -161,10 +161,7 @@ def read_lot(
     # A request has no field for a loan.
     loan_remark = _("to borrow") if given.get("borrow") else ""
     text = joined_text(sentence.description, loan_remark, given["text"])
-    if given.get("deposit"):
-        lot["deposit_minor"] = money_option(given["deposit"], terms["currency"])
-    elif sentence.deposit is not None and sentence.deposit.currency != terms["currency"]:
-        raise UsageError(_("The price and the deposit must be in the same currency."))
+    lot["deposit_minor"] = _deposit_minor(sentence, given.get("deposit"), terms["currency"])
     lot |= {
         "category": category,
         "price": terms,
@@ -185,6 +182,15 @@ def read_lot(
         (*sentence.notes, *loan_notes(side, sentence)),
         sentence.is_lent or bool(given.get("borrow")),
     )
+
+
+def _deposit_minor(sentence: Sentence, option: str | None, currency: str) -> int | None:
+    """Return the deposit from `--deposit` or else from the sentence, in the price's currency."""
+    if option:
+        return money_option(option, currency)
+    if sentence.deposit is not None and sentence.deposit.currency != currency:
+        raise UsageError(_("The price and the deposit must be in the same currency."))
+    return sentence.deposit.minor if sentence.deposit else None
 
 
 # --- parsing the sentence ----------------------------------------------------------------

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import click
 
@@ -17,13 +17,6 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.trade_types import StepFields, StepName, TradeJson
-
-_ANSWERS: Final[dict[str, StepName]] = {
-    "accept": "accept-issue",
-    "decline": "decline-issue",
-    "dispute": "dispute",
-    "close": "close-issue",
-}
 
 
 def add_to(group: CommandGroup) -> None:
@@ -81,7 +74,13 @@ def _issue(
     The payment is on hold until the seller answers. An accepted discount reduces the amount due, or
     becomes a refund if you have already paid.
     """
-    chosen = [step for name, step in _ANSWERS.items() if answers[name]]
+    steps: dict[str, StepName] = {
+        "accept": "accept-issue",
+        "decline": "decline-issue",
+        "dispute": "dispute",
+        "close": "close-issue",
+    }
+    chosen = [step for name, step in steps.items() if answers[name]]
     is_report = bool(problem or received or discount or wants_return)
     if len(chosen) + is_report != 1 or (discount and wants_return):
         raise UsageError(

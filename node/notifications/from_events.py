@@ -172,7 +172,7 @@ class NotificationProducer:
         buyer_name, title = self._node.names.shown(trade.taker), quoted_title(self._node, lot)
         text = (
             _(
-                "{who} requested {thing}, and your node accepted automatically.",
+                "{who} requested {thing}. The request was accepted automatically.",
                 who=buyer_name,
                 thing=title,
             )

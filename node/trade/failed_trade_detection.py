@@ -244,8 +244,8 @@ class FailedTrades:
         silent_name = self._names.shown(silent_party)
         if silent_party == me:
             text = _(
-                "Your request for {thing} was accepted, but your node didn't confirm it in"
-                " time. Please request it again.",
+                "Your request for {thing} was accepted, but your device was offline for too"
+                " long to confirm it. Please request it again.",
                 thing=title,
             )
         elif trade.taker == me:

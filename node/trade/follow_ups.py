@@ -167,7 +167,7 @@ class TradeFollowUps:
             raise RefusedError(
                 _("The deposit is paid back after the item is returned.")
                 if event == "returned"
-                else _("The deposit isn't due at the moment.")
+                else _("The deposit isn’t due at the moment.")
             )
         for deposit in due:
             update = DepositUpdate(deposit.leg.number, event, deposit.minor, deposit.currency)
@@ -271,7 +271,7 @@ class TradeFollowUps:
 
     def _why_no_report(self, trade: Trade, remedies: list[IssueRemedy]) -> str:
         if remedies == ["return"]:
-            return _("This item was free, so there's no price to reduce.")
+            return _("This item was free, so there’s no price to reduce.")
         if remedies:
             return _("You can return a borrowed item at any time. Ask for a discount instead.")
         if trade.taker != self._trades.me:
@@ -317,7 +317,7 @@ class TradeFollowUps:
             raise RefusedError(
                 _("You can open a dispute once the seller has declined your request.")
                 if action == "dispute" and issue.state == "open"
-                else _("That isn't possible for this issue at the moment.")
+                else _("That isn’t possible for this issue at the moment.")
             )
         note = _note(note)
         if action == "dispute" and issue.report.received is not None:
@@ -329,11 +329,11 @@ class TradeFollowUps:
     async def _settle(self, trade: Trade, issue: Issue) -> None:
         """Sign the seller's money receipt, if the agreement leaves nothing more to be paid."""
         leg = trade.legs[0]
+        is_free_now = issue.discount_minor and not self.price_minor(trade, issue)
         if leg.money_receipt is not None and leg.disputed:
             await self._trades.accept(trade.id)
-        elif leg.money_receipt is None and issue.discount_minor:
-            if not self.price_minor(trade, issue) and leg.returned is None:
-                await self._trades.paid(trade.id, 0)
+        elif not (leg.money_receipt or leg.returned) and is_free_now:
+            await self._trades.paid(trade.id, 0)
 
     async def _send_issue(self, trade: Trade, update: IssueUpdate, note: str | None) -> None:
         text = " ".join(filter(None, (issue_event(update), note)))
@@ -428,9 +428,11 @@ class TradeFollowUps:
             if code and code not in self._tried.get(trade.id, ()):
                 try:
                     await self._trades.handover(trade.id, code, None, is_collected=True)
-                    return
                 except (RefusedError, UsageError):
                     self._tried.setdefault(trade.id, set()).add(code)
+                else:
+                    self._tried.pop(trade.id, None)
+                    return
 
     def _on_trade(self, trade: Trade) -> None:
         if trade.id in self._subjects and trade.legs[0].goods_receipt is None:

@@ -220,7 +220,7 @@ def _checked_offer(
     record = chains.reader.record(leg.lot)
     if record is None:
         raise RefusedError(
-            "Your node hasn't received one of the offers in this trade yet.", "Try again."
+            "One of the listings in this trade hasn’t loaded yet.", "Try again."
         )
     offer = offer_of(record)
     is_own = leg.lister == chains.author

@@ -1,8 +1,8 @@
 """Link a request to the one that replaced it at another price.
 
-A proposal is signed with its price, so a new price needs a new proposal. The buyer's node writes the
-new proposal and then cancels the old one. That pair of entries identifies a replacement, also for
-trades that older nodes made, so no link is stored.
+A proposal is signed with its price, so a new price needs a new proposal. The buyer's node writes
+the new proposal and then cancels the old one. That pair of entries identifies a replacement, also
+for trades that older nodes made, so no link is stored.
 """
 
 from __future__ import annotations

@@ -5,8 +5,9 @@ user's approval. The node compares these with the exact values that it is about 
 has changed for the worse, it signs nothing and raises a `ChangedError`, which describes the changes
 and includes the current values so that the user can approve them again.
 
-Values that were not shown are not compared, except that a proposal requires any deposit to have been
-shown. "Guarding against changed terms" in docs/reference/api/trades.md gives the rule for each value.
+Values that were not shown are not compared, except that a proposal requires any deposit to have
+been shown. "Guarding against changed terms" in docs/reference/api/trades.md gives the rule for each
+value.
 """
 
 from __future__ import annotations

@@ -35,6 +35,14 @@ class Person(NamedTuple):
         details.locator("[name=price]").fill(price)
         self.press(button)
 
+    def publish(self, reader: Person) -> str:
+        """Publish the listing in the form, wait until `reader` has it, and return its id."""
+        self.press("Publish")
+        expect(self.page).to_have_url(re.compile("/thing/"))
+        listing: str = re.findall("/thing/([0-9a-f]+)", self.page.url)[0]
+        reader.node.wait_for_offer(listing)
+        return listing
+
     def sees(self, text: str) -> None:
         expect(self.page.locator("main")).to_contain_text(text)
 
@@ -80,9 +88,9 @@ def test_an_offer_is_countered_and_signed_at_the_agreed_price(
     people: tuple[Person, Person],
 ) -> None:
     anna, bo = people
-    listing = _listed(anna, bo, "Bike", 4500, amount=2)
-    for person in people:
-        person.open(f"/thing/{listing}")
+    anna.open("/offer?what=2 bikes, 45 euro each or best offer")
+    listing = anna.publish(bo)
+    bo.open(f"/thing/{listing}")
     bo.page.get_by_text("Make an offer", exact=True).click()
     bo.page.get_by_label("Quantity for your offer").fill("1")
     bo.page.get_by_label("Your offer in total").fill("45")
@@ -128,7 +136,9 @@ def test_a_request_accepted_at_another_price_leads_to_the_live_trade(
 
 def test_a_deposit_is_shown_agreed_paid_and_paid_back(people: tuple[Person, Person]) -> None:
     anna, bo = people
-    listing = _listed(anna, bo, "Drill", 0, lent_s=86_400, deposit_minor=2000)
+    anna.open("/offer?what=Lend drill for 2 days, free, 20 euro deposit")
+    expect(anna.page.get_by_label("Deposit in")).to_have_value("20.00")
+    listing = anna.publish(bo)
     bo.open(f"/thing/{listing}")
     bo.sees("€20 deposit")
     bo.press("Ask to borrow")
@@ -136,15 +146,15 @@ def test_a_deposit_is_shown_agreed_paid_and_paid_back(people: tuple[Person, Pers
     do(anna.node, bo.node, trade, "accept")
     anna.open(f"/trade/{trade}")
     bo.sees("Pay Anna a €20 deposit at pickup.")
-    anna.press("I've received the deposit")
+    anna.press("I’ve received the deposit")
     bo.sees("Anna has your €20 deposit.")
     for step in ("handover", "<return"):
         do(anna.node, bo.node, trade, step)
     anna.sees("Pay the €20 deposit back to Bo.")
     anna.check_page()
-    anna.press("I've paid the deposit back")
+    anna.press("I’ve paid the deposit back")
     bo.sees("Anna marked your €20 deposit as paid back.")
-    bo.press("I've got my deposit back")
+    bo.press("I’ve got my deposit back")
     anna.sees("Bo got the €20 deposit back.")
 
 
@@ -168,8 +178,8 @@ def test_an_issue_is_declined_disputed_and_settled_with_a_discount(
     anna.sees("Bo opened a dispute.")
     anna.press("Accept €1 off")
     bo.sees("The new price is €2.")
-    anna.press("I've received €2")
-    expect(anna.page.get_by_role("button", name="I've received")).to_have_count(0)
+    anna.press("I’ve received €2")
+    expect(anna.page.get_by_role("button", name="I’ve received")).to_have_count(0)
     shown = anna.node.get(f"/v1/trades/{trade}")
     assert (shown["state"], shown["legs"][0]["paid_minor"]) == ("SETTLED", 200)
 
@@ -187,7 +197,7 @@ def test_a_damaged_item_is_returned_and_refunded(people: tuple[Person, Person]) 
     bo.page.locator("#code").fill(" ".join(words.all_inner_texts()))
     bo.page.locator("#code").press("Enter")
     bo.sees("Anna owes you a refund of €15.")
-    anna.press("I've refunded €15")
+    anna.press("I’ve refunded €15")
     expect(bo.page.locator("#issue")).not_to_contain_text("owes you")
     assert bo.node.get(f"/v1/trades/{trade}")["debts"] == []
 
@@ -196,10 +206,10 @@ def test_a_doorstep_gift_is_marked_as_collected(people: tuple[Person, Person]) -
     anna, bo = people
     trade = _traded(anna, bo, _listed(anna, bo, "Box of clothes", 0), "accept")
     anna.press("Mark as collected")
-    anna.sees("You marked this as collected. Bo hasn't confirmed it.")
+    anna.sees("You marked this as collected. Bo hasn’t confirmed it.")
     bo.sees("Anna marked this as collected.")
     bo.check_page()
     assert not bo.node.get(f"/v1/trades/{trade}")["legs"][0]["handed_over"]
-    bo.press("Yes, I've collected it")
+    bo.press("Yes, I’ve collected it")
     expect(anna.page.locator("#review")).to_be_visible()
     assert anna.node.get(f"/v1/trades/{trade}")["state"] == "SETTLED"

@@ -87,7 +87,7 @@ async def _refund(visit: RequestContext, trade: TradeJson) -> None:
         trade["id"],
         "refund",
         amount_minor=issue["refund_minor"],
-        text=_("I've refunded {money}.", money=money),
+        text=_("I’ve refunded {money}.", money=money),
     )
 
 
@@ -148,7 +148,7 @@ def _go_on(visit: RequestContext, outcome: PriceOfferOutcome) -> Response:
     if outcome["trade"]:
         return visit.redirect(f"/trade/{outcome['trade']}")
     origin = _origin(visit)
-    return visit.redirect(f"{origin}#price-offers" if origin.startswith("/thing/") else origin)
+    return visit.redirect(f"{origin}#offers" if origin.startswith("/thing/") else origin)
 
 
 def _number(visit: RequestContext, field: str) -> int | None:

@@ -41,7 +41,7 @@ def test_the_agreed_deposit_is_shown_at_every_step(pair: Pair, capsys: Capture) 
     until(lambda: anna.says(capsys, "trade", "show", "cutter")["legs"][0]["committed"])
     trade = anna.says(capsys, "trade", "show", "cutter")["id"]
     assert "25 deposit at pickup" in told(anna, capsys, f"handover {trade} {code}")
-    assert "You have Bo's" in told(anna, capsys, f"trade deposit {trade} --paid")
+    assert "You have Bo’s" in told(anna, capsys, f"trade deposit {trade} --paid")
     until(lambda: bo.code("receive", trade) == 0)
     *deposit, last = told(anna, capsys, f"return {trade}").splitlines()
     assert "25 deposit" in deposit[0]

@@ -62,7 +62,7 @@ async def test_a_request_fails_unless_the_deposit_was_shown(pair: Pair) -> None:
         [{"deposit_minor": 1999}],
     ]
     for seen in unshown:
-        with pytest.raises(ChangedError, match="deposit of 20.00 EUR") as error:
+        with pytest.raises(ChangedError, match=r"deposit of 20\.00 EUR") as error:
             await pair.ben.propose(lot, seen=seen)
         assert error.value.now[0]["deposit_minor"] == 2000
     assert pair.ben.open_trades() == []

@@ -106,7 +106,7 @@ async def test_a_declined_issue_can_be_disputed_and_closes_when_nobody_writes(pa
     await ben.step(trade, "issue", problem="damaged", remedy="return")
     with pytest.raises(RefusedError, match="once the seller has declined"):
         await ben.step(trade, "dispute")
-    with pytest.raises(RefusedError, match="isn't possible"):
+    with pytest.raises(RefusedError, match="isn’t possible"):
         await ben.step(trade, "accept-issue")
     own_acceptance = IssueUpdate("accept", IssueReport(1, "damaged", "return", "EUR"))
     body = MessageText("Accepted", issue=own_acceptance)
