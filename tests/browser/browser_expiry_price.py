@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import date, timedelta
+
 from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing
 
@@ -22,7 +24,9 @@ def test_brake_fluid_is_published_at_the_suggested_price(
         expect(suggestion).to_contain_text("only a token price")
         page.get_by_label("What did 473 ml cost new?").fill("12 euro")
         expect(suggestion).to_contain_text("Suggested price: €6")
-        expect(suggestion).to_contain_text("original price of €12 for 473 ml, with 35 days left")
+        expect(suggestion).to_contain_text("original price of €12 for 473 ml")
+        best_before = date.today() + timedelta(weeks=5)  # noqa: DTZ011 - the picker's date is local
+        expect(page.get_by_label("Best before")).to_have_value(str(best_before))
         expect(suggestion.get_by_role("listitem").last).to_contain_text("€2.40")
         assert page.evaluate("document.documentElement.scrollWidth") <= 390
         page.get_by_role("button", name="Publish for €6").click()
