@@ -118,8 +118,8 @@ async def ask(visit: RequestContext) -> Response:
         await visit.do(visit.node.talking.bid, **bid)
         return visit.redirect(f"/thing/{lot['id']}?said=price")
     body: dict[str, Any] = {"lot": lot["id"], "amount": amount, "text": text, **seen}
-    if pickup_ms := _chosen_pickup_ms(visit):
-        body["handover_until_ms"] = pickup_ms
+    if chosen_ms := _chosen_pickup_ms(visit):
+        body["handover_until_ms"] = chosen_ms
     trade = await visit.do(
         visit.node.trading.begin, acknowledged_recalls=acknowledged_in(visit), **body
     )

@@ -69,7 +69,7 @@ def test_a_second_tap_says_nothing_twice(both: tuple[Browser, Browser]) -> None:
     for _ in range(2):
         assert bo.post(first.goes_to, text="Or sing?", once="2").status == 303
         assert anna.post(f"{path}/longer", once="3").status == 303
-    talk = bo.get(first.goes_to).page.partition('<ol class="talk"')[2].partition("</ol>")[0]
+    talk = bo.get(first.goes_to).page.partition('id="talk"')[2].partition("</ol>")[0]
     assert (talk.count("Does it whistle?"), talk.count("Or sing?")) == (1, 1)
     lot = anna.home.get(path.replace("/thing/", "/v1/lots/"))
     assert lot["until_ms"] < time.time_ns() // 1_000_000 + 31 * 24 * HOUR_MS
