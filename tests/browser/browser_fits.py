@@ -28,9 +28,9 @@ def test_an_owner_adds_her_car_hears_of_an_offer_and_turns_notifications_off(
         assert anna_page.evaluate("document.documentElement.scrollWidth") <= 390
 
         bo.press("link", "Add")
-        bo.write("What is it?", "brake fluid for Volvo V70, 5 euro")
+        bo.write("Quick fill", "brake fluid for Volvo V70, 5 euro")
         expect(bo_page.get_by_text("Fits Volvo V70")).to_be_visible()
-        bo_page.get_by_label("What is it?").press("Enter")
+        bo_page.get_by_role("button", name="Publish").click()
 
         (notice,) = wait_for("the notification", lambda: anna_home.get("/v1/news")["notices"])
         assert notice["kind"] == "fits"

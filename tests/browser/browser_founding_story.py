@@ -149,7 +149,7 @@ def _list_half_of_the_bottle(sam: Phone) -> None:
     sam.sees(re.compile(r"Suggested price: €\s6"))
     assert sam.node.get("/v1/book", own=1)["lots"] == []
     sam.press("button", "Sell")
-    sam.sees("It is up.")
+    sam.sees("Your listing is live.")
 
 
 def _notify_the_driver_once(dana: Phone) -> None:
@@ -220,8 +220,8 @@ def _subscribe_to_refills(dana: Phone, volt: Phone, hugo: Phone) -> None:
     dana.sees("Volvo V70 2012 reaches 143000 km")
 
     hugo.follow("Add")
-    hugo.write("What is it?", f"400 ml {FLUID} for 3 euro")
-    hugo.press("button", "Offer it")
+    hugo.write("Quick fill", f"400 ml {FLUID} for 3 euro")
+    hugo.page.get_by_role("button", name="Publish").click()
     wait_for("both sources", lambda: len(dana.node.get("/v1/refills")["refills"][0]["sources"]) > 1)
     dana.write("Current mileage", "143,000")
     dana.press("button", "Save mileage")

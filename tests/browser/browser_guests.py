@@ -138,8 +138,8 @@ def go(page: Page, path: str) -> None:
 
 def offer(page: Page, thing: str) -> None:
     go(page, "/offer")
-    page.get_by_label("What is it?").fill(f"{thing}, free")
-    page.get_by_role("button", name="Offer it").click()
+    page.get_by_label("Quick fill").fill(f"{thing}, free")
+    page.get_by_role("button", name="Publish").click()
     expect(page.get_by_text(thing).first).to_be_visible()
 
 
@@ -237,18 +237,18 @@ def test_a_guests_browser_keeps_words_sealed_and_texts_that_did_not_reach_the_ho
         expect(page.locator("form .words li")).to_have_text(words)
 
         go(page, "/offer")
-        page.get_by_label("What is it?").fill("Sledge, free")
+        page.get_by_label("Quick fill").fill("Sledge, free")
         page.context.set_offline(True)
-        page.get_by_role("button", name="Offer it").click()
+        page.get_by_role("button", name="Publish").click()
         page.wait_for_url("chrome-error://**")
         page.context.set_offline(False)
         page.goto(f"http://{hosts[0].home.config().guests}/offer")
-        expect(page.get_by_label("What is it?")).to_have_value("Sledge, free")
-        page.get_by_role("button", name="Offer it").click()
-        expect(page.get_by_text("It is up.")).to_be_visible()
+        expect(page.get_by_label("Quick fill")).to_have_value("Sledge, free")
+        page.get_by_role("button", name="Publish").click()
+        expect(page.get_by_text("Your listing is live.")).to_be_visible()
         page.wait_for_function("!sessionStorage.length")
         go(page, "/offer")
-        expect(page.get_by_label("What is it?")).to_have_value("")
+        expect(page.get_by_label("Quick fill")).to_have_value("")
 
 
 def agreed(page: Page, bos: Page, bo: LocalNode, thing: str) -> None:
@@ -345,7 +345,7 @@ def ask_for(page: Page, thing: str) -> str:
     link = page.get_by_role("link", name=thing)
     wait_for(thing, lambda: page.reload() and link.count())
     link.first.click()
-    page.get_by_role("button", name="Ask for it").click()
+    page.get_by_role("button", name="Send request").click()
     expect(page.get_by_text("to accept or decline")).to_be_visible()
     return page.url.rpartition("/")[2]
 

@@ -99,19 +99,19 @@ def test_a_bike_is_offered_by_its_photo(browser: Browser, ada: Operator, bo: Loc
     Image.new("RGB", (800, 600), "#2060c0").save(photo, "JPEG")
     with browsing(browser, ada, **PHONE) as page:
         press(page, "Add")
-        expect(page.get_by_text("Take or choose a photo")).to_be_in_viewport()
+        expect(page.get_by_text("Add photos")).to_be_in_viewport()
         look_at(page, "offer")
         with page.expect_file_chooser() as asked:
-            page.get_by_label("Take or choose a photo").click()
+            page.get_by_label("Add photos").click()
         asked.value.set_files(
             {"name": "a.jpg", "mimeType": "image/jpeg", "buffer": photo.getvalue()}
         )
-        page.get_by_label("What is it?").fill("Blue tandem, 40 euro")
+        page.get_by_label("Quick fill").fill("Blue tandem, 40 euro")
         expect(page.locator("aside h3")).to_have_text("Blue tandem")
         expect(page.locator("aside canvas")).to_be_visible()
         look_at(page, "offer-filled")
-        press(page, "Offer it")
-        expect(page.get_by_text("It is up.")).to_be_visible()
+        press(page, "Publish")
+        expect(page.get_by_text("Your listing is live.")).to_be_visible()
     with browsing(browser, bo, **PHONE) as page:
         find(page, "tandem")
         shown = page.locator("li", has_text="Blue tandem").locator("img")
@@ -134,7 +134,7 @@ def test_bikes_are_found_as_fahrrad_and_chips_filter_at_once(
         page.get_by_role("radio", name="Free").check()
         expect(names).to_have_text(["Old bike"])
         press(page, "Old bike")
-        expect(page.get_by_role("button", name="Ask for it")).to_be_visible()
+        expect(page.get_by_role("button", name="Send request")).to_be_visible()
         page.go_back()
         expect(names).to_have_text(["Old bike"])
         press(page, "Search")
@@ -184,7 +184,7 @@ def test_a_drill_is_offered_with_its_history(
         press(page, "Repaired")
         expect(page.get_by_role("list", name="History")).to_contain_text("new battery")
         press(page, "Give away")
-        expect(page.get_by_text("It is up.")).to_be_visible()
+        expect(page.get_by_text("Your listing is live.")).to_be_visible()
     with browsing(browser, bo, **PHONE) as page:
         find(page, "Bohrmaschine")
         press(page, "Cordless drill")
@@ -210,7 +210,7 @@ def test_a_refused_form_shows_an_error_on_screen(browser: Browser, bo: LocalNode
     with browsing(browser, bo, **PHONE) as page:
         for path, button, what in [
             ("/look", "Start looking", "cat food, pickup at Xqzzyville"),
-            ("/offer", "Offer it", "jam, 2 euro, pickup at Xqzzyville"),
+            ("/offer", "Publish", "jam, 2 euro, pickup at Xqzzyville"),
         ]:
             page.goto(urljoin(page.url, path))
             page.locator("#what").fill(what)

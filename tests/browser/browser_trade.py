@@ -51,16 +51,17 @@ def test_a_thing_is_offered_asked_for_handed_over_paid_and_rated(
     ):
         anna, bo = (Hand(page, by_keys=way == "keys") for page in (anna_page, bo_page))
 
-        anna.press("link", "Offer")
-        anna.write("What is it?", f"{thing} for 5 euro")
-        anna.press("button", "Offer it")
+        anna.press("link", re.compile("^Add$"))
+        anna.write("Title", thing)
+        anna.write("Price in €", "5")
+        anna.press("button", "Publish")
         expect(anna_page.get_by_text(thing).first).to_be_visible()
 
-        bo.press("link", "Near you")
+        bo.press("link", "Search")
         bo.write("What are you looking for?", thing)
-        bo.press("button", "Find")
+        bo.press("button", "Search")
         bo.press("link", thing)
-        bo.press("button", "Ask for it")
+        bo.press("button", "Send request")
         expect(bo_page.get_by_text("Waiting for Anna to accept")).to_be_visible()
         trade = bo_page.url.rpartition("/")[2]
 

@@ -106,9 +106,9 @@ def _offered(giver: Phone, words: str) -> str:
     """Offer something; return its id."""
     giver.begin()
     giver.page.get_by_role("navigation").get_by_role("link", name="Offer").click()
-    giver.write("What is it?", words)
-    giver.tap("Offer it")
-    giver.sees("It is up.")
+    giver.write("Quick fill", words)
+    giver.tap("Publish")
+    giver.sees("Your listing is live.")
     return giver.page.url.partition("?")[0].rpartition("/")[2]
 
 
@@ -121,7 +121,7 @@ def _found(taker: Phone, lot: str) -> None:
 
 def _asked(giver: Phone, taker: Phone) -> str:
     """Ask for the thing that is open; return the trade once its giver knows of it."""
-    taker.tap("Ask for it")
+    taker.page.locator("#ask .main").click()
     taker.sees("to accept or decline")
     trade = taker.page.url.rpartition("/")[2]
     giver.home.wait_for_trade(trade)
@@ -152,9 +152,10 @@ def _sold(giver: Phone, taker: Phone, words: str) -> str:
 def test_a_trade_to_the_stars(both: list[Phone], tmp_path: Path) -> None:
     anna, bo = both
     lot = _offered(anna, "Garden bench for 30 euro")
-    anna.write("What is new about it?", "now 18 euro")
-    anna.tap("Change it")
-    anna.sees("Changed.")
+    anna.tap("Edit listing")
+    anna.write("Price in €", "18")
+    anna.tap("Save changes")
+    anna.sees("Changes saved.")
     bo.home.wait_for_offer(lot)
     wait_for("the price", lambda: bo.home.get(f"/v1/lots/{lot}")["total_minor"] == 1800)
     _found(bo, lot)
@@ -211,7 +212,7 @@ def test_sunday_at_eleven(both: list[Phone]) -> None:
 def test_the_colour_of_the_curtains(both: list[Phone]) -> None:
     anna, bo = both
     _found(bo, _offered(anna, "Curtains for 8 euro"))
-    bo.write("Ask Anna something first", "Which colour are they?")
+    bo.write("Message Anna", "Which colour are they?")
     bo.tap("Send")
     anna.begin("Inbox")
     anna.sees("Which colour are they?")
@@ -256,14 +257,13 @@ def test_a_loan(both: list[Phone]) -> None:
     anna.tap("Relist item")
     anna.sees("The item has been returned.")
     _found(bo, lot)
-    bo.sees("Ask for it")
+    bo.sees("Ask to borrow")
 
 
 def test_who_is_bo(both: list[Phone]) -> None:
     anna, bo = both
     _found(bo, _offered(anna, "Plum jam, free"))
-    bo.tap("Add a word or a time")
-    bo.write("A word to Anna", "I will bring the jar back.")
+    bo.write("Add a message", "I will bring the jar back.")
     _asked(anna, bo)
     anna.begin()
     anna.sees("Bo: “I will bring the jar back.”", "Please reply by tomorrow")
@@ -277,16 +277,11 @@ def test_who_is_bo(both: list[Phone]) -> None:
 def test_tbale_to_table(both: list[Phone]) -> None:
     anna, bo = both
     lot = _offered(anna, "Tbale for 20 euro")
-    anna.write("What is new about it?", "Table")
-    anna.tap("Change it")
-    anna.sees("Is “Table” its new name?")
+    anna.tap("Edit listing")
     anna.is_faultless()
-    anna.tap("Yes, call it")
-    expect(anna.page.get_by_role("heading", level=1)).to_have_text("Table")
-    anna.tap("Change its name or words")
-    anna.write("Name", "Oak table")
-    anna.write("What neighbours should know", "Seats six.")
-    anna.tap("Keep that")
+    anna.write("Title", "Oak table")
+    anna.write("Description", "Seats six.")
+    anna.tap("Save changes")
     bo.home.wait_for_offer(lot)
     now = wait_for("it", lambda: (one := bo.home.get(f"/v1/lots/{lot}"))["text"] and one)
     assert (now["name"], now["total_minor"]) == ("Oak table", 2000)

@@ -74,7 +74,7 @@ def ask_first_question(page: Page, link: str, ada: LocalNode, thing: str) -> Non
     page.keyboard.type("Cleo")
     page.get_by_text("Later", exact=True).click()
     page.get_by_role("button", name="Move in").click()
-    page.get_by_label("Ask Ada something first").click()
+    page.get_by_label("Message Ada").click()
     page.keyboard.type(QUESTION)
     page.get_by_role("button", name="Send").click()
     expect(page.get_by_text(QUESTION).last).to_be_visible()

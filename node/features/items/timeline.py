@@ -211,6 +211,8 @@ def _moments(item: ItemHistoryJson, now_ms: int, zone: tzinfo) -> Iterator[tuple
 def _title(kind: str, events: Sequence[ItemEventJson]) -> str:
     if kind == "used" and len(events) > 1:
         return gettext_plural(len(events), "Used once", "Used {number} times")
+    if kind == "registered" and (events[0]["said"] or {}).get("second_hand"):
+        return _("Received from a neighbour")
     titles = {
         "made": _("Made"),
         "registered": _("Added to inventory"),

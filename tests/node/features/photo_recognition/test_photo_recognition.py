@@ -137,7 +137,7 @@ def test_a_photo_finds_offers_and_own_things_and_nothing_of_it_leaves(
     before, dialled = (folder.with_suffix(one).read_bytes() for one in (".sent", ".dialled"))
     found = anna.post_file("/photo", "photo", photo((230, 0, 0))).goes_to
     picture, page = found.partition("=")[2], anna.read(found)
-    assert "Among your things Grandma’s Skillet Near you" in page
+    assert "In My items Grandma’s Skillet Near you" in page
     assert "Old frying pan" in page
     anna.read(f"{found}&several=1")
     assert "no longer available" in anna.read("/photo", picture="ab" * 44)
@@ -159,9 +159,9 @@ def test_all_own_photos_are_compared_once_and_meanwhile_that_is_said(anna: Brows
     for number in range(5):
         keep(anna, f"Heirloom {number}", handed_in(anna, photo((number * 5, 240, 0))))
     picture, folder = handed_in(anna, photo(GREEN)), PhotoModel(anna.home.home.path).seen
-    assert "Still looking" in anna.read("/photo", picture=picture)
+    assert "Still searching" in anna.read("/photo", picture=picture)
     page = anna.read("/photo", picture=picture)
-    assert (page.count("Heirloom"), "Still looking" in page) == (5, False)
+    assert (page.count("Heirloom"), "Still searching" in page) == (5, False)
     # What is on the disk counts, unless it is cut short, or of no thing any more.
     cut, *whole = folder.iterdir()
     written = [one.stat().st_mtime_ns for one in whole]
@@ -181,7 +181,7 @@ def test_several_things_become_several_offers_once_or_none_does(anna: Browser, b
 
     picture = handed_in(anna, photo(RED, GREEN))
     form = fields(anna.get("/photo", picture=picture, several="1"))
-    assert "Tick what you want" in words(anna.post("/photo/offers", **form))
+    assert "Select at least one item" in words(anna.post("/photo/offers", **form))
     form |= {
         key.replace("what", "take"): "on"
         for key, what in form.items()

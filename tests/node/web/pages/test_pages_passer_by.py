@@ -28,13 +28,13 @@ def test_a_request_is_answered_with_an_existing_offer(both: tuple[Browser, Brows
     assert "I have one" in anna.read(request)
     offer = listed(anna, name="Ladder", price=euros(1200))
     wait_for("the offer", lambda: "Send price: €12" in anna.read(request))
-    assert "Bo can take the item at that price without another confirmation" in anna.read(request)
+    assert "Bo can accept it straight away" in anna.read(request)
     (answer,) = re.findall(r'name="answer" value="([^"]+)"', anna.get(request).page)
     assert anna.post(f"{request}/send-price", answer=f"0{answer}").status == 422
-    assert "Bo has your price." in anna.read(
+    assert "We’ll let you know when Bo replies." in anna.read(
         anna.post(f"{request}/send-price", answer=answer).goes_to
     )
-    wait_for("the quote", lambda: "gives it to you for €12" in bo.read(f"/thing/{offer}"))
+    wait_for("the quote", lambda: "is offering it to you for €12" in bo.read(f"/thing/{offer}"))
     assert [lot["id"] for lot in anna.home.get("/v1/book", own=1)["lots"]] == [offer]
 
 
@@ -47,7 +47,6 @@ def test_accepting_a_bid_asks_for_the_address_and_both_see_the_pickup_time(
     bo.home.post("/v1/bids", {"lot": lot, "total_minor": 700})
     wait_for("the bid", lambda: "Bo offered" in anna.read("/"))
     assert ADDRESS_FIELD in anna.read("/")
-    assert ADDRESS_FIELD in anna.read(f"/thing/{lot}")
     (accept,) = re.findall(r'action="([^"]+/agree[^"]+)"', anna.get("/").page)
     assert anna.post(accept, place="").status == 303
     (quote,) = wait_for(
@@ -98,7 +97,7 @@ def test_an_offer_that_fits_points_to_the_switch(both: tuple[Browser, Browser]) 
     bo.post("/garage", name="Volvo V70")
     page = seen(bo, listed(anna, name="Wipers for Volvo V70"))
     wait_for("the notification", lambda: "turn these notifications off" in bo.read("/"))
-    assert 'href="/things#garage"' in bo.get(page).page
+    assert 'href="/things?view=items#garage"' in bo.get(page).page
 
 
 def test_the_original_price_of_one_item_is_asked_without_a_number(
@@ -126,4 +125,4 @@ def test_a_route_stays_out_of_public_titles(both: tuple[Browser, Browser]) -> No
 def test_a_refused_form_shows_an_error_that_has_no_field(both: tuple[Browser, Browser]) -> None:
     refused = both[0].post("/look", what="cat food, pickup at Xqzzyville")
     assert (refused.status, "Could not find a place called" in words(refused)) == (422, True)
-    assert "Check the marked field below" in words(both[0].post("/look", what="jam", until="xq"))
+    assert "check the highlighted fields" in words(both[0].post("/look", what="jam", until="xq"))

@@ -78,7 +78,7 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
     lot = listed(anna, name="Jigsaw", lent_s=86_400, price=price)
     trade = _agreed(anna, bo, lot)
     _handed_over(anna, bo, trade)
-    assert "Jigsaw lent out" in anna.read("/things")
+    assert "Jigsaw On loan" in anna.read("/things")
     assert f"/things/{lot}/again" not in anna.get("/things").page
     wait_for("the money", lambda: "Bo owes you €3" in anna.read(trade))
     assert "You owe Anna €3" in bo.read("/")
@@ -248,7 +248,7 @@ def test_the_form_sets_a_share_and_days_and_kilos_are_asked_for_in_kilos(
 ) -> None:
     anna, bo = both
     form = {"what": "plums", "amount": "10 kg", "way": "sell", "price": "2 euro per kg"}
-    assert "Say which part of 10 kg." in anna.post("/offer", **form, share="3").page
+    assert "same unit as the quantity (10 kg)" in anna.post("/offer", **form, share="3").page
     path = anna.post("/offer", **form, share="2.5 kg").goes_to.partition("?")[0]
     lot = path.rpartition("/")[2]
     assert 'max="2.5" step="0.001" value="1"' in bo.get(seen(bo, lot)).page
@@ -258,8 +258,8 @@ def test_the_form_sets_a_share_and_days_and_kilos_are_asked_for_in_kilos(
 
     assert anna.post("/offer", what="sander", way="lend", days="0").status == 422
     path = anna.post("/offer", what="sander", way="lend", days="3").goes_to.partition("?")[0]
-    assert "Neighbours can borrow it" in anna.read(path)
-    assert "To borrow, for 3 days" in anna.read(path, **{"as": "stranger"})
+    assert "Free to borrow" in anna.read(path)
+    assert "Loan period: 3 days" in anna.read(path, **{"as": "stranger"})
 
 
 def test_days_away_outlast_a_power_cut(both: tuple[Browser, Browser]) -> None:

@@ -29,7 +29,7 @@ ELSEWHERE: Final = cell_text(cell_at(52.36, 4.91))
 EURO: Final = {"minor": 1200, "per_amount": 1, "currency": "EUR"}
 CHANGE_NOTICE: Final = (
     r"\bnow\b|has changed|has been renamed|new date has been proposed"
-    r"|You can have 1 to 2 of it|no longer asked"
+    r"|Choose a quantity from 1 to 2|no longer available"
 )
 
 
