@@ -111,7 +111,7 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         capture(anna, images / "setup.png", 1690)
         click(anna, "Create profile")
 
-        click(anna, "Bring a neighbour in")
+        click(anna, "Invite a neighbour")
         invite = anna.get_by_label("Or copy it, with what it is").input_value()
         capture(anna, images / "invite.png", 940)
 
@@ -132,12 +132,12 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         click(anna, "Publish")
         expect(anna.get_by_text("Your listing is live.")).to_be_visible()
 
-        click(bo, "Near you")
+        click(bo, "Search")
         # The list updates live, so this waits until the offer has reached Bo's node.
         expect(bo.get_by_role("link", name="Cast-iron frying pan").first).to_be_visible()
         bo.get_by_label("What are you looking for?").fill("frying pan")
-        click(bo, "Find")
-        expect(bo.get_by_role("heading", name="“frying pan” near you")).to_be_visible()
+        bo.get_by_role("button", name="Search", exact=True).click()
+        expect(bo.get_by_role("heading", name="1 result")).to_be_visible()
         capture(bo, images / "search.png", 700)
         click(bo, "Cast-iron frying pan")
         expect(bo.get_by_role("button", name="Send request")).to_be_visible()
@@ -145,8 +145,8 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         click(anna, "Home")
         click(bo, "Send request")
 
-        anna.get_by_label("Where do they come to?").fill("12 Elm Street, top bell")
-        anna.get_by_label("Where do they come to?").blur()
+        anna.get_by_label("Pickup address").fill("12 Elm Street, top bell")
+        anna.get_by_label("Pickup address").blur()
         capture(anna, images / "accept.png", 750)
         click(anna, "Accept")
 
