@@ -37,7 +37,7 @@ def terms_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     if collection := trade.get("collected"):
         facts.append((_("collected"), clean(collection["words"])))
     if trade.get("can_mark_collected"):
-        facts.append((_("without a code"), session.line(f"trade collected {short_id}")))
+        facts.append((_("optional"), session.line(f"trade collected {short_id}")))
     return facts
 
 

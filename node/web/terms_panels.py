@@ -55,26 +55,34 @@ def for_trade(visit: RequestContext, trade: TradeJson) -> TradePanels:
         and any(step["step"] == "receipt" for step in trade["your_turn"])
     )
     currency = leg["currency"] or ""
-    values = {
-        "visit": visit,
-        "trade": trade,
-        "path": f"/trade/{trade['id']}",
-        "is_buyer": is_buyer,
-        "other": (leg["lister_name"] if is_buyer else trade["taker_name"]) or _("a neighbour"),
-        "offer": _offer_card(visit, offer) if offer else None,
-        "problem": problem_text(issue["problem"]) if issue else "",
-        "received": formatting.amount(issue["received"], leg["unit"] or "")
-        if issue and issue["received"] is not None
-        else "",
-        "agreed": formatting.amount(leg["amount"], leg["unit"] or ""),
-        "must_confirm": must_confirm,
-        "money": lambda minor: formatting.money(minor, currency),
-        "sign": currency_sign(currency) if trade["can_negotiate"] else "",
-    }
-    return TradePanels(
-        Markup(visit.piece("terms_main", **values).strip()),  # noqa: S704 - rendered by Jinja
-        Markup(visit.piece("terms_more", **values).strip()),  # noqa: S704
+    path, card = f"/trade/{trade['id']}", _offer_card(visit, offer) if offer else None
+    other = (leg["lister_name"] if is_buyer else trade["taker_name"]) or _("a neighbour")
+    received = issue["received"] if issue else None
+    main = visit.piece(
+        "terms_main",
+        visit=visit,
+        trade=trade,
+        path=path,
+        is_buyer=is_buyer,
+        other=other,
+        offer=card,
+        problem=problem_text(issue["problem"]) if issue else "",
+        received="" if received is None else formatting.amount(received, leg["unit"] or ""),
+        agreed=formatting.amount(leg["amount"], leg["unit"] or "") if issue else "",
+        must_confirm=must_confirm,
+        money=lambda minor: formatting.money(minor, currency),
     )
+    more = visit.piece(
+        "terms_more",
+        visit=visit,
+        trade=trade,
+        path=path,
+        is_buyer=is_buyer,
+        other=other,
+        offer=card,
+        sign=currency_sign(currency) if trade["can_negotiate"] else "",
+    )
+    return TradePanels(main.strip(), more.strip())
 
 
 def for_listing(visit: RequestContext, lot: LotJson) -> Markup:
