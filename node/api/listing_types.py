@@ -47,6 +47,7 @@ class PublishedTerms(TypedDict):
         pictures: References to the photos. The first 64 hex digits are the photo's hash, and the
             rest encode four placeholder colours.
         lent_s: The loan period, if the goods are lent instead of sold.
+        deposit_minor: For a loan, the refundable deposit, in the price's currency.
         per_person, per_day: The most that one buyer can take in total, and in 24 hours.
         trusted_until_ms: Until this time, only people the seller has vouched for can buy.
     """
@@ -68,6 +69,7 @@ class PublishedTerms(TypedDict):
     fits: list[str]
     swap: list[SwapGoods]
     lent_s: int | None
+    deposit_minor: int | None
     per_person: int | None
     per_day: int | None
     trusted_until_ms: int | None
@@ -135,6 +137,7 @@ class OfferTerms(TypedDict):
     price: PriceJson
     window: WindowJson | None
     lent_s: int | None
+    deposit_minor: int | None
     cell: str
     carry_to: str | None
     at_ms: int

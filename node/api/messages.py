@@ -38,6 +38,7 @@ from passby.node.storage.trade_queries import (
 from passby.node.trade.conversations import Thread, Threads
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.trade.shown_terms_check import SeenLots, check_seen, seen_of
+from passby.node.trade.terms_text import event_text
 from passby.protocol.direct_messages import Bid, MessageKind, MessageText, Payment, Quote
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError
@@ -174,6 +175,8 @@ class MessagesApi(ApiComponent):
         }
         if held.state == "waiting" and (delay := self._node.messenger.delay_of(other)):
             shown["delay"] = delay
+        if isinstance(message.body, MessageText) and (event := event_text(message.body)):
+            shown["event"] = event
         # The conversion drops the fields that are not for the user, such as `reply_key`.
         return {**shown, **msgspec.convert(to_jsonable(body), MessageContent)}
 
@@ -315,7 +318,7 @@ class MessagesApi(ApiComponent):
             raise RefusedError(
                 "That bid was not found.", "Run `passby trade quotes` to see your bids and quotes."
             )
-        body = MessageText(plain_text(text or "") or _("No, thank you."))
+        body = MessageText(plain_text(text or "") or _("No, thank you."), declined=bid.id)
         sent = [
             node.messenger.send(recipient, MessageKind.SAY, bid.about, body)
             for recipient in sorted(readers_for(node.chains, bid.author))
@@ -349,6 +352,10 @@ class MessagesApi(ApiComponent):
             if len(currencies) != 1:
                 continue
             minor, currency = sum(lot.total_minor for lot in owed), currencies.pop()
+            if (issue := node.follow_ups.issue(trade)) is not None:
+                minor = node.follow_ups.price_minor(trade, issue)
+                if issue.holds_payment or not minor:
+                    continue
             code = (
                 epc_code(details.name, details.iban, minor, f"passby {trade.id.hex()[:12]}")
                 if details.iban and currency == "EUR"

@@ -406,6 +406,8 @@ def _said(lot: LotJson) -> Iterator[tuple[str, str]]:
             case "part" | "share":
                 is_shown = field.kind == "share" or value > 1
                 yield field.label, formatting.amount(value, lot["unit"]) if is_shown else ""
+            case "money":
+                yield field.label, formatting.money(value, lot["currency"])
             case "names" | "words":
                 yield field.label, clean(("; " if field.kind == "names" else ", ").join(value))
             case kind:

@@ -240,6 +240,8 @@ def changed_listing(before: Json, changes: Json) -> Json:
     old expiry is cleared. If a loan was due when the offer expired and the expiry changes, the loan
     period changes with it.
     """
+    if "lent_s" in changes and not changes["lent_s"]:
+        before = before | {"deposit_minor": None}  # only a loan has a deposit
     window = before["window"] or {}
     until_ms, lent_s = changes.get("until_ms"), before.get("lent_s")
     if until_ms and lent_s and window and not changes.keys() & {"window", "lent_s"}:

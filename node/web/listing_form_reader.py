@@ -22,6 +22,7 @@ from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.compatibility import compatible_models
 from passby.node.parsing.gtin import product_gtin
 from passby.node.parsing.prices import parse_money
+from passby.node.parsing.sentence_per_person_limits import take_haggling
 from passby.node.parsing.sentence_to_lot import NAME_MAX
 from passby.node.parsing.shelf_life import read_original_price
 from passby.node.parsing.unit_prices import cut_to_length
@@ -202,7 +203,7 @@ class _Reader:
 
     def _money(self, text: str) -> tuple[int, str]:
         try:
-            return parse_money(text, self._currency)
+            return parse_money(take_haggling(text)[0].strip(" ,"), self._currency)
         except UsageError:
             raise UsageError(_("Enter an amount, such as 4 or 2.50.")) from None
 

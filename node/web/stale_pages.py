@@ -45,6 +45,7 @@ class ShownLot(msgspec.Struct, frozen=True):
     cell: str
     carry_to: str | None
     at_ms: int
+    deposit_minor: int | None = None
 
     def lot(self) -> OfferTerms:
         return msgspec.convert(msgspec.to_builtins(self), OfferTerms)

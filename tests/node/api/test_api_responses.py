@@ -265,6 +265,18 @@ def of_messages(anna: Caller, bo: Caller, lot: str) -> None:
     anna("POST /v1/quotes", about=lot, lot=lot, total_minor=40, at=place, window=window)
     wait_for("the quote", lambda: bo("GET /v1/quotes")["quotes"])
 
+    def offered(who: Caller, total_minor: int) -> Any:
+        def ids() -> list[str]:
+            offers = who("GET /v1/price-offers")["offers"]
+            return [offer["id"] for offer in offers if offer["total_minor"] == total_minor]
+
+        return wait_for("the price offer", ids)[0]
+
+    bo("POST /v1/price-offers/{id}/counter", offered(bo, 40), total_minor=2)
+    anna("POST /v1/price-offers/{id}/decline", offered(anna, 2))
+    bo("POST /v1/price-offers", lot=lot, amount=100, total_minor=3)
+    anna("POST /v1/price-offers/{id}/accept", offered(anna, 3))
+
 
 def of_a_trade(anna: Caller, bo: Caller, lot: str, request: str) -> None:
     trade = bo("POST /v1/trades", lot=lot, request=request, text="Most of it?")["id"]

@@ -338,6 +338,10 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
                 return code(rest[0], "code" if rest[1] == "hand-over" else "return_code")
             case "trade", "amount":
                 return "2"
+            case "price-offers", "price":
+                return "1.50"
+            case "trade", "discount":
+                return "0.50"
             case "at-home", "code":
                 return plain["gtin"]
             case "sensors", "address":

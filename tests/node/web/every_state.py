@@ -40,6 +40,11 @@ STORIES: Final = (
     Story("Zelt", "accept handover <receive", {"lent_s": 1}),
     Story("Schlitten", "accept handover <receive <return", {"lent_s": 86_400}),
     Story("Koffer", "accept handover <receive <return putback paid", {"lent_s": 86_400}),
+    Story("Vase", "accept handover <issue"),
+    Story("Säge", "accept", {"lent_s": 86_400, "deposit_minor": 2000}),
+    Story("Uhr", "<offer"),
+    Story("Radio", "<offer"),  # each answer to an offer uses one up
+    Story("Spiegel", "<offer"),
     Story("Lampe", "accept cancel"),
     Story("Besen", "cancel"),
     Story("Eimer", "<cancel"),
@@ -59,13 +64,19 @@ def listed(home: LocalNode, *lots: dict[str, Any]) -> list[str]:
     return [str(one["id"]) for one in results]
 
 
+def _seen(story: Story) -> list[dict[str, Any]]:
+    return [{"deposit_minor": story.lot.get("deposit_minor")}]
+
+
 def trade(giver: LocalNode, taker: LocalNode) -> list[str]:
     """Have all stories happen between two neighbours."""
     lots = listed(giver, *(lot(one.name, **one.lot) for one in STORIES))
     for one in lots:
         taker.wait_for_offer(one)
     trades = [
-        taker.post("/v1/trades", {"lot": each, "amount": story.lot.get("amount", 1)})["id"]
+        taker.post(
+            "/v1/trades", {"lot": each, "amount": story.lot.get("amount", 1), "seen": _seen(story)}
+        )["id"]
         for each, story in zip(lots, STORIES, strict=True)
     ]
     for number in range(max(len(one.steps.split()) for one in STORIES)):
@@ -91,6 +102,10 @@ def do(giver: LocalNode, taker: LocalNode, trade: str, step: str) -> None:
                 body["until_ms"] = time.time_ns() // 1_000_000 + 3 * DAY_MS
             if step == "rate":
                 body |= {"stars": 4, "text": "Gern wieder"}
+            if step == "offer":
+                return bool(actor.post("/v1/price-offers", {"trade": trade, "total_minor": 100}))
+            if step == "issue":
+                body |= {"problem": "damaged", "remedy": "discount", "amount_minor": 50}
             if step == "less":
                 body["amount"] = 3
             path = "receive" if step == "less" else step
