@@ -219,9 +219,7 @@ def _checked_offer(
     """Load an offer in a trade (`leg`), raising `RefusedError` if the trade breaks its terms."""
     record = chains.reader.record(leg.lot)
     if record is None:
-        raise RefusedError(
-            "One of the listings in this trade hasn’t loaded yet.", "Try again."
-        )
+        raise RefusedError("One of the listings in this trade hasn’t loaded yet.", "Try again.")
     offer = offer_of(record)
     is_own = leg.lister == chains.author
     if is_own:

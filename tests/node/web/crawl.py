@@ -333,19 +333,21 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
         kept = StoredRecoveryPhrase(home.home.unwritten_path)
         return kept.read()[kept.asked()[int(name[-1]) - 1] - 1]
 
+    by_page = {
+        ("trade", "time"): "23:55",
+        ("trade", "amount"): "2",
+        ("price-offers", "price"): "1.50",
+        ("trade", "discount"): "0.50",
+        ("routes", "to"): "Utrecht",
+        ("routes", "at"): "07:30",
+        ("routes", "back"): "17:15",
+    }
+
     def knows(home: LocalNode, form: Form, field: Field) -> str | None:
         _, part, *rest = urlsplit(form.action).path.split("/")
         match part, field.name:
             case "trade", "code":
                 return code(rest[0], "code" if rest[1] == "hand-over" else "return_code")
-            case "trade", "time":
-                return "23:55"
-            case "trade", "amount":
-                return "2"
-            case "price-offers", "price":
-                return "1.50"
-            case "trade", "discount":
-                return "0.50"
             case "at-home", "code":
                 return plain["gtin"]
             case "sensors", "address":
@@ -354,17 +356,11 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
                 return word(home, field.name)
             case "street", "addresses":  # the example is a host name, which the node would look up
                 return "127.0.0.1"
-            case "routes", "to":
-                return "Utrecht"
-            case "routes", "at":
-                return "07:30"
-            case "routes", "back":
-                return "17:15"
             case "join", "address":
                 other = next(one for one in homes if one is not home)
                 return str(other.get("/v1/invite")["link"])
             case _:
-                return plain.get(field.name)
+                return by_page.get((part, field.name), plain.get(field.name))
 
     return knows
 
