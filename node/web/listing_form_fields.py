@@ -191,8 +191,8 @@ def _quantity(amount: int, unit: str, code: str) -> str:
     for digits in range(7):
         scaled = nearest(amount / size * 10**digits)
         if nearest(Fraction(scaled, 10**digits) * size) == amount:
-            break
-    return f"{Decimal(scaled).scaleb(-digits):f}"
+            return f"{Decimal(scaled).scaleb(-digits):f}"
+    return f"{float(amount / size):.6f}"
 
 
 def _loan_values(lot: Mapping[str, Any], now_ms: int) -> dict[str, str]:

@@ -121,6 +121,8 @@ def for_thread(visit: RequestContext, thread: ThreadJson) -> Markup:
         back=f"/messages/{thread['id']}",
         offers=[_offer_card(visit, offer) for offer in offers],
         lot=None,
+        amount="",
+        sign="",
     )
 
 
