@@ -9,13 +9,11 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from io import BytesIO
 from pathlib import Path
 
 import pytest
-from PIL import Image
 from playwright.sync_api import Browser, expect
-from tests.browser.browser_pictures import RENDERED, offer
+from tests.browser.browser_pictures import PHONE, capture, offer
 from tests.browser.street import browsing
 
 from passby.node.lab.demo.demo_script import DemoGuard, Story
@@ -44,15 +42,10 @@ def test_one_tap_requests_the_match_and_the_seller_sends_directions(
     story.save_route_and_search()
     story.show_notifications(story.list_leftover(bottle))
     sellers = ScriptedSellers(cast.driver, [cast.seller], narration.append)
-    with browsing(browser, cast.driver, viewport={"width": 390, "height": 844}) as page:
+    with browsing(browser, cast.driver, viewport=PHONE) as page:
         request = page.get_by_role("button", name="Request for")
         expect(request).to_be_visible()
-        page.wait_for_function(RENDERED)
-        button = page.get_by_role("link", name="Details").bounding_box()
-        assert button is not None
-        clip = {"x": 0, "y": 0, "width": 390, "height": button["y"] + button["height"] + 24}
-        image = Image.open(BytesIO(page.screenshot(clip=clip))).convert("RGB").quantize(128)
-        image.save(Path(os.environ.get("PICTURES", tmp_path)) / "on-your-way.png", optimize=True)
+        capture(page, Path(os.environ.get("PICTURES", tmp_path)) / "on-your-way.png")
 
         home = page.url
         request.click()

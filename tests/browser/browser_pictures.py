@@ -18,19 +18,19 @@ from typing import Any, Final
 
 import pytest
 from PIL import Image
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, Locator, Page, ViewportSize, expect
 from tests.browser.street import PATIENCE_MS, browsing, neighbours
 from tests.node.web.test_setup_wizard import passby
 from tests.shell import run_passby
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
-from passby.node.lab.demo.trade_scenes import leave_half_done, offer_with_photos
+from passby.node.lab.demo.trade_scenes import offer_with_photos
 
 RENDERED: Final = """document.fonts.status == "loaded"
     && [...document.images].every((image) => image.complete
         || !image.checkVisibility() || image.getBoundingClientRect().top > innerHeight)"""
 LOOPBACK_ONLY: Final = ("--page", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns")
-TUTORIAL_WIDTH_PX: Final = 1100
+PHONE: Final[ViewportSize] = {"width": 390, "height": 844}
 
 
 @pytest.fixture
@@ -43,22 +43,33 @@ def offer(home: LocalNode, lot: dict[str, Any]) -> str:
     return str(listed["id"])
 
 
+def capture(page: Page, path: Path, top: Locator | None = None) -> None:
+    """Save the viewport as a 256-colour PNG, which keeps the repository small.
+
+    The page is scrolled to the element `top`, or else to its start.
+    """
+    page.evaluate("document.activeElement.blur(); scrollTo(0, 0)")
+    page.mouse.move(0, 0)
+    if top is not None:
+        top.evaluate("(element) => scrollTo(0, element.getBoundingClientRect().top - 16)")
+    page.wait_for_function(RENDERED)
+    assert page.evaluate("document.documentElement.scrollWidth <= innerWidth")
+    if "PICTURES" not in os.environ:
+        return  # Compression is slow, and an ordinary test run only checks the steps.
+    screenshot = Image.open(BytesIO(page.screenshot(animations="disabled"))).convert("RGB")
+    screenshot.quantize(method=Image.Quantize.MAXCOVERAGE, kmeans=1).save(path, optimize=True)
+
+
 def test_readme_screenshots(browser: Browser, tmp_path: Path, images: Path) -> None:
     with neighbours(tmp_path, "Anna", "Bo") as (anna, bo):
-        leave_half_done(anna, bo, offer)
-        *others, shown = offer_with_photos([bo], offer)
-        wait_for("all", lambda: len(anna.get("/v1/book", own=0)["lots"]) == len(others) + 1)
-        with browsing(browser, anna, viewport={"width": 1280, "height": 755}) as page:
-            expect(page.get_by_text("Wooden ladder").first).to_be_visible()
-            page.wait_for_function(RENDERED)
-            page.screenshot(path=images / "home.png")
-            page.set_viewport_size({"width": 390, "height": 750})
-            page.goto(f"{page.url}thing/{shown}")
+        listings = offer_with_photos([bo], offer)
+        wait_for("all", lambda: len(anna.get("/v1/book", own=0)["lots"]) == len(listings))
+        with browsing(browser, anna, viewport=PHONE) as page:
+            expect(page.locator(".shelf h3").first).to_be_visible()
+            capture(page, images / "home.png")
+            page.goto(f"{page.url}thing/{listings[-1]}")
             expect(page.get_by_role("button", name="Send request")).to_be_visible()
-            page.wait_for_function(RENDERED)
-            page.screenshot(path=images / "listing.png")
-        for name in ("home.png", "listing.png"):
-            assert (images / name).stat().st_size > 20_000
+            capture(page, images / "listing.png")
 
 
 @contextmanager
@@ -66,7 +77,7 @@ def setup_page(browser: Browser, data_dir: Path) -> Iterator[Page]:
     """Run `passby start` on a new data directory and yield its setup page."""
     with (
         passby(data_dir, "start", *LOOPBACK_ONLY) as start,
-        browser.new_context(locale="en-GB") as context,
+        browser.new_context(locale="en-GB", viewport=PHONE) as context,
     ):
         context.set_default_timeout(PATIENCE_MS)
         page = context.new_page()
@@ -80,11 +91,10 @@ def setup_page(browser: Browser, data_dir: Path) -> Iterator[Page]:
 
 
 def fill_in_setup(page: Page, name: str) -> None:
+    click(page, "Get started")
     page.get_by_label("Your name").fill(name)
     page.get_by_label("Your area", exact=True).fill("Amsterdam")
     page.get_by_label("No, not now").check()
-    page.get_by_text("Save your recovery phrase now").click()
-    page.get_by_text("I’ve written them down").click()
 
 
 def click(page: Page, label: str) -> None:
@@ -92,79 +102,88 @@ def click(page: Page, label: str) -> None:
     page.get_by_role("link", name=label).or_(page.get_by_role("button", name=label)).first.click()
 
 
-def capture(page: Page, path: Path, height_px: int) -> None:
-    """Save the top of the page as a 256-colour PNG, which keeps the repository small."""
-    page.set_viewport_size({"width": TUTORIAL_WIDTH_PX, "height": height_px})
-    page.evaluate("scrollTo(0, 0)")
-    page.wait_for_function(RENDERED)
-    if "PICTURES" not in os.environ:
-        return  # Compression is slow, and an ordinary test run only checks the steps.
-    screenshot = Image.open(BytesIO(page.screenshot(animations="disabled"))).convert("RGB")
-    screenshot.quantize(method=Image.Quantize.MAXCOVERAGE, kmeans=1).save(path, optimize=True)
-
-
 def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) -> None:
     """Follow docs/tutorial/web-app.md step by step, using the labels that it quotes."""
     photo = (files("passby.node.lab.demo") / "photos" / "frying-pan.jpg").read_bytes()
     with setup_page(browser, tmp_path / "anna") as anna, setup_page(browser, tmp_path / "bo") as bo:
+        capture(anna, images / "welcome.png")
         fill_in_setup(anna, "Anna")
-        capture(anna, images / "setup.png", 1690)
+        capture(anna, images / "setup.png", anna.locator("#setup"))
         click(anna, "Create profile")
 
         click(anna, "Invite a neighbour")
-        invite = anna.get_by_label("Or copy it, with what it is").input_value()
-        capture(anna, images / "invite.png", 940)
+        invite = anna.get_by_label("Or copy this message").input_value()
+        capture(anna, images / "invite.png", anna.locator("h1"))
 
         fill_in_setup(bo, "Bo")
         bo.get_by_text("I have an invite link").click()
         bo.get_by_label("Invite link", exact=True).fill(invite)
         click(bo, "Create profile")
-        expect(anna.get_by_text("Bo is there.")).to_be_visible()
+        expect(anna.get_by_text("connected to Bo")).to_be_visible()
 
-        click(anna, "Add")
+        anna.get_by_role("link", name="Add", exact=True).click()
         anna.get_by_label("Add photos").set_input_files(
             {"name": "pan.jpg", "mimeType": "image/jpeg", "buffer": photo}
         )
         anna.get_by_label("Quick fill").fill("Cast-iron frying pan for 12 euro")
-        expect(anna.locator("aside h3")).to_have_text("Cast-iron frying pan")
+        expect(anna.get_by_label("Title")).to_have_value("Cast-iron frying pan")
         expect(anna.locator("aside canvas")).to_be_visible()
-        capture(anna, images / "offer.png", 1360)
+        capture(anna, images / "add.png")
         click(anna, "Publish")
         expect(anna.get_by_text("Your listing is live.")).to_be_visible()
 
         click(bo, "Search")
-        # The list updates live, so this waits until the offer has reached Bo's node.
+        # The list updates live, so this waits until the listing has reached Bo's node.
         expect(bo.get_by_role("link", name="Cast-iron frying pan").first).to_be_visible()
         bo.get_by_label("What are you looking for?").fill("frying pan")
         bo.get_by_role("button", name="Search", exact=True).click()
         expect(bo.get_by_role("heading", name="1 result")).to_be_visible()
-        capture(bo, images / "search.png", 700)
+        capture(bo, images / "search.png")
         click(bo, "Cast-iron frying pan")
         expect(bo.get_by_role("button", name="Send request")).to_be_visible()
-        capture(bo, images / "request.png", 812)
+        capture(bo, images / "request.png")
         click(anna, "Home")
         click(bo, "Send request")
 
-        anna.get_by_label("Pickup address").fill("12 Elm Street, top bell")
-        anna.get_by_label("Pickup address").blur()
-        capture(anna, images / "accept.png", 750)
-        click(anna, "Accept")
+        anna.get_by_label("Pickup address").fill("12 Elm Street")
+        capture(anna, images / "accept.png")
 
-        expect(bo.get_by_text("12 Elm Street, top bell").first).to_be_visible()
-        bo.set_viewport_size({"width": TUTORIAL_WIDTH_PX, "height": 830})
-        expect(bo.locator("#slip")).to_contain_text(re.compile(r"\w+ \w+ \w+ \w+"))
-        code = bo.locator("#slip").inner_text().split()
-        capture(bo, images / "handover-code.png", 830)
+        bo.get_by_text("Make an offer", exact=True).click()
+        bo.get_by_label("Your offer").fill("10")
+        click(bo, "Send offer")
+        click(anna, "View trade")
+        expect(anna.get_by_role("button", name="Accept €10")).to_be_visible()
+        capture(anna, images / "price-offer.png")
+        click(anna, "Accept €10")
+        anna.get_by_label("Pickup address").fill("12 Elm Street")
+        click(anna, "Share address")
 
-        anna.get_by_role("textbox", name="four words").fill(" ".join(word[:4] for word in code))
-        capture(anna, images / "handover.png", 750)
-        click(anna, "Confirm handover")
+        expect(bo.locator("[data-address]")).to_have_text("12 Elm Street")
+        expect(bo.locator("#slip li")).to_have_count(4)
+        expect(bo.get_by_text("Save as image")).to_be_visible()
+        capture(bo, images / "handover-code.png", bo.locator("#title"))
+        capture(anna, images / "handover.png", anna.locator("#title"))
+        anna.get_by_label("Take a photo of the QR code").set_input_files(
+            {"name": "code.png", "mimeType": "image/png", "buffer": bo.screenshot()}
+        )
 
+        click(bo, "I have an issue")
+        bo.get_by_label("Damaged").check()
+        bo.get_by_label("Ask for a discount").check()
+        capture(bo, images / "issue.png")
+        bo.go_back()
         click(bo, "Everything is OK")
+
         click(bo, "Mark as paid")
-        expect(anna.get_by_role("button", name="Confirm payment")).to_be_visible()
         expect(anna.get_by_text("marked this as paid").first).to_be_visible()
-        capture(anna, images / "payment.png", 600)
+        capture(anna, images / "payment.png")
         click(anna, "Confirm payment")
-        expect(bo.get_by_text("How did it go with Anna?")).to_be_visible()
-        expect(bo.get_by_role("button", name="Submit review")).to_be_visible()
+
+        expect(bo.get_by_text("You’ve marked this as paid.")).to_have_count(0)
+        bo.get_by_label("5 stars").check(force=True)
+        bo.get_by_label("Write a review").fill("Great pan, and an easy pickup.")
+        click(bo, "Submit review")
+        expect(anna.locator("#review")).to_contain_text("Great pan")
+        anna.get_by_role("link", name="Profile", exact=True).click()
+        expect(anna.get_by_text("Great pan")).to_be_visible()
+        capture(anna, images / "profile.png")
