@@ -160,7 +160,7 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         expect(bo.locator("[data-address]")).to_have_text("12 Elm Street")
         expect(bo.locator("#slip li")).to_have_count(4)
         expect(bo.get_by_text("Save as image")).to_be_visible()
-        capture(bo, images / "handover-code.png", bo.locator("#title"))
+        capture(bo, images / "handover-code.png", bo.locator("#door"))
         capture(anna, images / "handover.png", anna.locator("#title"))
         anna.get_by_label("Take a photo of the QR code").set_input_files(
             {"name": "code.png", "mimeType": "image/png", "buffer": bo.screenshot()}

@@ -1,7 +1,8 @@
 """Each label that the manual quotes is a message that the program really shows.
 
-A quoted label is capitalised text in bold or in quotation marks. Write a variable part as a
-one-word example, as in **Accept €8**, and add anything that is not a label to `NOT_LABELS`.
+A quoted label is capitalised text in bold or in quotation marks. Bold text that ends in a full
+stop, colon or comma is emphasis. Write a variable part as a one-word example, as in
+**Accept €8**, and add anything that is not a label to `NOT_LABELS`.
 """
 
 from __future__ import annotations
@@ -24,12 +25,39 @@ USER_PAGES = (
     DOCS / "reference" / "configuration.md",
     DOCS / "reference" / "glossary.md",
 )
-NOT_LABELS: dict[str, set[str]] = {
+NOT_LABELS = {
+    "concepts.md": {"Anna", "Gossip", "Leiter", "Sync"},
+    "configuration.md": {"No restart needed", "OpenStreetMap"},
+    "daemon.md": {"Enable host networking"},
+    "faq.md": {"Leiter"},
+    "import-export.md": {"Archived", "Artist", "Author", "Potatoes, 5 kg"},
+    "install.md": {"WAL-reset bug"},
+    "listings.md": {"From 4 January", "Half a 10 kg bag"},
+    "live-position.md": {"Move"},
+    "offline.md": {"Add to Home Screen"},
+    "phones.md": {"DNS rebind protection"},
+    "regions.md": {"A price", "Numbers and dates"},
+    "rides.md": {"I can give someone a lift"},
+    "searching.md": {
+        "Bosch drill, hardly used",
+        "Came off my 2014 Toyota Yaris",
+        "For",
+        "Leiter",
+        "Miele S5",
+        "Volvo XC60 load cover",
+    },
+    "threat-model.md": {
+        "A guest's backup and recovery phrase survive a sign-out",
+        "Act in the guest's name",
+        "I have the goods",
+        "I know this person",
+        "See the guest's [live position](../guides/live-position.md)",
+        "Steal the recovery phrase",
+    },
 }
 """Sample input, emphasis and the labels of other programs, by page."""
 
 CODE = re.compile(r"(?ms)^ *```.*?^ *```$|`[^`]*`|<img[^>]*>")
-LEAD_IN = re.compile(r"(?m)^ *(?:[-*] |\d+\. )?\*\*[^*]+[.:]\*\*")
 QUOTED = re.compile(r'\*\*([^*]+)\*\*|"([^"]+)"|“([^”]+)”')
 PLACEHOLDER = re.compile(r"\{\w*\}")
 
@@ -58,9 +86,14 @@ def is_shown(label: str) -> bool:
 
 
 def unknown_labels(markdown: str) -> set[str]:
-    prose = LEAD_IN.sub("", CODE.sub("`", markdown))
-    quoted = {normalised("".join(groups)) for groups in QUOTED.findall(prose)}
-    return {text for text in quoted if text[:1].isupper() and "`" not in text and not is_shown(text)}
+    quoted = {
+        normalised(bold + straight + curly)
+        for bold, straight, curly in QUOTED.findall(CODE.sub("`", markdown))
+        if not bold.endswith((".", ":", ","))
+    }
+    return {
+        text for text in quoted if text[:1].isupper() and "`" not in text and not is_shown(text)
+    }
 
 
 @pytest.mark.parametrize("page", USER_PAGES, ids=lambda page: page.relative_to(ROOT).as_posix())
