@@ -49,7 +49,7 @@ _JOIN_NOTES: dict[InviteAnswer | None, str] = {
     InviteAnswer.OVER: "This invite has expired. Ask for a new one.",
     InviteAnswer.SPENT: "Someone else has already used this invite. Ask for a new one.",
     InviteAnswer.NOT_NOW: (
-        "Your neighbour's node couldn't vouch for you right now. Try joining again later."
+        "Your neighbour's device couldn't confirm the invite right now. Try joining again later."
     ),
     None: "",
 }

@@ -181,7 +181,7 @@ class PriceOffersApi(ApiComponent):
         ]
         if len(matches) != 1:
             raise RefusedError(
-                _("This offer has been answered, changed or has expired."),
+                _("This offer has already been answered, or has changed or expired."),
                 "Run `passby trade quotes` to see your bids and quotes.",
             )
         return matches[0]

@@ -340,7 +340,7 @@ class TradeWords:
     def _describe_entry(self, entry: Entry) -> str:
         entry_type = entry.body.type
         if entry_type in (EntryType.CANCEL, EntryType.RELEASE) and says_call_off(entry):
-            return _("called off the trade")
+            return _("cancelled the trade")
         if entry_type == EntryType.RECEIPT:
             return self._describe_receipt(entry)
         if entry_type == EntryType.HANDOVER and not entry.body.stock:

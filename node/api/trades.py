@@ -434,7 +434,7 @@ class TradesApi(ApiComponent):
         if lister in self._node.circle.own - {self._node.chains.author}:
             raise RefusedError(
                 _(
-                    "This is your own offer, listed on {device}.",
+                    "This is your own listing, posted on {device}.",
                     device=self._node.names.of(lister) or _("another device"),
                 )
             )
@@ -569,7 +569,7 @@ class TradesApi(ApiComponent):
             if all(node.own_offers.newest(lot) == lot for lot in own_lots):
                 raise
             raise RefusedError(
-                "You have changed this offer since the buyer requested it.",
+                "You have changed this listing since the buyer requested it.",
                 _(
                     "Decline the request so that they can send a new one: `passby trade cancel"
                     " {trade_id}`",

@@ -31,7 +31,7 @@ def money_option(text: str, currency: str) -> int:
     minor, typed = parse_money(text, currency)
     if typed != currency:
         raise UsageError(
-            _("This offer is priced in {currency}, not {typed}.", currency=currency, typed=typed)
+            _("This listing is priced in {currency}, not {typed}.", currency=currency, typed=typed)
         )
     return minor
 

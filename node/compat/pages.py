@@ -34,7 +34,8 @@ class FormerLocalApi(LocalApi):
         codes = (await self._json("POST", "/v1/code", "", photo))["codes"]
         if not codes:
             raise UsageError(
-                _("No bar code can be seen in this photo."), _("Go nearer, or type its digits.")
+                _("We couldn't find a barcode in this photo."),
+                _("Move closer, or type in the number."),
             )
         return str(codes[0]["text"])
 

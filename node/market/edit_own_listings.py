@@ -235,7 +235,7 @@ class OwnOffers:
         first, pauses = self.first(record.entry.id), self._file.read().paused
         if first.hex() not in pauses and len(pauses) >= PAUSED_MAX:
             raise RefusedError(
-                _("You can pause at most {paused_max} offers at a time.", paused_max=PAUSED_MAX),
+                _("You can pause at most {paused_max} listings at a time.", paused_max=PAUSED_MAX),
                 "Resume or close some of them first.",
             )
         current_until_ms = pauses.get(first.hex(), -1)
@@ -267,7 +267,7 @@ class OwnOffers:
                 return first
         if first not in self.paused():
             raise RefusedError(
-                "This offer isn't paused.", "Run `passby listing list` to see your offers."
+                "This listing isn't paused.", "Run `passby listing list` to see your offers."
             )
         async with self._chains.moving_stock:
             await self._resume(first)

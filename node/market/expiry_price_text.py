@@ -84,7 +84,7 @@ def describe_basis(suggested: SuggestedPrice, unit: Unit, money: _FormatMoney = 
     match suggested["basis"]:
         case "trades":
             return _(
-                "Based on {count} local offers that found a buyer, typically at {price} for "
+                "Based on {count} local listings that found a buyer, typically at {price} for "
                 "{amount}, with {left}.",
                 count=suggested["samples"],
                 **values,
@@ -101,14 +101,14 @@ def describe_basis(suggested: SuggestedPrice, unit: Unit, money: _FormatMoney = 
             return _("Based on the original price of {price} for {amount}, with {left}.", **values)
         case "offers":
             return _(
-                "Based on {count} local offers, typically at {price} for {amount}, with {left}.",
+                "Based on {count} local listings, typically at {price} for {amount}, with {left}.",
                 count=suggested["samples"],
                 **values,
             )
         case "token":
             return _(
                 "This is only a token price, because the original price is unknown and there are "
-                "too few local offers to compare."
+                "too few local listings to compare."
             )
         case unknown:
             assert_never(unknown)

@@ -138,7 +138,7 @@ class NotificationProducer:
             sender_name = self._node.names.shown(leg.money_receipt.author)
             title = quoted_title(self._node, leg.lot)
             text = _(
-                "{who} received your payment for {thing}. You can now leave a rating.",
+                "{who} received your payment for {thing}. You can now leave a review.",
                 who=sender_name,
                 thing=title,
             )

@@ -85,18 +85,18 @@ _SUMMARY_TEXTS: Final[dict[str, tuple[str, str]]] = {
     "day": ("{number} pickup date change.", "{number} pickup date changes."),
     "message": ("{number} new message.", "{number} new messages."),
     "price": ("{number} new price offer.", "{number} new price offers."),
-    "changed": ("{number} offer was updated.", "{number} offers were updated."),
+    "changed": ("{number} listing was updated.", "{number} listings were updated."),
     "gone": ("{number} item is no longer available.", "{number} items are no longer available."),
     "rule": ("{number} suggestion from your rules.", "{number} suggestions from your rules."),
     "route": ("{number} match on your way.", "{number} matches on your way."),
     "refill": ("{number} refill notification.", "{number} refill notifications."),
-    "fits": ("{number} offer fits something you own.", "{number} offers fit things you own."),
+    "fits": ("{number} listing fits something you own.", "{number} listings fit things you own."),
     "wish": ("{number} match for your alerts.", "{number} matches for your alerts."),
     "ends": ("{number} deadline is coming up.", "{number} deadlines are coming up."),
-    "flag": ("{number} offer was reported.", "{number} offers were reported."),
+    "flag": ("{number} listing was reported.", "{number} listings were reported."),
     "mailbox": ("{number} mailbox change.", "{number} mailbox changes."),
     "maker": ("{number} notice from a maker.", "{number} notices from makers."),
-    "hint": ("{number} offer may interest you.", "{number} offers may interest you."),
+    "hint": ("{number} listing may interest you.", "{number} listings may interest you."),
 }
 """Singular and plural summary text for each notification kind, ordered most urgent first."""
 

@@ -97,7 +97,7 @@ class Quotes:
             )
         if self._has_ended(lot.entry.id):
             raise RefusedError(
-                "This offer has ended.", "Run `passby listing list` to see your listings."
+                "This listing has ended.", "Run `passby listing list` to see your listings."
             )
         offer, max_amount = offer_of(lot), stock.remaining
         if to is None:
@@ -178,7 +178,7 @@ class Quotes:
         stock = self._chains.reader.lot(lot.entry.id)
         if stock is None or lot.entry.author == self._chains.author:
             raise RefusedError(
-                "This offer is your own, or it could not be found.",
+                "This listing is your own, or it could not be found.",
                 "Run `passby search` to see other people's offers.",
             )
         offer = offer_of(lot)
@@ -187,7 +187,7 @@ class Quotes:
         if currency not in (None, offer.price.currency):
             raise UsageError(
                 _(
-                    "This offer is priced in {currency}, not {typed}.",
+                    "This listing is priced in {currency}, not {typed}.",
                     currency=offer.price.currency,
                     typed=currency,
                 )
@@ -228,7 +228,7 @@ class Quotes:
                 amount = trade.legs[0].amount
                 total = offer.price.total_minor(amount, now_ms)
                 until_ms = now_ms + QUOTE_FOR_S * 1000
-                note = _("This offer has changed since you requested it.")
+                note = _("This listing has changed since you requested it.")
                 self.quote(record, lot, amount, total, until_ms, note, to=trade.taker)
             except LocalError as error:
                 log.info("could not notify %s of a change: %s", trade.taker.hex()[:8], error)

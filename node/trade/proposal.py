@@ -245,32 +245,32 @@ def _load_offer(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> 
     record, lot = chains.reader.record(lot_id), chains.reader.lot(lot_id)
     if record is None or lot is None:
         raise RefusedError(
-            "This offer could not be found.", "Run `passby search` to see the current listings."
+            "This listing could not be found.", "Run `passby search` to see the current listings."
         )
     lister = record.entry.author
     if lister == chains.author:
         raise RefusedError(
-            "This is your own offer.",
+            "This is your own listing.",
             "Choose someone else's offer. `passby search` shows the seller of each one.",
         )
     if chains.is_frozen(lister):
         raise RefusedError("This seller signed conflicting records and is no longer trusted.")
     if chains.is_closed(lister):
-        raise RefusedError("The seller has removed the device that published this offer.")
+        raise RefusedError("The seller has removed the device that published this listing.")
     if chains.is_outdated(lister):
         raise RefusedError(
-            _("This offer may have changed: the seller's newest entries haven't arrived yet."),
+            _("This listing may have changed: the seller's latest updates haven't arrived yet."),
             _("Try again when the seller is online."),
         )
     until_ms = record.entry.body.facts[1]
     if isinstance(until_ms, int) and until_ms < now_ms:
         raise RefusedError(
-            "This offer has ended.", "Run `passby search` to see what's still available."
+            "This listing has ended.", "Run `passby search` to see what's still available."
         )
     offer = offer_of(record)
     if is_restricted_for(chains, chains.author, lister, offer, now_ms):
         raise RefusedError(
-            "For now, this offer is only for people the seller trusts.",
+            "For now, this listing is only for people the seller trusts.",
             _(
                 "It's open to everyone from {show_moment}.",
                 show_moment=moment(offer.trusted_until_ms or 0, local_zone()),

@@ -168,7 +168,7 @@ def check_terms(
     )
     if not any(_terms_match(trade, chains.author, terms, expected) for expected in acceptable):
         raise RefusedError(
-            "The requested terms don't match the offer.",
+            "The requested terms don't match the listing.",
             "Decline with `passby trade cancel`. If the price has changed, list the item again.",
         )
 

@@ -211,7 +211,7 @@ def _describe_changes(
     """
     name = current.name or seen.name or "?"
     if seen.lot and current.lot and not current.lot.startswith(seen.lot):
-        yield _("This now refers to a different offer: {name}.", name=name)
+        yield _("This now refers to a different listing: {name}.", name=name)
     elif seen.name and current.name and seen.name != current.name:
         yield _("“{before}” has been renamed to “{name}”.", name=name, before=seen.name)
     if UNSET not in (seen.text, current.text) and seen.text != current.text:

@@ -36,7 +36,7 @@ def test_an_owner_adds_her_car_hears_of_an_offer_and_turns_notifications_off(
         assert notice["kind"] == "fits"
         assert notice["text"].endswith("fits your Volvo V70 2012.")
         anna.press("button", "Turn off notifications")
-        expect(anna_page.get_by_text("compatible offers are off.")).to_be_visible()
+        expect(anna_page.get_by_text("compatible listings are off.")).to_be_visible()
         assert not anna_home.home.config().fits_alerts
 
         anna_page.goto(anna_page.url.partition("/things")[0] + f"/thing/{notice['lot']}")

@@ -363,7 +363,7 @@ async def test_price_bait_is_refused(lane: Street) -> None:
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     for total_minor, salt, words in (
-        (1, SALT, "don't match the offer"),
+        (1, SALT, "don't match the listing"),
         (200, b"x" * 16, "or are invalid"),
     ):
         trade = await say_propose(ben, lot, 473, total_minor, salt=salt)
@@ -475,7 +475,7 @@ async def test_nobody_proposes_for_what_is_gone_over_or_their_own(lane: Street) 
     lot = await ann.list(until_ms=lane.clock() + 60 * MINUTE_MS, step=100, minimum=200)
     await eventually(lambda: ben.has_lot(lot))
     propose = ben.participant.desk.propose
-    with pytest.raises(RefusedError, match="own offer"):
+    with pytest.raises(RefusedError, match="own listing"):
         await ann.participant.desk.propose(lot, 473)
     with pytest.raises(RefusedError, match="could not be found"):
         await propose(bytes(32), 1)

@@ -123,7 +123,7 @@ async def flag(node: Participant, offer: Record, why: FlagReason, text: str) -> 
     lot = first_of(offer) or entry.id
     own_flags = node.chains.reader.noted(EntryType.FLAG, lot, node.chains.author)
     if len(own_flags) >= _FLAGS_COUNTED_MAX:
-        raise RefusedError("You have changed your report on this offer too many times.")
+        raise RefusedError("You have changed your report on this listing too many times.")
     payload = encode_payload(Note(text)) if text else None
     await node.append_drafts([Draft(EntryType.FLAG, (lot,), (int(why),), payload)])
 
@@ -266,11 +266,11 @@ def notify_flag(
     }
     match flag.why:
         case FlagReason.UNSAFE:
-            text = _("{who} reported an offer by {whose} as unsafe: {text}", **values)
+            text = _("{who} reported a listing by {whose} as unsafe: {text}", **values)
         case FlagReason.FRAUD:
-            text = _("{who} reported an offer by {whose} as fraudulent: {text}", **values)
+            text = _("{who} reported a listing by {whose} as fraudulent: {text}", **values)
         case _:
-            text = _("{who} reported an offer by {whose} as not allowed: {text}", **values)
+            text = _("{who} reported a listing by {whose} as not allowed: {text}", **values)
     notification_id = notice_id("flag", record.entry.id)
     author = flag.author.hex()
     book.add(

@@ -48,7 +48,7 @@ async def _home_rows(visit: RequestContext) -> list[HomeRow]:
         HomeRow(
             _("Your turn"),
             _("Some files can’t be read"),
-            _("passby is running without: {held}", held=contents),
+            _("Currently unavailable: {held}", held=contents),
             "/repairs",
             f"/houses/{own_key[:16]}.svg",
             _("Review files"),

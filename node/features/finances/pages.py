@@ -87,7 +87,7 @@ def _balance_sentence(debts: list[OwedPaymentJson]) -> str:
 
 
 def _debt_line(debt: OwedPaymentJson) -> MoneyLine:
-    name = debt["name"] or _("Something")
+    name = debt["name"] or _("Item")
     if debt["refund"]:
         text = _("{thing}: refund due", thing=name)
     elif debt["said_paid_ms"]:
@@ -145,9 +145,7 @@ def _deal_line(visit: RequestContext, deal: DealJson) -> MoneyLine:
         "swapped": _("Swapped with {who}", who=name),
     }[deal["kind"]]
     text = f"{description} · {formatting.ago(deal['at_ms'], visit.now_ms, visit.zone)}"
-    return MoneyLine(
-        deal["author"], deal["name"] or _("Something"), text, f"/trade/{deal['trade']}"
-    )
+    return MoneyLine(deal["author"], deal["name"] or _("Item"), text, f"/trade/{deal['trade']}")
 
 
 def _figures(sums: DealSumsJson) -> Iterator[tuple[str, str]]:

@@ -218,7 +218,7 @@ async def _parse_code(
         return _CodeInfo()
     items = [await visit.node.feature(ItemsFeature).get(item_id) for item_id in scan["things"]]
     matches = tuple(
-        (f"/at-home/{item['id']}", product_or_blank(item["product"])["name"] or _("Something"))
+        (f"/at-home/{item['id']}", product_or_blank(item["product"])["name"] or _("Item"))
         for item in items
     )
     facts = scan["facts"] or {}

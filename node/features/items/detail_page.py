@@ -394,7 +394,7 @@ async def offer_thing(
     if (recalled := recalled_text(thing)) and "anyway" not in visit.form:
         raise UsageError(recalled, _("You can still list it from the item's page."))
     product, unit = product_or_blank(thing["product"]), unit_of(thing)
-    name = product.get("name") or _("Something")
+    name = product.get("name") or _("Item")
     terms: PriceJson = {"minor": 0, "per_amount": amount, "currency": "EUR"}
     if price.strip() and way != "give":
         typed = {"what": name, "amount": formatting.typed_amount(amount, unit), "price": price}

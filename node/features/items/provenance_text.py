@@ -63,13 +63,13 @@ def _identity_cautions(report: AssessedItemJson) -> Iterator[Caution]:
     if unrefuted := [rival for rival in report.get("rivals", ()) if not rival["is_outdone"]]:
         text = _(
             "{who} is offering this exact item too. Only one seller can have it, and this"
-            " offer has no proof of being the genuine one.",
+            " listing has no proof of being the genuine one.",
             who=unrefuted[0]["author_name"] or _("A neighbour"),
         )
         yield Caution(text, is_grave=True)
     elif report.get("rivals") and not (report["level"] == "maker" and report["maker_is_trusted"]):
         text = _(
-            "{who} is offering this exact item too. This offer shows how the seller got it,"
+            "{who} is offering this exact item too. This listing shows how the seller got it,"
             " but that can be faked, so inspect the item in person.",
             who=report["rivals"][0]["author_name"] or _("A neighbour"),
         )
@@ -179,7 +179,7 @@ def levels(found: AssessedItemJson, day: Callable[[int], str]) -> Iterator[str]:
         yield _("Details come from the owner and are unverified.")
     if found["rivals"] and not cautions(without_recalls(found)):
         yield _(
-            "Someone else is offering the same item, but this offer can be traced back to"
+            "Someone else is offering the same item, but this listing can be traced back to"
             " the maker."
         )
 

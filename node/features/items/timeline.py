@@ -406,7 +406,7 @@ def item_view(thing: ItemStateJson, notes: ItemNotesJson, now_ms: int, zone: tzi
     looks = looks_of(product, notes.get("pictures", ()))
     place = [f"{part[0].upper()}{part[1:]}" for part in notes.get("place", ()) if part]
     ends_ms, unit = thing["best_before_ms"], unit_of(thing)
-    name = product.get("name") or _("Something")
+    name = product.get("name") or _("Item")
     left = left_of(thing)
     return ItemView(
         id=thing["id"],

@@ -114,7 +114,7 @@ def _weight(grams: int) -> str:
 
 def _entry_name(entry: FigureEntryJson) -> str:
     """Return an item's name for the yearly summary, after any count above one: "380 screws"."""
-    name, amount = entry["name"] or _("Something"), entry["amount"]
+    name, amount = entry["name"] or _("Item"), entry["amount"]
     return f"{integer(amount)} {name}" if entry["unit"] == Unit.PIECE.value and amount > 1 else name
 
 

@@ -29,9 +29,9 @@ def motion_text(position: PositionJson) -> str:
 def token_status_text(token: TokenJson, zone: tzinfo) -> str:
     """Describe a token's last position, and what to change if it was ignored."""
     if token["last_used_ms"] is None:
-        return _("No position received since passby started.")
+        return _("No location received since passby started.")
     at = datetime.fromtimestamp(token["last_used_ms"] / 1000, zone)
-    received = _("Last position received on {day} at {time}.", day=day_text(at), time=f"{at:%H:%M}")
+    received = _("Last location received on {day} at {time}.", day=day_text(at), time=f"{at:%H:%M}")
     problems = {
         "old": _("It was too old to use."),
         "future": _("Its time was in the future. Check the phone's clock."),

@@ -38,7 +38,7 @@ def situation_text(
         case "alone":
             return _("No neighbours found yet.")
         case "disconnected":
-            return _("No neighbour is connected right now.")
+            return _("No neighbours are connected right now.")
         case "syncing":
             return _("Connected: {names}. Checking for listings…", names=names)
         case "stalled":
@@ -93,4 +93,4 @@ def _visibility_text(progress: DiscoveryProgress) -> str:
         return _("Others can’t connect to you at the moment, but you can connect to them.")
     if progress["announced"]:
         return _("Neighbours can find you.")
-    return _("Your node hasn’t announced itself yet.")
+    return _("Neighbours can’t find you yet.")

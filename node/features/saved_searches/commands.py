@@ -230,8 +230,8 @@ def _garage_alerts(session: Session, *, state: str | None) -> None:
         is_on = state == "on"
         admin_endpoints.change_setting(session, key="fits_alerts", value=str(is_on).lower())
     text = (
-        _("Notifications about compatible offers are on.")
+        _("Notifications about compatible listings are on.")
         if is_on
-        else _("Notifications about compatible offers are off.")
+        else _("Notifications about compatible listings are off.")
     )
     session.out({"fits_alerts": is_on}, lambda: [text])

@@ -242,8 +242,8 @@ def _heading(draft: RuleDraftJson, *, is_open: bool) -> str:
     amount_text = amount_of(lot["amount"], lot["unit"])
     question, statement = {
         "ask": (
-            _("{thing}: post a Wanted listing for {amount}?", thing=thing, amount=amount_text),
-            _("{thing}: Wanted listing posted for {amount}", thing=thing, amount=amount_text),
+            _("{thing}: post a wanted listing for {amount}?", thing=thing, amount=amount_text),
+            _("{thing}: wanted listing posted for {amount}", thing=thing, amount=amount_text),
         ),
         "offer": (
             _("{thing}: list {amount} for sale?", thing=thing, amount=amount_text),

@@ -508,7 +508,7 @@ class RuleDrafts:
         ):
             raise RefusedError(
                 _("The suggested price is now {price}.", price=describe_curve(price, local_zone())),
-                _("Nothing was published. Check the price and approve the offer again."),
+                _("Nothing was published. Check the price and approve the listing again."),
             )
         return await self._publish(draft, alone=False)
 

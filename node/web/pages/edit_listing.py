@@ -117,7 +117,7 @@ async def _read(
     listing = await read_listing_form(visit, state.values, current)
     draft, edited = listing.lot, set(state.edited)
     if draft["side"] != lot["side"]:
-        raise RefusedError(_("A wanted listing can’t become an offer, or the other way round."))
+        raise RefusedError(_("You can’t change a listing to or from “Wanted”."))
     is_new_unit = bool(edited & {"quantity", "unit"}) and draft["unit"] != lot["unit"]
     if is_new_unit:
         edited.add("unit")

@@ -131,7 +131,7 @@ def format_pause_start(visit: RequestContext, at_ms: int) -> str:
 
 def _end_reason(ended: EndedListing) -> str:
     if ended["why"] != "gone":
-        return _("Expired") if ended["why"] == "over" else _("Removed by you")
+        return _("Expired") if ended["why"] == "over" else _("Deleted by you")
     if ended["lot"].get("side") == "request":
         return _("Found")
     return _("On loan") if ended["lot"].get("lent_s") else _("Sold or given away")

@@ -125,7 +125,7 @@ async def _entry_heading(subjects: SignedSubjects, entry: EntryJson) -> str:
         case "name":
             return _("Changed name to {name}", name=_payload_text(entry, "name") or "?")
         case "mailbox":
-            return _("Chose who receives messages while offline")
+            return _("Set up offline delivery")
         case "statement":
             return _("Updated a device")
         case "vouch":
@@ -152,10 +152,10 @@ async def _entry_heading(subjects: SignedSubjects, entry: EntryJson) -> str:
         return _("Reviewed {thing}: {stars} out of 5 stars", thing=listing_name, stars=facts[0])
     headings = {
         "offer": _("Listed {thing}", thing=listing_name),
-        "request": _("Posted a Wanted listing: {thing}", thing=listing_name),
+        "request": _("Posted a wanted listing: {thing}", thing=listing_name),
         "adjust": _("Changed the quantity of {thing}", thing=listing_name),
         "close": _("Removed the listing for {thing}", thing=listing_name),
-        "withdraw": _("Removed a Wanted listing: {thing}", thing=listing_name),
+        "withdraw": _("Removed a wanted listing: {thing}", thing=listing_name),
         "propose": _("Requested {thing}", thing=listing_name),
         "reserve": _("Reserved {thing}", thing=listing_name),
         "confirm": _("Confirmed the request for {thing}", thing=listing_name),

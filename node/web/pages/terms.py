@@ -38,7 +38,7 @@ async def _issue_page(visit: RequestContext) -> Response:
     return await visit.page(
         "trade_issue",
         path=path,
-        name=leg["name"] or _("Something"),
+        name=leg["name"] or _("Item"),
         other=leg["lister_name"] or _("a neighbour"),
         remedies=trade["issue_remedies"],
         agreed=formatting.amount(leg["amount"], leg["unit"] or "") if leg["amount"] > 1 else "",
@@ -80,7 +80,7 @@ async def _refund(visit: RequestContext, trade: TradeJson) -> None:
     if issue is None or not issue["refund_minor"] or trade["role"] != "lister":
         return
     if _number(visit, "minor") != issue["refund_minor"]:
-        raise RefusedError(_("This page is out of date: open it again."))
+        raise RefusedError(_("This page is out of date. Reload it and try again."))
     money = formatting.money(issue["refund_minor"], issue["currency"])
     await visit.do(
         visit.node.trading.step,

@@ -135,7 +135,7 @@ def test_another_day_is_agreed_on_and_whoever_calls_off_is_seen_by_both(
         shown = one.shows(capsys, "trade", "show", mark)
         assert ": cancelled" in shown
         assert f"cancelled  {early}" in shown
-        assert "Bo called off the trade: Found some" in shown
+        assert "Bo cancelled the trade: Found some" in shown
         until(lambda one=one: "agreed trade:" in one.shows(capsys, "reputation", "Bo"))
         assert one.says(capsys, "audit")["exit"] == 0
         assert "cancelled after acceptance" in one.shows(capsys, "audit")

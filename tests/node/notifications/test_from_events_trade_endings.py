@@ -44,5 +44,5 @@ async def test_who_has_paid_hears_when_the_trade_can_be_rated() -> None:
         await ann.participant.desk.paid(trade, None)
         await ben.sees(trade, TradeState.SETTLED)
         await eventually(lambda: bool(ends(bens)))
-        assert ends(bens) == ["ann received your payment for “Kettle”. You can now leave a rating."]
+        assert ends(bens) == ["ann received your payment for “Kettle”. You can now leave a review."]
         assert ends(anns) == []

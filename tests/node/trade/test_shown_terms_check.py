@@ -74,7 +74,7 @@ def test_what_is_no_worse_goes_through(now: dict[str, Any]) -> None:
         ({"cell": "881969516bfffff"}, "m and is now in"),
         ({"carry_to": "881969516bfffff"}, "The destination of"),
         ({"name": "Mustard"}, "“Jam” has been renamed to “Mustard”."),
-        ({"lot": "77aa01bc"}, "This now refers to a different offer: Jam."),
+        ({"lot": "77aa01bc"}, "This now refers to a different listing: Jam."),
     ],
 )
 def test_what_is_worse_is_said_and_refused(now: dict[str, Any], said: str) -> None:

@@ -126,7 +126,7 @@ def bought_thing(trade: TradeJson, leg: LegJson, lot: Mapping[str, object]) -> J
     if leg["total_minor"] is not None:
         paid = leg["total_minor"] if leg["paid_minor"] is None else leg["paid_minor"]
         notes |= {"paid_minor": paid, "currency": leg["currency"]}
-    name = leg["name"] or lot.get("name") or _("Something")
+    name = leg["name"] or lot.get("name") or _("Item")
     offer_fields = {key: lot[key] for key in _OFFER_FIELDS if lot.get(key)}
     return {
         "product": {"name": name, "unit": leg["unit"], "second_hand": True, **offer_fields},

@@ -67,7 +67,7 @@ def test_a_node_prices_goods_from_its_neighbours_trades(tmp_path: Path) -> None:
             anna.post("/v1/trades", {"lot": offer["id"]})
         anna.post("/v1/learned")
         assert anna.post("/v1/suggest-price", goods)["reason"] == (
-            "Based on 3 local offers that found a buyer, typically at 8.00 EUR for 2 pc, "
+            "Based on 3 local listings that found a buyer, typically at 8.00 EUR for 2 pc, "
             "with 20 days left."
         )
     finally:

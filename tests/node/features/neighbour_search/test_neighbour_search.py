@@ -65,7 +65,7 @@ def test_nobody_found_differs_from_nothing_listed_and_from_nobody_online(tmp_pat
                 ("Bo", False)
             ]
 
-        wait_for_situation(anna, "No neighbour is connected right now.")
+        wait_for_situation(anna, "No neighbours are connected right now.")
         assert "Check your connection" in typed(anna, "book", "ladder")
         assert "Check your connection" in browser.read("/near", q="ladder")
 

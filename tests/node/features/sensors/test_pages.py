@@ -47,7 +47,7 @@ def test_a_shelf_that_runs_low_asks_its_person_and_then_the_neighbours(
     assert 'aria-checked="true"' in anna.get("/rules").page.partition(switch)[2][:200]
     # One low value alone buys nothing.
     says(file, *(("oil-shelf", "%", 0.18, hours) for hours in (0.02, 0.01, 0)))
-    home = wait_for("the proposal", lambda: _with(anna, "/", "post a Wanted listing for 900 ml?"))
+    home = wait_for("the proposal", lambda: _with(anna, "/", "post a wanted listing for 900 ml?"))
     assert "Your turn" in home
     shown = anna.read(oil)
     assert "180 ml 18 %" in shown
@@ -59,7 +59,7 @@ def test_a_shelf_that_runs_low_asks_its_person_and_then_the_neighbours(
     assert "Your wanted listing is live." in anna.read(done.goes_to)
     request = done.goes_to.partition("?")[0]
     wait_for("the request", lambda: bo.get(request).status == 200)  # HTTP's
-    assert "post a Wanted listing" not in anna.read("/")
+    assert "post a wanted listing" not in anna.read("/")
 
 
 def test_a_sensor_that_lies_is_named_where_its_thing_stands(
@@ -93,7 +93,7 @@ def test_what_a_rule_did_alone_is_told_and_taken_back(both: tuple[Browser, Brows
     said = "when the flour is under 200 g, ask for more, without asking"
     assert anna.post("/rules", words=said).goes_to == "/rules?done=added#own"
     anna.post(f"{flour}/left", left="0")
-    home = wait_for("the deed", lambda: _with(anna, "/", "Flour: Wanted listing posted"))
+    home = wait_for("the deed", lambda: _with(anna, "/", "Flour: wanted listing posted"))
     assert "Undo" in home
     (notice,) = [one for one in anna.home.get("/v1/news")["notices"] if "Flour" in one["text"]]
     assert (notice["kind"], "passby item rule undo" in notice["text"]) == ("rule", True)
@@ -111,7 +111,7 @@ def test_what_should_always_be_there_is_looked_after(both: tuple[Browser, Browse
     assert anna.post(f"{glue}/least", least="250 ml").goes_to == f"{glue}?done=noted"
     assert "at least 250 ml" in anna.read(glue)
     anna.post(f"{glue}/left", left="125")
-    page = wait_for("the proposal", lambda: _with(anna, "/rules", "Glue: post a Wanted listing"))
+    page = wait_for("the proposal", lambda: _with(anna, "/rules", "Glue: post a wanted listing"))
     assert "Your minimum stock is 250 ml." in page
 
 

@@ -143,7 +143,7 @@ def test_an_own_thing_is_changed_paused_ended_and_offered_again(
         assert anna.post(f"{path}/end", once="1").goes_to == "/things?done=ended"
     assert "Your listing “Old chair” has ended" in anna.read(path)
     listing = anna.get("/things")
-    assert "Old chair Removed by you" in words(listing)
+    assert "Old chair Deleted by you" in words(listing)
     (again,) = re.findall(r'action="(/things/\w+/again)"', listing.page)
     assert "done=up" in anna.post(again).goes_to
 
@@ -155,7 +155,7 @@ def test_my_things_opens_while_a_closed_offer_is_still_listed_as_paused(
     lot = listed(anna, name="Garden hose")
     anna.home.post(f"/v1/lots/{lot}/close")
     replace_private(anna.home.home.offers_path, json.dumps({"paused": {lot: 0}}).encode())
-    assert "Garden hose Removed by you" in words(anna.get("/things"))
+    assert "Garden hose Deleted by you" in words(anna.get("/things"))
 
 
 def test_a_wish_stays_at_home_and_a_request_is_answered(both: tuple[Browser, Browser]) -> None:

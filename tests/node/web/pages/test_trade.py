@@ -204,7 +204,7 @@ def test_no_yes_is_asked_for_that_would_be_refused(both: tuple[Browser, Browser]
 def test_no_yes_is_asked_for_what_is_gone_or_paused(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     for step, why in (
-        ("pause", "This offer is paused."),
+        ("pause", "This listing is paused."),
         ("end", "You can’t accept this request right now"),
     ):
         lot = listed(anna, name="Bird cage")
