@@ -401,8 +401,9 @@ class Home:
     def config(self) -> Config:
         """Read the settings, falling back to the last working ones if config.toml is invalid.
 
-        `public_discovery` is off on a trip device, whatever the file says. It is also off in the
-        fallback, because the user may have withdrawn their consent since those settings worked.
+        `public_discovery` is off on a trip device, whatever the file says. It and `map_tiles` are
+        also off in the fallback, because the user may have withdrawn their consent since those
+        settings worked.
 
         Raises:
             ConfigError: config.toml is invalid and there are no working settings to fall back to.
@@ -417,7 +418,7 @@ class Home:
             with suppress(ConfigError):
                 last_working = load(self.worked_path)
                 pass_over(error.message, _("Using the last working settings instead."))
-                return replace(last_working, public_discovery=False)
+                return replace(last_working, public_discovery=False, map_tiles=False)
             raise
         if config.public_discovery and self.is_trip:
             return replace(config, public_discovery=False)

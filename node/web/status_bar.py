@@ -72,7 +72,7 @@ def state_in(status: StatusJson) -> State | None:
     if all(address.startswith(_LOOPBACK) for address in status["addresses"]):
         return State(
             "wifi-off",
-            _("You're offline."),
+            _("Can't reach your neighbours."),
             _("Your messages will be sent when you reconnect."),
             "",
         )

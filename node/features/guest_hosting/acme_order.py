@@ -83,7 +83,6 @@ def order_certificate(home: Path, config: Config, responses: MutableMapping[str,
         raise OrderError(Cause.TERMS)
     try:
         from acme import errors, messages
-        from josepy.errors import Error as JoseError
         from requests import exceptions
     except ImportError as error:
         raise OrderError(Cause.LIBRARY, error) from error
@@ -91,6 +90,8 @@ def order_certificate(home: Path, config: Config, responses: MutableMapping[str,
         raise OrderError(Cause.UNTRUSTED, f"No such file: {config.acme_ca_file}")
     try:
         _order(home, config, responses)
+    except OrderError:
+        raise
     except errors.ValidationError as error:
         challenges = error.failed_authzrs[0].body.challenges
         problem = next(challenge.error for challenge in challenges if challenge.error)
@@ -102,11 +103,11 @@ def order_certificate(home: Path, config: Config, responses: MutableMapping[str,
         raise _error_for(error) from None
     except exceptions.SSLError as error:
         raise OrderError(Cause.UNTRUSTED, error) from error
-    # The library turns some connection errors into ValueError.
-    except (exceptions.RequestException, errors.Error, JoseError, ValueError, KeyError) as error:
-        raise OrderError(Cause.UNREACHABLE, str(error) or type(error).__name__) from error
-    except OSError as error:
-        raise OrderError(Cause.STORAGE, error) from error
+    except Exception as error:
+        # The library raises all kinds of built-in errors on a response that is not ACME.
+        if isinstance(error, OSError) and not isinstance(error, exceptions.RequestException):
+            raise OrderError(Cause.STORAGE, error) from error
+        raise OrderError(Cause.UNREACHABLE, f"{type(error).__name__}: {error}") from error
     finally:
         responses.clear()
 

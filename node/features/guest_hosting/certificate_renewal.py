@@ -22,6 +22,7 @@ from passby.node.features.guest_hosting.https_diagnosis import Finding
 from passby.node.features.guest_hosting.public_ports import HTTPS_PORT, LocalPorts, listen_on
 from passby.node.home.config import Config
 from passby.node.home.guest_address import Validity, certificate_path, validity_of
+from passby.protocol.i18n import gettext as _
 
 log = logging.getLogger(__name__)
 _RETRY_FIRST: Final = timedelta(minutes=15)
@@ -60,6 +61,22 @@ class CertificateRenewal:
     def validity(self) -> Validity | None:
         """Return the validity of the stored certificate, or None if there is none."""
         return validity_of(self._path)
+
+    def health(self) -> tuple[bool, str, str]:
+        """Return `(ok, detail, repair hint)` for `passby doctor`.
+
+        A failed test of port 443 passes, because many routers block that test although guests can
+        connect.
+        """
+        outages = [finding for finding in self.findings if finding.kind != "port_443"]
+        hint = _("Try again: {command}", command="passby community host on")
+        if outages:
+            return False, outages[0].text(), hint
+        validity = self.validity()
+        if validity is None:
+            return True, _("Setting up {domain}…", domain=self._domain), ""
+        day = f"{validity.ends:%Y-%m-%d}"
+        return True, _("for {names}, valid until {day}", names=self._domain, day=day), ""
 
     def retry(self) -> None:
         """Check again now. This orders a certificate only if one is due."""

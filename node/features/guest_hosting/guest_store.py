@@ -472,7 +472,8 @@ def moved_out(backup: Backup) -> Backup:
     config = backup.config
     if any(getattr(config, key) != _FIXED_SETTINGS[key] for key in _GUEST_MARKER_SETTINGS):
         return backup
-    guest_settings = {key: getattr(config, key) for key in _CHOSEN}
+    # The guest agreed to the host's tile server, which never saw the guest's own IP address.
+    guest_settings = {key: getattr(config, key) for key in _CHOSEN if key != "map_tiles"}
     # Drop loopback peers. The guest's only peer was the operator's node on the same machine.
     peers = tuple(address for address in backup.peers if not address.startswith("/ip4/127."))
     return replace(backup, config=Config(**guest_settings), peers=peers)

@@ -48,6 +48,7 @@ class HostingFeature(NodeFeature):
 
             self._renewal = certificate_renewal.CertificateRenewal(node.home, config)
             node.tasks["certificate renewal"] = self._renewal.run
+            node.health.checks["hosting"] = self._renewal.health
 
     @route("GET /v1/hosting")
     async def status(self) -> HostingStatus:

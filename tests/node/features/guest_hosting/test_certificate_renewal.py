@@ -8,12 +8,15 @@ import ssl
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from datetime import UTC, datetime
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from socketserver import BaseRequestHandler
 from typing import Any
 
 import pytest
+import trio
 from tests.node.features.guest_hosting.acme_network import (
     DIRECTORY,
     DOMAIN,
@@ -25,6 +28,9 @@ from tests.node.web.browsers import CELL
 from tests.node.web.own_certificate import write_certificate
 
 from passby.node.clock import machine_clock
+from passby.node.features.guest_hosting.certificate_renewal import CertificateRenewal
+from passby.node.features.guest_hosting.hosting_settings import HostingChoices, turn_hosting_on
+from passby.node.home.data_directory import Home
 from passby.node.home.guest_address import certificate_path
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.node.trust.invite_link import Invite
@@ -51,8 +57,8 @@ def _kinds(status: Any) -> list[str]:
 
 
 @contextmanager
-def _other_web_server(port: int) -> Iterator[None]:
-    with HTTPServer(("127.0.0.1", port), BaseHTTPRequestHandler) as server:
+def _other_server(port: int, handler: type[BaseRequestHandler]) -> Iterator[None]:
+    with HTTPServer(("127.0.0.1", port), handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
             yield
@@ -68,23 +74,35 @@ def _served_certificate(authority: Pebble) -> Any:
         return secure.getpeercert()
 
 
-def _check_failures_name_their_cause(ada: LocalNode, authority: Pebble) -> None:
-    choices = {"domain": "typo.example.org", "agree_tos": True, "acme_directory": DIRECTORY}
-    status = _settled(ada, "/v1/hosting", **choices)
-    assert (status["state"], _kinds(status)) == ("failed", ["authority"])
-    assert "root certificate" in status["problems"][0]["text"]
+async def _first_check(home: Home) -> CertificateRenewal:
+    """Run the renewal task without a node until it has finished its first check."""
+    renewal = CertificateRenewal(home.path, home.config())
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(renewal.run)
+        while renewal.is_busy:  # noqa: ASYNC110 - it has no event
+            await trio.sleep(0.05)
+        nursery.cancel_scope.cancel()
+    return renewal
 
-    status = _settled(ada, "/v1/hosting", acme_ca_file=str(authority.ca_file))
-    assert _kinds(status) == ["dns"], status
-    assert status["retry_ms"] > machine_clock()
-    assert ada.get("/v1/invitation")["url"].startswith("passby://"), "no certificate, no promise"
 
-    _settled(ada, "/v1/hosting/off")
-    with _other_web_server(80):
-        result = ada.run_command("community", "host", "on", "--domain", DOMAIN)
-    assert result.returncode != 0
-    assert f"A different web server answers on port 80 of {DOMAIN}." in result.stdout.decode()
-    assert "Port 80 is in use by another program" in result.stdout.decode()
+def _check_failures_name_their_cause(home: Home, authority: Pebble) -> None:
+    """Try wrong settings without a node, which would restart for each of them."""
+    turn_hosting_on(home, HostingChoices("typo.example.org", True, acme_directory=DIRECTORY))
+    is_ok, detail, __ = trio.run(_first_check, home).health()
+    assert not is_ok
+    assert "root certificate" in detail
+
+    turn_hosting_on(home, HostingChoices(acme_ca_file=str(authority.ca_file)))
+    renewal = trio.run(_first_check, home)
+    assert [finding.kind for finding in renewal.findings] == ["dns"]
+    assert renewal.retry_at is not None
+    assert renewal.retry_at > datetime.now(UTC)
+    home.change_setting("guests", "off")
+
+
+def _doctor_passes(node: LocalNode) -> bool:
+    (check,) = (check for check in node.get("/v1/doctor")["checks"] if check["name"] == "hosting")
+    return bool(check["ok"])
 
 
 def test_a_certificate_is_obtained_and_renewed_and_each_failure_is_explained(
@@ -94,16 +112,30 @@ def test_a_certificate_is_obtained_and_renewed_and_each_failure_is_explained(
         return
     ada = LocalNode(tmp_path / "ada", "Ada", CELL, 4411, machine_clock())
     with pebble(tmp_path) as authority:
+        _check_failures_name_their_cause(ada.home, authority)
         ada.start()
         try:
             ada.wait_until_up()
-            _check_failures_name_their_cause(ada, authority)
+            with _other_server(443, BaseRequestHandler):
+                with _other_server(80, BaseHTTPRequestHandler):
+                    options = ("--domain", DOMAIN, "--email", "ada@example.org")
+                    result = ada.run_command("community", "host", "on", *options)
+                output = result.stdout.decode()
+                assert result.returncode != 0
+                assert f"A different web server answers on port 80 of {DOMAIN}." in output
+                assert "Port 80 is in use by another program" in output
+                assert not _doctor_passes(ada)
+                assert ada.get("/v1/invitation")["url"].startswith("passby://")
 
-            status = _settled(ada)
+                status = _settled(ada)
+                assert _kinds(status) == ["port_443", "port_443"], status
+                assert "Port 443 is in use by another program" in status["problems"][1]["text"]
+                assert _doctor_passes(ada)
+
+            first = wait_for("the gateway on port 443", lambda: _certificate_if_up(authority))
+            status = _settled(ada, "/v1/hosting")
             assert (status["state"], status["url"]) == ("ready", f"https://{DOMAIN}"), status
             assert (status["problems"], status["retry_ms"]) == ([], None)
-            first = _served_certificate(authority)
-            _settled(ada)
             assert _served_certificate(authority) == first, "a fresh certificate is not replaced"
 
             plain = HTTPConnection(DOMAIN)
@@ -115,26 +147,29 @@ def test_a_certificate_is_obtained_and_renewed_and_each_failure_is_explained(
             assert link.startswith(f"https://{DOMAIN}/hello/")
             assert Invite.parse(link).token
 
-            # A certificate in the last third of its life is replaced when the node next looks.
+            # A certificate in the last third of its life is replaced, without a restart.
             path = certificate_path(ada.home.path, ada.home.config())
             assert path.stat().st_mode & 0o077 == 0
             write_certificate(tmp_path / "old.pem", tmp_path / "old.key", DOMAIN, days=20)
             path.write_text((tmp_path / "old.key").read_text() + (tmp_path / "old.pem").read_text())
             with pytest.raises(ssl.SSLCertVerificationError):
                 _served_certificate(authority)
-            _settled(ada, "/v1/hosting/off")
-            wait_for("port 443 to close", lambda: _is_free(443))
-            with _other_web_server(443):
-                status = _settled(ada, "/v1/hosting", email="ada@example.org")
-                assert _kinds(status) == ["port_443", "port_443"], status
-                assert "Port 443 is in use by another program" in status["problems"][1]["text"]
             assert _settled(ada)["problems"] == []
             assert _served_certificate(authority)["serialNumber"] != first["serialNumber"]
             shown = json.loads(ada.run_command("community", "host", "status", "--json").stdout)
             assert shown["https"]["state"] == "ready"
+
+            assert _settled(ada, "/v1/hosting/off")["state"] == "off"
+            wait_for("port 443 to close", lambda: _is_free(443))
         finally:
             ada.stop()
             print(ada.home.log_path.read_text()[-4000:])
+
+
+def _certificate_if_up(authority: Pebble) -> Any:
+    with suppress(ConnectionError):
+        return _served_certificate(authority)
+    return None
 
 
 def _is_free(port: int) -> bool:

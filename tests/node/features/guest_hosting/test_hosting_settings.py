@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -11,9 +12,10 @@ from tests.node.web.own_certificate import write_certificate
 
 from passby.node.features.guest_hosting import https_diagnosis
 from passby.node.features.guest_hosting.acme_order import Cause, OrderError, order_certificate
-from passby.node.features.guest_hosting.guest_store import guest_config
+from passby.node.features.guest_hosting.guest_store import guest_config, moved_out
 from passby.node.features.guest_hosting.hosting_settings import HostingChoices, turn_hosting_on
 from passby.node.features.guest_hosting.public_ports import LocalPorts
+from passby.node.home.backup import Backup
 from passby.node.home.config import Config, first_config
 from passby.node.home.data_directory import Home
 from passby.node.home.guest_address import certificate_path, usable_guests_origin
@@ -95,6 +97,12 @@ def test_a_guest_cannot_bring_hosting_settings_along(home: Home) -> None:
     turn_hosting_on(home, AGREED._replace(board=True))
     config = guest_config(home.config(), "")
     assert (config.guests_domain, config.acme_agreed, config.guests_board) == (None, None, False)
+
+
+def test_a_guest_who_moves_out_is_asked_about_the_street_map_again(home: Home) -> None:
+    config = guest_config(Config(name="Eva", cell=CELL, map_tiles=True), "")
+    assert config.map_tiles
+    assert not moved_out(replace(Backup.of(home, [], 2), config=config)).config.map_tiles
 
 
 def test_a_port_that_is_not_permitted_comes_with_both_remedies() -> None:

@@ -90,3 +90,10 @@ def test_the_board_follows_consent_edits_pauses_and_moderation(tmp_path: Path) -
         bo.post(f"/v1/lots/{ladder}/board", {"on": False})
         expect_board()
         assert visit(f"/board/{ladder}/small.jpg")[0] == 404
+
+        # The operator's own offers follow the same rules.
+        hub.post(f"/v1/lots/{private}/board")
+        assert visit(f"/board/{private}")[0] == 200
+        hub.post(f"/v1/lots/{private}/pause")
+        assert visit(f"/board/{private}")[0] == 404
+        assert hub.get("/v1/board")["offers"] == []
