@@ -141,9 +141,7 @@ class BoardFeature(NodeFeature):
             if offer["own"]
             else self._store.offers_of(offer["author"], now_ms)
         )
-        # The user's own offers can be looked up while they are paused, but are not listed then.
-        is_shown = offer["id"] in allowed and self._listed_at_ms(offer["author"], offer["id"])
-        return offer if is_shown else None
+        return offer if offer["id"] in allowed else None
 
     async def _ordered_ids(self) -> list[str]:
         from passby.node.idle_scheduling import collect_when_idle
