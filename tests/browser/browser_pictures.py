@@ -68,8 +68,11 @@ def test_readme_screenshots(browser: Browser, tmp_path: Path, images: Path) -> N
             expect(page.locator(".shelf h3").first).to_be_visible()
             capture(page, images / "home.png")
             page.goto(f"{page.url}thing/{listings[-1]}")
-            expect(page.get_by_role("button", name="Send request")).to_be_visible()
             capture(page, images / "listing.png")
+            button = page.get_by_role("button", name="Send request").bounding_box()
+            tabs = page.locator(".places").bounding_box()
+            assert button and tabs
+            assert button["y"] + button["height"] < tabs["y"]
 
 
 @contextmanager
