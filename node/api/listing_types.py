@@ -285,6 +285,7 @@ class SearchFilters(TypedDict, total=False):
     min_price_minor: int | None
     max_price_minor: int | None
     deal: Literal["free", "sale", "loan"] | None
+    currency: str | None
 
 
 class SearchResults(TypedDict):

@@ -158,6 +158,8 @@ class LotsApi(ApiComponent):
         self._on_search = on_look
         self.keep: Callable[[str, LotsBody], Awaitable[PublishResults]] | None = None
         """Hook that syncs listings with the rows of a source file. Set by the imports feature."""
+        self.currency: str | None = None
+        """The default currency of a search's price limits. Set by the service."""
         self._lots_json = shown
         self._radius_m = radius_m
         self._offers_max = offers_max
@@ -420,6 +422,7 @@ class LotsApi(ApiComponent):
         min_price_minor: int | None = None,
         max_price_minor: int | None = None,
         deal: Deal | None = None,
+        currency: str | None = None,
     ) -> SearchResults:
         """Search the open listings, nearest first, or best match first if `text` is given.
 
@@ -446,6 +449,8 @@ class LotsApi(ApiComponent):
             min_price_minor: Return only listings whose unit price is at least this.
             max_price_minor: Return only listings whose unit price is at most this.
             deal: Return only offers that are gifts (`free`), for sale (`sale`) or loans (`loan`).
+            currency: The ISO 4217 code of the price limits. The default is your own currency.
+                Price limits exclude listings priced in other currencies, which sort last by price.
         """
         if looks and text:
             for callback in self._on_search:
@@ -458,7 +463,12 @@ class LotsApi(ApiComponent):
                 2 * reach_of_cell_m(resolution_of(centre))
             )
         filters |= {"limit": skip + limit, "radius_m": radius, "within_m": radius_m}
-        refinement = Refinement(sort or "relevance", min_price_minor, max_price_minor)
+        refinement = Refinement(
+            sort or "relevance",
+            min_price_minor,
+            max_price_minor,
+            currency=currency.upper() if currency else self.currency,
+        )
         filters["refinement"] = refinement.only(deal, self._node.chains) if deal else refinement
         book_side = Side.REQUEST if side == "request" else Side.OFFER
         corrected = None

@@ -134,11 +134,10 @@ def book_command(
         "own": True if own else None,
         "radius_m": radius_option(radius) if radius else None,
         "sort": cast("SortOrder", sort.replace("-", "_")) if sort else None,
-        "min_price_minor": price_option(session, min_price).minor if min_price else None,
-        "max_price_minor": price_option(session, max_price).minor if max_price else None,
         "deal": only,
         # One more than is shown reveals whether the list is cut off.
         "limit": _PAGE_MAX if fits or of else min(limit + 1, _PAGE_MAX),
+        **_price_filters(session, min_price, max_price),
     }
     response = api.search(session, text=phrase or None, looks=True, **query)
     if (
@@ -188,6 +187,20 @@ def book_command(
         with suppress(LocalError):
             for note in _partial_chain_notes(session, response["lots"]):
                 session.note(note)
+
+
+def _price_filters(session: Session, min_price: str | None, max_price: str | None) -> SearchFilters:
+    lowest, highest = (
+        price_option(session, price) if price else None for price in (min_price, max_price)
+    )
+    currencies = {price.currency for price in (lowest, highest) if price and price.minor}
+    if len(currencies) > 1:
+        raise click.UsageError(_("Give --min-price and --max-price in the same currency."))
+    return {
+        "min_price_minor": lowest.minor if lowest else None,
+        "max_price_minor": highest.minor if highest else None,
+        "currency": next(iter(currencies), None),
+    }
 
 
 def _limit_note(limit: int) -> str:

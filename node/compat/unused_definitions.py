@@ -16,6 +16,8 @@ PUBLISHING: Final = frozenset({"offer", "give", "lend", "request"})
 """Commands that publish a listing."""
 DAYS_SHOWN: Final = 6
 """Number of upcoming days that the trade page offered before it had a date picker."""
+FEW_FOUND: Final = 8
+"""Number of results below which the search page used to add the subtypes of a product."""
 SUITED_NEAR: Final = 3
 """Maximum number of suggested offers shown above the other offers."""
 WANTED_BESIDE: Final = 5

@@ -125,7 +125,7 @@ def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
         slots = slots[in_category(rows, query.category, book.categories, book.kinds)]
     refinement = query.refinement
     if refinement.limits_price:
-        slots = slots[refinement.price_mask(book.rows_at(slots, seen.now_ms)["minor"])]
+        slots = slots[refinement.price_mask(book, book.rows_at(slots, seen.now_ms))]
     order = "newest" if query.newest and refinement.order == "relevance" else refinement.order
     is_by_distance = order in {"relevance", "distance"}
     if is_by_distance:
@@ -135,7 +135,7 @@ def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
         if order == "newest":
             ordered = _by_age(book, slots)
         else:
-            keys = refinement.price_keys(book.rows_at(slots, seen.now_ms)["minor"])
+            keys = refinement.price_keys(book, book.rows_at(slots, seen.now_ms))
             ordered = map(book.lot_at, _ascending(slots, keys))
     scan_max = SHOWN_SCAN_MAX if refinement.has_terms is None else TERMS_SCAN_MAX
     examined = filter(_copy_filter(book, query, seen), islice(ordered, scan_max))

@@ -196,6 +196,8 @@ class Reputations:
         """The trades that have marks (late returns, no-shows, short deliveries), by id."""
         self._unsettled: dict[bytes, list[Received]] = {}
         """The ratings of each trade in one of the `_UNSETTLED_STATES`, by trade id."""
+        self._unsettled_by_rated: dict[bytes, set[Received]] = {}
+        """The same ratings by the rated device, so that a profile reads only its own."""
         self._postponed_until: Callable[[Trade], int | None] = lambda _trade: None
         self._pending: dict[bytes, None] = {}
         self._wakeup = trio.Event()
@@ -242,10 +244,7 @@ class Reputations:
         """Return every stored rating of a person, counted or not, newest trade first."""
         devices = self._devices_of(person.author)
         received = [
-            rating
-            for ratings in self._unsettled.values()
-            for rating in ratings
-            if rating.rated in devices
+            rating for device in devices for rating in self._unsettled_by_rated.get(device, ())
         ]
         weighted = {(rating.rater, rating.trade) for rating in person.ratings if rating.trust}
         for device in devices:
@@ -375,7 +374,7 @@ class Reputations:
         stars_by_author: dict[bytes, int] = {}
         self._called_off.pop(trade_id, None)
         self._marked.pop(trade_id, None)
-        self._unsettled.pop(trade_id, None)
+        self._drop_unsettled(trade_id)
         try:
             trade = fold_of(self._chains, trade_id, self._clock())
             called_off = trade.called_off_freely(self._chains.sealed)
@@ -417,6 +416,14 @@ class Reputations:
         ]
         if ratings and len(self._unsettled) < _UNSETTLED_RATED_MAX:
             self._unsettled[trade.id] = ratings
+            for rating in ratings:
+                self._unsettled_by_rated.setdefault(rating.rated, set()).add(rating)
+
+    def _drop_unsettled(self, trade_id: bytes) -> None:
+        for rating in self._unsettled.pop(trade_id, ()):
+            self._unsettled_by_rated[rating.rated].remove(rating)
+            if not self._unsettled_by_rated[rating.rated]:
+                del self._unsettled_by_rated[rating.rated]
 
     def _on_records(self, records: Sequence[Record]) -> None:
         self._enqueue(

@@ -83,10 +83,14 @@ def test_settings_open_on_the_account_and_a_refused_link_is_kept(
         expect(warning).to_be_visible()
         expect(warning).not_to_be_in_viewport()
         page.get_by_text("Quiet hours").click()
-        page.get_by_label("Mute notifications").fill("22:00-07:00")
+        page.get_by_label("Starts at").fill("22:00")
+        page.get_by_label("Ends at").fill("07:00")
         page.locator("#quiet button").click()
         expect(page.get_by_text("Changes saved.")).to_be_in_viewport()
+        expect(page.locator("#quiet summary")).to_contain_text("22:00-07:00")
         is_sound(page, "settings")
+        page.get_by_role("button", name="Turn off quiet hours").click()
+        expect(page.locator("#quiet summary")).to_contain_text("Not set")
 
         for link in ("Profile", "Neighbours", "Join with a link"):
             page.get_by_role("link", name=link, exact=True).first.click()

@@ -105,7 +105,7 @@ def _meet(anna: LocalNode, bo: LocalNode) -> None:
 def _offered(giver: Phone, words: str) -> str:
     """Offer something; return its id."""
     giver.begin()
-    giver.page.get_by_role("navigation").get_by_role("link", name="Offer").click()
+    giver.page.get_by_role("navigation").get_by_role("link", name="Add").click()
     giver.write("Quick fill", words)
     giver.tap("Publish")
     giver.sees("Your listing is live.")
@@ -298,9 +298,9 @@ def test_away_ten_days(both: list[Phone]) -> None:
     wait_for("both", lambda: lots <= near())
     anna.begin("Profile", "Holiday mode")
     anna.is_faultless()
-    anna.write("How long are you away?", "ten days")
-    anna.tap("Turn on holiday mode")
     back = date.today() + timedelta(days=10)  # noqa: DTZ011  # the node has the same clock
+    anna.page.get_by_label("Last day away").fill(back.isoformat())
+    anna.tap("Turn on holiday mode")
     anna.sees(f"Holiday mode is on until {back.day} {back:%B}")
     wait_for("nothing", lambda: not near())
     anna.begin()

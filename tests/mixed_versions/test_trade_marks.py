@@ -10,7 +10,10 @@ from tests.mixed_versions.former_node import TODAY, FormerNode, audited
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import Household, Street, street
 
+from passby.node.api.people import PeopleApi
 from passby.node.trust.invite_redemption import InviteAnswer
+from passby.node.trust.reputation import rate
+from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TradeState
 
 pytestmark = pytest.mark.e2e
@@ -77,6 +80,7 @@ async def test_marks_are_no_faults_to_a_node_of_before(sources: Path, tmp_path: 
         eggs = await pair.bo_takes(**EGGS)
         await pair.bo_gets(eggs, amount=10)
         assert pair.marks(eggs) == [("less_came", True)]
+        await ann_replies_to_a_review(pair, eggs)
         await ann_brings_back_at_once(pair)
         ladder = await pair.bo_takes(**LADDER)
         await pair.bo_gets(ladder)
@@ -115,3 +119,17 @@ async def ann_brings_back_at_once(pair: Pair) -> None:
     await pair.both_see(trade, TradeState.RETURNED)
     assert (await bo.get(path))["legs"][0]["received"]
     assert pair.marks(trade) == []
+
+
+async def ann_replies_to_a_review(pair: Pair, trade: bytes) -> None:
+    """Have Ann reply to Bo's review. To his node, that is a second rating, which does not count."""
+    node, path = pair.ann.participant, f"/v1/trades/{trade.hex()}"
+    people = PeopleApi(node)
+    await pair.bo.post(f"{path}/rate", stars=2, text="Two were missing")
+    await rate(node.chains, node.desk.trade(trade), 4, "Punctual")
+    await eventually(lambda: people.reviews()["total"] == 1)
+    await people.reply(trade.hex(), "Sorry")
+    reply = node.chains.reader.noted(EntryType.RATING, trade, node.chains.author)[1].entry.id
+    await pair.bo.until(lambda: pair.bo.client.call("GET", f"/v1/ledger/entries/{reply.hex()}"))
+    ratings = (await pair.bo.get(path))["ratings"]
+    assert sorted(rating["text"] for rating in ratings) == ["Punctual", "Two were missing"]

@@ -3,25 +3,15 @@
 from __future__ import annotations
 
 import re
-from datetime import datetime
 
 from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.shelf_life import parse_future_best_before
+from passby.node.web.picker_values import date_value
 from passby.node.web.request_context import RequestContext
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
-
-
-def best_before_value(visit: RequestContext, ends_ms: int | None) -> str:
-    """Return the last day before `ends_ms` as YYYY-MM-DD, or "" if a date picker cannot show it."""
-    if not ends_ms:
-        return ""
-    try:
-        return datetime.fromtimestamp((ends_ms - 1) // 1000, visit.zone).date().isoformat()
-    except (OverflowError, OSError, ValueError):
-        return ""
 
 
 def parse_best_before_value(visit: RequestContext, text: str) -> int:
@@ -30,7 +20,7 @@ def parse_best_before_value(visit: RequestContext, text: str) -> int:
     Raises:
         UsageError: `text` is not a date, or the day has passed.
     """
-    today = best_before_value(visit, visit.now_ms + 1)
+    today = date_value(visit.now_ms, visit.zone)
     if re.fullmatch(r"[0-9]{4}-[0-9]{2}-[0-9]{2}", text) and text < today:
         raise UsageError(_("The best-before date can't be in the past."))
     now = Now(visit.now_ms, visit.zone, habits_of(current_language()).month_first)

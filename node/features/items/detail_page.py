@@ -12,7 +12,7 @@ from passby.node.api.listing_types import LotJson
 from passby.node.features.items.add_page import known_places, place_of
 from passby.node.features.items.api import ItemsFeature
 from passby.node.features.items.batch_label import batch_label
-from passby.node.features.items.best_before_field import best_before_value, parse_best_before_value
+from passby.node.features.items.best_before_field import parse_best_before_value
 from passby.node.features.items.item_fields import event_details, product_or_blank
 from passby.node.features.items.offer_price import item_suggestion
 from passby.node.features.items.product_json import ItemNotesJson, ProductJson
@@ -45,6 +45,7 @@ from passby.node.web import formatting
 from passby.node.web.http_base import SHOWN_OWN
 from passby.node.web.listing_form_preview import preview_form
 from passby.node.web.lot_view import thing_view
+from passby.node.web.picker_values import last_day_value
 from passby.node.web.price_suggestion import suggestion_view
 from passby.node.web.request_context import Path, RequestContext, with_photos
 from passby.protocol.errors import UsageError
@@ -107,7 +108,7 @@ async def at_home(visit: RequestContext) -> Response:
         facts=list(_facts(visit, item)),
         battery=battery_by_reader(product_or_blank(item["product"]).get("battery", {})),
         product=item["product"] or {},
-        good=best_before_value(visit, product_or_blank(item["product"]).get("best_before_ms")),
+        good=last_day_value(product_or_blank(item["product"]).get("best_before_ms"), visit.zone),
         notes=item["notes"],
         tags=", ".join(item["notes"].get("tags", ())),
         pictures=visit.form["pictures"].split() if "pictures" in visit.form else photos,
@@ -210,7 +211,7 @@ async def _update_description(visit: RequestContext, current: ProductJson) -> No
     best_before_text = visit.form.get("good", "").strip()
     stored_ms = current.get("best_before_ms")
     # A page from an earlier release sends the unchanged date as it is displayed.
-    if best_before_text not in {best_before_value(visit, stored_ms), _day(visit, stored_ms)}:
+    if best_before_text not in {last_day_value(stored_ms, visit.zone), _day(visit, stored_ms)}:
         product["best_before_ms"] = (
             parse_best_before_value(visit, best_before_text) if best_before_text else None
         )

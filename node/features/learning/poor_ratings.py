@@ -19,7 +19,7 @@ def poorly_rated_sellers(node: Participant) -> set[bytes]:
     """Return the people (see `reader.person_of`) whose latest rating by this device is poor."""
     reader, me = node.chains.reader, node.chains.author
     latest: dict[bytes, int] = {}
-    for age, proposal in enumerate(reversed(reader.proposals_by(me)[-_PURCHASES_MAX:])):
+    for age, proposal in enumerate(reader.latest_proposals_by(me, _PURCHASES_MAX)):
         stars: object = None
         if published := reader.noted(EntryType.RATING, proposal.entry.id, me):
             stars = published[0].entry.body.facts[0]

@@ -14,6 +14,8 @@ from passby.node.features.vacation_mode.api import VacationModeFeature
 from passby.node.features.vacation_mode.responses import AbsenceJson
 from passby.node.parsing.times import parse_until, parse_window, to_ms
 from passby.node.web import formatting
+from passby.node.web.listing_form_reader import picked_ms
+from passby.node.web.picker_values import date_value, last_day_value
 from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.node.web.trade_view import trade_view
 from passby.protocol.errors import UsageError
@@ -32,6 +34,9 @@ async def away(visit: RequestContext) -> Response:
         "away",
         is_any_up=bool(book["lots"]),
         days=days,
+        today=date_value(visit.now_ms, visit.zone),
+        first_day=date_value(days["from_ms"] or visit.now_ms, visit.zone),
+        last_day=last_day_value(days["until_ms"], visit.zone),
         says=_status_text(visit, days),
         is_back=visit.query.get("done") == "back" and not days["from_ms"],
         trades=[
@@ -45,7 +50,10 @@ async def away(visit: RequestContext) -> Response:
 async def go(visit: RequestContext) -> Response:
     """Handle the form that starts vacation mode for the given dates or until further notice."""
     text = visit.form.get("for") or visit.form.get("when", "").strip()
-    times = {} if text == "open" else _parse_period(visit, text)
+    if text or "last" not in visit.form:
+        times = {} if text == "open" else _parse_period(visit, text)
+    else:
+        times = _picked_period(visit)
     await visit.do(visit.node.feature(VacationModeFeature).go, **times)
     return visit.redirect("/away")
 
@@ -54,6 +62,16 @@ async def back(visit: RequestContext) -> Response:
     """Handle the form that ends vacation mode and restores the offers."""
     await visit.do(visit.node.feature(VacationModeFeature).back)
     return visit.redirect("/away?done=back")
+
+
+def _picked_period(visit: RequestContext) -> dict[str, int]:
+    """Convert the first and the last day away, from the date pickers, into API arguments."""
+    first = visit.form.get("first")
+    from_ms = picked_ms(first, "00:00", visit.zone) if first else 0
+    until_ms = picked_ms(visit.form["last"], "", visit.zone)
+    if until_ms < from_ms:
+        raise UsageError(_("The end must be after the start."))
+    return {"from_ms": from_ms if from_ms > visit.now_ms else 0, "until_ms": until_ms}
 
 
 def _parse_period(visit: RequestContext, text: str) -> dict[str, int]:

@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping
 from itertools import product
 from typing import Final
 
 from starlette.responses import Response
 
-from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.common_types import Problem
 from passby.node.api.listing_types import LotJson
 from passby.node.home.named_places import LANDMARK_NAME_MAX
-from passby.node.market.search_refinement import SortOrder
+from passby.node.market.search_refinement import Refinement
 from passby.node.parsing.journey_phrases import take_on_the_way
 from passby.node.parsing.region import currency_sign
 from passby.node.web.http_base import SHOWN_NEAR
 from passby.node.web.listing_form_preview import FormPreview, preview_form
 from passby.node.web.lot_view import ListingCard, with_stars
 from passby.node.web.map import every_patch, map_view
+from passby.node.web.picker_values import date_value, last_day_value
 from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.search_form import (
     DISTANCES_M,
@@ -33,8 +32,6 @@ from passby.protocol.price import price_from
 
 SHOWN_CLOSE: Final = 3
 """Number of matching offers shown beside the request form, to confirm the text was understood."""
-FEW_FOUND: Final = 8
-"""Deprecated and unused: a search now always includes the subtypes of a product."""
 SIFTED_NEAR: Final = 600
 """Number of nearest listings scanned by the "Ending soon" filter: ten pages' worth."""
 
@@ -71,16 +68,28 @@ async def _render_request_form(
     preview: FormPreview,
     status: int = 200,
 ) -> Response:
+    if error := preview.faults.get("until"):  # its hint is about dates in words
+        preview = preview._replace(faults={**preview.faults, "until": error | {"hint": ""}})
     is_on_the_way = preview.lot is not None and take_on_the_way(fields["what"])[1]
     return await visit.page(
         "look",
         status,
         typed=fields,
         read=preview,
+        today=date_value(visit.now_ms, visit.zone),
+        end_date=_end_date(visit, fields, preview),
         alone=await visit.render_slot("look", typed=fields),
         routes=await visit.render_slot("look-on-the-way") if is_on_the_way else "",
         close=await _matching_offers(visit, preview),
     )
+
+
+def _end_date(visit: RequestContext, fields: Mapping[str, str], preview: FormPreview) -> str:
+    """Return the date picker's value. A link may give the date in words, such as "2 weeks"."""
+    typed = fields.get("until", "").strip()
+    if typed and preview.lot and "until" not in preview.faults:
+        return last_day_value(preview.lot.get("until_ms"), visit.zone)
+    return typed
 
 
 async def _matching_offers(visit: RequestContext, preview: FormPreview) -> list[ListingCard]:
@@ -159,19 +168,19 @@ async def _search(visit: RequestContext, search: SearchForm) -> tuple[list[LotJs
     # Each side corrects typos on its own. Results for the text as typed take precedence.
     corrected = "" if "" in by_reading else next(iter(by_reading), "")
     lots = by_reading.get(corrected, {}).values()
-    return sorted(lots, key=lambda lot: _sort_key(lot, search.order, visit.now_ms)), corrected
+    ordering = Refinement(search.order, currency=visit.currency)
+    return sorted(lots, key=lambda lot: _sort_key(lot, ordering, visit.now_ms)), corrected
 
 
-def _sort_key(lot: LotJson, order: SortOrder, now_ms: int) -> float:
-    """Return the key that merges results from several searches, each of them already in `order`."""
-    if order == "relevance":
+def _sort_key(lot: LotJson, ordering: Refinement, now_ms: int) -> float:
+    """Return the key that merges results from several searches, each of them already sorted."""
+    if ordering.order == "relevance":
         return 0
-    if order == "distance":
+    if ordering.order == "distance":
         return lot["distance_m"]
-    if order == "newest":
+    if ordering.order == "newest":
         return -lot["at_ms"]
-    minor = price_from(lot["price"]).minor_at(now_ms)
-    return math.inf if minor >= ANY_PRICE_MINOR else minor if order == "price" else -minor
+    return ordering.price_key(price_from(lot["price"]), now_ms)
 
 
 async def places(visit: RequestContext) -> Response:

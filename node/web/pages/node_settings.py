@@ -128,6 +128,9 @@ async def change(visit: RequestContext) -> Response:
     """Save the settings in a submitted form. Only a new name or location restarts the node."""
     current = _settings(visit)
     submitted = {key: visit.form[key].strip() for key in _FORM_SETTINGS if key in visit.form}
+    if "quiet_from" in visit.form:
+        hours = f"{visit.form['quiet_from']}-{visit.form.get('quiet_until', '')}"
+        submitted.setdefault("notify_quiet", hours)
     if "language" in submitted:
         submitted["page_language"] = "home"
     if new_cell := visit.form.get("cell", "").strip():

@@ -55,6 +55,10 @@ document.addEventListener("change", ({ target }) => {
   history.replaceState(null, "", `?${new URLSearchParams(chosen)}`);
 });
 
+// Follow a fragment whose section has moved to another page.
+const moved = document.getElementById(location.hash.slice(1));
+if (moved?.matches("a.moved")) location.replace(moved.href);
+
 function prepare() {
   for (const button of document.querySelectorAll("[data-copies], [data-prints]")) button.hidden = false;
 }

@@ -99,3 +99,32 @@ async def test_a_correction_is_reported_only_if_the_text_as_typed_finds_nothing(
         brand = await ann.list(**PIECE, name="Egss poster", category="other")
         lots, corrected = await market.find(Side.OFFER, "egss", radius_m=3000, limit=9)
         assert ([lot.id for lot, _ in lots], corrected) == ([brand], None)
+
+
+@pytest.mark.parametrize("text", ["", "bike"])
+async def test_amounts_in_another_currency_are_not_compared(text: str) -> None:
+    async with street(MemoryMaker()) as lane:
+        (ann,) = await lane.settle("ann")
+        market = ann.participant.market
+        prices = [(900, "EUR"), (500, "JPY"), (0, "GBP"), (200, "EUR")]
+        for minor, currency in prices:
+            terms = price(minor) | {"currency": currency}
+            await ann.list(**PIECE, name=f"Bike {minor}", category="bikes", price=terms)
+
+        async def found(refinement: Refinement, currency: str = "EUR") -> list[int]:
+            refinement = refinement._replace(currency=currency)
+            filters: dict[str, Any] = {"radius_m": 3000, "limit": 9, "refinement": refinement}
+            if text:
+                lots = (await market.find(Side.OFFER, text, **filters)).lots
+            else:
+                lots = market.near(Side.OFFER, **filters)
+            return [lot.price.minor for lot, _ in lots]
+
+        assert await found(Refinement("price")) == [0, 200, 900, 500]
+        assert await found(Refinement("price_desc")) == [900, 200, 0, 500]
+        assert await found(Refinement("price", max_price_minor=600)) == [0, 200]
+        assert await found(Refinement("price", min_price_minor=300)) == [900]
+        assert await found(Refinement("price", max_price_minor=600), "JPY") == [0, 500]
+        assert await found(Refinement("price", max_price_minor=600), "CHF") == [0]
+        for_sale = Refinement("price").only("sale", ann.participant.chains)
+        assert await found(for_sale) == [200, 900, 500]

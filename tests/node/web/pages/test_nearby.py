@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from datetime import date, datetime, timedelta
 
 import pytest
 from tests.node.web.browsers import Browser, words
@@ -25,11 +26,11 @@ def test_on_my_way_is_explained_and_is_not_part_of_the_title(both: tuple[Browser
     assert "on my way" not in searches
 
 
-def publish(browser: Browser, *lots: tuple[str, int]) -> str:
+def publish(browser: Browser, *lots: tuple[str, int], currency: str = "EUR") -> str:
     """Offer one piece of each (name, price in cents), and return the last listing's ID."""
     listings = [
         {"side": "offer", "name": name, "unit": "H87", "amount": 1}
-        | {"price": {"minor": minor, "per_amount": 1, "currency": "EUR"}}
+        | {"price": {"minor": minor, "per_amount": 1, "currency": currency}}
         for name, minor in lots
     ]
     return str(browser.home.post("/v1/lots", {"lots": listings})["results"][-1]["id"])
@@ -62,3 +63,31 @@ def test_the_command_line_shares_the_search(
     output = capsys.readouterr()
     assert "Showing results for “eggs”." in output.err
     assert re.findall(r"(?:Duck |Quail )eggs|Eggs", output.out) == ["Quail eggs", "Duck eggs"]
+
+
+def test_price_limits_are_in_the_users_currency_unless_they_name_one(
+    both: tuple[Browser, Browser], capsys: pytest.CaptureFixture[str]
+) -> None:
+    anna, bo = both
+    publish(anna, ("Euro teapot", 900))
+    bo.home.wait_for_offer(publish(anna, ("Swiss teapot", 500), currency="CHF"))
+    assert titles(bo, "/near?q=teapot&max=10") == ["Euro teapot"]
+    assert titles(bo, "/near?q=teapot&only=sale&sort=price") == ["Euro teapot", "Swiss teapot"]
+    search = ["search", "teapot", "--home", str(bo.home.home.path), "--max-price", "10 CHF"]
+    assert run(search) == 0
+    assert re.findall(r"(?:Euro|Swiss) teapot", capsys.readouterr().out) == ["Swiss teapot"]
+    assert run([*search, "--min-price", "1"]) != 0
+    assert "same currency" in capsys.readouterr().err
+
+
+def test_a_wanted_listing_ends_on_the_picked_day(both: tuple[Browser, Browser]) -> None:
+    _anna, bo = both
+    day = date.today() + timedelta(days=40)  # noqa: DTZ011 - the node has the same clock
+    page = bo.get("/look?what=a+sledge&until=40+days").page
+    assert re.search(f'type="date" name="until"[^>]* value="{day}"', page)
+    lot = bo.post("/look", what="a sledge", until=str(day)).goes_to.split("/")[2].split("?")[0]
+    until_ms = bo.home.get(f"/v1/lots/{lot}")["until_ms"]
+    assert f"{datetime.fromtimestamp(until_ms // 1000).astimezone():%F %R}" == f"{day} 23:59"
+    refused = bo.post("/look", what="a sledge", until="2020-01-01")
+    assert refused.status == 422
+    assert "For example" not in words(refused)

@@ -1,0 +1,22 @@
+"""Which sellers are left out of recommendations."""
+
+from __future__ import annotations
+
+from tests.node.street import Street
+from tests.node.trust.test_reputation import lane, traded
+
+from passby.node.features.learning.poor_ratings import poorly_rated_sellers
+from passby.node.trust.reputation import rate
+
+__all__ = ["lane"]
+
+
+async def test_the_latest_rating_of_a_seller_decides(lane: Street) -> None:
+    ann, ben = await lane.settle("ann", "ben")
+    buyer, trades = ben.participant, []
+    for stars, expected in [(1, {buyer.chains.reader.person_of(ann.author)}), (3, set())]:
+        trades.append(await traded(ann, ben))
+        await rate(buyer.chains, buyer.desk.trade(trades[-1]), stars, None)
+        assert poorly_rated_sellers(buyer) == expected
+    (latest,) = buyer.chains.reader.latest_proposals_by(ben.author, 1)
+    assert latest.entry.id == trades[-1]
