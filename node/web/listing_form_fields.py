@@ -8,7 +8,7 @@ field `edited`, quick fill leaves it alone, and the edit form saves it.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from datetime import datetime, tzinfo
+from datetime import tzinfo
 from decimal import Decimal
 from fractions import Fraction
 from typing import Any, Final, NamedTuple
@@ -20,6 +20,7 @@ from passby.node.parsing.display_formatting import in_user_units
 from passby.node.parsing.sentence_to_lot import lent_until_ms
 from passby.node.parsing.unit_table import display_quantity, in_sold_unit
 from passby.node.web import formatting
+from passby.node.web.picker_values import datetime_value, last_day_value
 from passby.protocol.customary_units import nearest, size_of
 from passby.protocol.price import price_from
 from passby.protocol.units import TO_BASE, Unit
@@ -130,18 +131,18 @@ def values_of(lot: Mapping[str, Any], currency: str, now_ms: int, zone: tzinfo) 
         "unit": code,
         "quantity": _quantity(lot["amount"], lot["unit"], code),
         "share": _quantity(share, lot["unit"], code) if (share := lot.get("per_person")) else "",
-        "pickup_from": _local(window.get("from_ms"), zone),
-        "pickup_until": _local(window.get("until_ms"), zone),
-        "best_before": _last_day(lot.get("best_before_ms"), zone),
+        "pickup_from": datetime_value(window.get("from_ms"), zone),
+        "pickup_until": datetime_value(window.get("until_ms"), zone),
+        "best_before": last_day_value(lot.get("best_before_ms"), zone),
         "per": default_per(code),
     }
     if (trusted_until_ms := lot.get("trusted_until_ms") or 0) > now_ms:
-        values["trusted_until"] = _local(trusted_until_ms, zone)
+        values["trusted_until"] = datetime_value(trusted_until_ms, zone)
     ends = [end for end in (window.get("until_ms"), lot.get("best_before_ms")) if end]
     if (until_ms := lot.get("until_ms")) and all(until_ms < end for end in ends):
-        values["until"] = _last_day(until_ms, zone)
+        values["until"] = last_day_value(until_ms, zone)
         if formatting.names_hour(until_ms, zone):
-            values["until_time"] = _local(until_ms, zone).partition("T")[2]
+            values["until_time"] = datetime_value(until_ms, zone).partition("T")[2]
     if lot.get("lent_s"):
         values |= _loan_values(lot, now_ms)
     if price := lot.get("price"):
@@ -219,18 +220,5 @@ def _price_values(
     if price.knots and price.knots[-1][0] > now_ms:
         final_ms, final_minor = price.knots[-1]
         values["final_price"] = money_value(final_minor, price.currency, currency)
-        values["final_at"] = _local(final_ms, zone)
+        values["final_at"] = datetime_value(final_ms, zone)
     return values
-
-
-def _local(at_ms: int | None, zone: tzinfo) -> str:
-    """Format a time as the value of a `datetime-local` input, or "" if there is none."""
-    try:
-        return f"{datetime.fromtimestamp(at_ms / 1000, zone):%Y-%m-%dT%H:%M}" if at_ms else ""
-    except (OverflowError, OSError, ValueError):  # after the year 9999
-        return ""
-
-
-def _last_day(end_ms: int | None, zone: tzinfo) -> str:
-    """Format the last day before a deadline as the value of a `date` input."""
-    return _local(end_ms and end_ms - 1, zone).partition("T")[0]
