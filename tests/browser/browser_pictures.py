@@ -71,7 +71,8 @@ def test_readme_screenshots(browser: Browser, tmp_path: Path, images: Path) -> N
             capture(page, images / "listing.png")
             button = page.get_by_role("button", name="Send request").bounding_box()
             tabs = page.locator(".places").bounding_box()
-            assert button and tabs
+            assert button
+            assert tabs
             assert button["y"] + button["height"] < tabs["y"]
 
 
