@@ -11,6 +11,7 @@ import json
 import socket
 from typing import TYPE_CHECKING, Any, Final
 
+from passby.node.i18n.os_errors import os_reason
 from passby.node.parsing.region import HEADER, current_region
 from passby.node.parsing.typed_text import check_decodable
 from passby.protocol.errors import (
@@ -324,7 +325,7 @@ class Client:
         except OSError as error:
             sock.close()
             raise LocalError(
-                _("Could not connect to the node: {why}.", why=error.strerror or error),
+                _("Could not connect to the node: {why}.", why=os_reason(error)),
                 "It may be overloaded; try again in a moment.",
             ) from None
         return sock

@@ -29,6 +29,7 @@ from passby.node.parsing.bank_transfer import epc_code
 from passby.node.parsing.json_value import Latitude, Longitude, to_jsonable
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import (
+    is_lent,
     offer_of,
     parties_of,
     readers_for,
@@ -346,7 +347,11 @@ class MessagesApi(ApiComponent):
             owed = [
                 lot
                 for lot, leg in zip(terms.lots, trade.legs, strict=False)
-                if leg.lister == message.author and leg.commit and leg.money_receipt is None
+                if leg.lister == message.author
+                and leg.commit
+                and leg.money_receipt is None
+                and (leg.release is None or leg.handover or leg.received)
+                and (leg.returned is None or is_lent(node.chains, leg))
             ]
             currencies = {lot.currency for lot in owed}
             if len(currencies) != 1:

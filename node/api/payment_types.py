@@ -23,12 +23,14 @@ class OwedPaymentJson(DebtJson):
         trade, at_ms: The trade's id, and when it was proposed.
         name: The listing's name, or null if the node no longer stores it.
         command: The command line with which you settle the payment.
+        deposit: True for a loan's deposit that is due back. `refund` is then true as well.
     """
 
     trade: str
     at_ms: int
     name: str | None
     command: str
+    deposit: bool
 
 
 class OwedJson(TypedDict):

@@ -11,7 +11,7 @@ import click
 from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.cli import formatting
-from passby.node.cli.deposit import deposit_argument, deposit_of
+from passby.node.cli.deposit import deposit_argument, deposit_of, money_option
 from passby.node.cli.framework import Session, agree, clean, command, run_instead
 from passby.node.cli.option_parsers import (
     TypedDeal,
@@ -70,6 +70,7 @@ if TYPE_CHECKING:
     metavar="PRICE",
     help="Your maximum price. If it is below the asking price, it is sent as a bid.",
 )
+@click.option("--deposit", metavar="PRICE", help="Agree to a loan's deposit of up to this sum.")
 @click.option(
     "--lent", is_flag=True, hidden=True, help="Consider only items that are offered on loan."
 )
@@ -88,6 +89,7 @@ def buy_command(
     measure: str | None,
     every: str | None = None,
     most: str | None = None,
+    deposit: str | None = None,
 ) -> None:
     """Find an offer, check its price and ask to buy it.
 
@@ -97,16 +99,25 @@ def buy_command(
     Without arguments, this accepts a quote that you have received.
     """
     if every is not None or (not lent and has_interval(words) and not _is_title(session, words)):
-        if text or lent:
+        if text or lent or deposit:
             raise UsageError(_("A recurring order cannot be a loan or include a message."))
         order_regularly(
             session, words, every=every, price=most, amount=amount, measure=measure, yes=yes
         )
     elif not words and most is None:
-        _take_answer(session, text, anyway=anyway)
+        _take_answer(session, text, deposit, anyway=anyway)
     else:
         _buy_once(
-            session, words, amount, text, measure, most=most, yes=yes, lent=lent, anyway=anyway
+            session,
+            words,
+            amount,
+            text,
+            measure,
+            most=most,
+            deposit=deposit,
+            yes=yes,
+            lent=lent,
+            anyway=anyway,
         )
 
 
@@ -118,6 +129,7 @@ def _buy_once(
     measure: str | None,
     *,
     most: str | None,
+    deposit: str | None,
     yes: bool,
     lent: bool,
     anyway: bool,
@@ -126,7 +138,7 @@ def _buy_once(
     name, phrase = take_on_the_way(" ".join(words))
     if (
         phrase
-        and not (amount or text or lent)
+        and not (amount or text or lent or deposit)
         and _request_on_the_way(session, words, yes=yes, anyway=anyway)
     ):
         return
@@ -136,6 +148,7 @@ def _buy_once(
     deal = deal_in(session, words)
     deal = deal if most is None else deal._replace(price=price_option(session, most))
     lot = _lot(session, deal.words, is_sure=yes, is_lent=lent)
+    limits = _deposit_terms(lot, deposit)
     acknowledged = tell_known(session, lot["id"], anyway=anyway)
     typed_amount = deal.amount if amount is None else amount_option(session, amount, measure)
     quantity = None if typed_amount is None else _quantity_of(lot, typed_amount)
@@ -162,8 +175,8 @@ def _buy_once(
         line = _("{who} has quoted you {price}.", who=listed_by(lot), price=price)
     if text:
         body["text"] = text
-    if deposit := deposit_of(lot):
-        line += " " + _("Deposit: {money}", money=deposit) + "."
+    if deposit_text := deposit_of(lot):
+        line += " " + _("Deposit: {money}", money=deposit_text) + "."
     if not yes:
         if not session.can_ask:
             propose_line = _asking(session, lot, quantity, quote, text) + " --anyway" * anyway
@@ -172,10 +185,29 @@ def _buy_once(
         if quote is None or lot.get("deposit_minor"):  # a quote's price cannot change
             body["seen"] = seen
     elif quote is None:
-        body["seen"] = []
         if deal.price is not None and named_minor is not None:
-            body["seen"] = [{"total_minor": named_minor, "currency": deal.price.currency}]
+            limits |= {"total_minor": named_minor, "currency": deal.price.currency}
+        body["seen"] = [limits] if limits else []
+    elif limits:
+        body["seen"] = [limits]
     ask_for(session, body, acknowledged, anyway=anyway)
+
+
+def _deposit_terms(lot: LotJson, limit: str | None) -> SeenTerms:
+    """Return the terms that agree to a deposit of up to `limit`, or no terms without a limit.
+
+    Raises:
+        RefusedError: the listing's deposit is higher.
+    """
+    if limit is None:
+        return {}
+    limit_minor = money_option(limit, lot["currency"])
+    if (lot.get("deposit_minor") or 0) > limit_minor:
+        raise RefusedError(
+            _("The deposit is {money}, which is more than you agreed to.", money=deposit_of(lot)),
+            "Nothing was sent.",
+        )
+    return {"deposit_minor": limit_minor}
 
 
 def _confirm_terms(
@@ -327,7 +359,7 @@ def _request_on_the_way(
     return True
 
 
-def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
+def _take_answer(session: Session, text: str | None, deposit: str | None, *, anyway: bool) -> None:
     """Propose a trade at the price that a seller quoted, if the user has one open quote.
 
     Raises:
@@ -351,6 +383,8 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
     acknowledged = tell_known(session, quotes[0]["lot"], anyway=anyway)
     check_price(session, quotes[0])
     body: ProposeFields = {"quote": quotes[0]["id"]}
+    if deposit is not None:
+        body["seen"] = [_deposit_terms(api.get_lot(session, quotes[0]["lot"]), deposit)]
     if text:
         body["text"] = text
     ask_for(session, body, acknowledged, anyway=anyway)

@@ -8,16 +8,27 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from passby.node.cli.command_suggestions import ALIASES, CommandSuggestionError, words_end
+from passby.node.cli.command_suggestions import ALIASES, words_end
 from passby.node.cli.command_table import COMMANDS, PREVIEWED, UNLISTED
-from passby.node.cli.command_tree import CONTAINERS, MOVED, TOP_LEVEL, documented, internal_path
+from passby.node.cli.command_tree import (
+    CONTAINERS,
+    MOVED,
+    SUPERSEDED,
+    TOP_LEVEL,
+    documented,
+    internal_path,
+)
 from passby.node.cli.completion import completion_command
 from passby.node.cli.framework import Command, CommandGroup
-from passby.protocol.errors import UsageError
-from passby.protocol.i18n import gettext as _
+from passby.node.cli.unknown_subcommand import (
+    is_fallback,
+    is_surely_command,
+    may_be_command,
+    no_such_command,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
 _HELP_OPTIONS: Final = frozenset({"-h", "--help"})
 _STANDARD_VERBS: Final = ("list", "show", "add", "edit", "remove")
@@ -101,7 +112,9 @@ def _subcommand_names(path: Sequence[str]) -> list[str]:
         return []
     internal, parent = " ".join(internal_path(path)), tuple(path)
     own = (tuple(documented(f"{internal} {name}").split()) for name in group.commands)
-    names = [child[-1] for child in (*own, *MOVED) if child[:-1] == parent]
+    names = [
+        child[-1] for child in (*own, *MOVED) if child[:-1] == parent and child not in SUPERSEDED
+    ]
     return list(dict.fromkeys([*(verb for verb in _STANDARD_VERBS if verb in names), *names]))
 
 
@@ -126,7 +139,7 @@ def direct_command(args: Sequence[str]) -> tuple[str, click.Command, list[str]] 
         The command's path, the command and its arguments, or None for all other arguments.
 
     Raises:
-        UsageError: a group's name is followed only by a misspelt subcommand.
+        UsageError: a group's name is followed by a misspelt or unknown subcommand.
     """
     words = [word.casefold() for word in args[: words_end(args)]]
     if not words or words[0] not in TOP_LEVEL or words[0] in COMMANDS:
@@ -143,14 +156,30 @@ def direct_command(args: Sequence[str]) -> tuple[str, click.Command, list[str]] 
     if command is not None and not words[1:] and not is_alias:
         return first, command, help_args
     if words[1:] and first != "search" and _is_unknown_subcommand(words):
-        if len(words) == 2 and first not in ALIASES:
-            _reject_misspelt_subcommand(first, words[1])
-        if words[1] in _USUAL_VERBS or first in _NEVER_SENTENCES:
-            raise UsageError(
-                _("`passby {group}` has no command “{name}”.", group=first, name=words[1]),
-                _("Run `passby {group} --help` to see its commands.", group=first),
-            )
+        names = _subcommand_names([first])
+        if (
+            words[1] in _USUAL_VERBS
+            or first in _NEVER_SENTENCES
+            or (names and is_surely_command(words, names))
+            or (len(words) == 2 and first not in ALIASES and _is_misspelt(words[1], names))
+        ):
+            raise no_such_command(first, words[1], names)
     return None
+
+
+def reject_unknown_subcommand(args: Sequence[str], parse: Callable[[], Sequence[str]]) -> None:
+    """Raise `UsageError` for a group's name and an unknown word, unless they make a sentence.
+
+    Args:
+        args: the arguments, which `direct_command` has not resolved.
+        parse: returns the command line that the arguments would run as a sentence.
+    """
+    words = [word.casefold() for word in args[: words_end(args)]]
+    if not words[1:] or words[0] not in TOP_LEVEL or words[0] in {*COMMANDS, *ALIASES}:
+        return
+    names = _subcommand_names(words[:1])
+    if names and may_be_command(words) and _is_unknown_subcommand(words) and is_fallback(parse()):
+        raise no_such_command(words[0], words[1], names)
 
 
 def _is_unknown_subcommand(words: list[str]) -> bool:
@@ -160,10 +189,9 @@ def _is_unknown_subcommand(words: list[str]) -> bool:
     return is_unmapped and path[1] not in _subcommand_names(path[:1])
 
 
-def _reject_misspelt_subcommand(group: str, word: str) -> None:
+def _is_misspelt(word: str, names: Sequence[str]) -> bool:
     from difflib import get_close_matches
 
-    names = _subcommand_names([group])
-    for name in get_close_matches(word, names, n=1, cutoff=_TYPO_SIMILARITY_MIN):
-        if not word.startswith(name):  # "item sold", "item repaired" and the like are sentences
-            raise CommandSuggestionError([group, name])
+    similar = get_close_matches(word, names, n=1, cutoff=_TYPO_SIMILARITY_MIN)
+    # "item sold", "item repaired" and the like are sentences.
+    return any(not word.startswith(name) for name in similar)

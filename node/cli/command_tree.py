@@ -249,6 +249,8 @@ def _default_moves() -> dict[str, str]:
 
 MOVED: Final = _paths(_MOVES | _default_moves())
 """The documented path and the internal path of each command for which they differ."""
+SUPERSEDED: Final = frozenset({("trade", "dispute")})
+"""Paths that still work, but that the help omits because another command does their job."""
 _TO_INTERNAL: Final = MOVED | _paths(_GUESSES)
 _SHOW_LISTING: Final = ("listing", "show")
 _TO_DOCUMENTED: Final = {target: path for path, target in MOVED.items() if path != _SHOW_LISTING}

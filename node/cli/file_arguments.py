@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
+from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import Exit, LocalError
 from passby.protocol.i18n import gettext as _
 
@@ -42,7 +43,7 @@ def writing(path: Path, exit_code: Exit = Exit.IO) -> Iterator[None]:
         yield
     except OSError as error:
         raise LocalError(
-            _("Could not write {path}: {why}.", path=path, why=error.strerror),
+            _("Could not write {path}: {why}.", path=path, why=os_reason(error)),
             "Choose a different path.",
             exit_code,
         ) from error
@@ -50,7 +51,7 @@ def writing(path: Path, exit_code: Exit = Exit.IO) -> Iterator[None]:
 
 def unreadable(path: Path, error: OSError | UnicodeDecodeError) -> LocalError:
     """Return the user-facing `LocalError` for a file that could not be read or decoded."""
-    reason = error.strerror if isinstance(error, OSError) else _("it is not a text file")
+    reason = os_reason(error) if isinstance(error, OSError) else _("it is not a text file")
     return LocalError(
         _("Could not read {path}: {reason}.", path=path, reason=reason),
         "Check the file name.",

@@ -23,6 +23,7 @@ import click
 from passby.node.cli.command_table import COMMANDS, UNLISTED
 from passby.node.cli.command_tree import TOP_LEVEL, documented, internal_path
 from passby.node.cli.offer_fast_path import program
+from passby.node.cli.unknown_subcommand import no_such_command
 from passby.node.feature import parameter_types_of, route_of
 from passby.node.home.data_directory import Home, default_path, told_by_environment
 from passby.node.home.shell_quoting import shell_path
@@ -58,7 +59,7 @@ def _translate_value_error(text: str) -> str:
 for _module in (click.core, click.exceptions, click.formatting, click.termui):
     vars(_module)["_"] = _
 vars(click.types)["_"] = _translate_value_error
-vars(click.types)["gettext_plural"] = lambda one, many, number: _(one if number == 1 else many)
+vars(click.types)["ngettext"] = lambda one, many, number: _(one if number == 1 else many)
 
 
 class LocalisedHelpFormatter(click.HelpFormatter):
@@ -263,11 +264,24 @@ class CommandGroup(LocalisedCommand, click.Group):
 
     examples: tuple[str, ...] = ()
 
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Look up the subcommand, raising `UsageError` with a suggestion if there is none."""
+        is_word = not args[0].startswith("-")
+        if is_word and not ctx.resilient_parsing and self.get_command(ctx, args[0]) is None:
+            group = ctx.command_path.partition(" ")[2]
+            raise no_such_command(group, args[0], self._documented_commands(ctx))
+        return super().resolve_command(ctx, args)
+
+    def _documented_commands(self, ctx: click.Context) -> dict[str, click.Command]:
+        subcommands = ctx.meta.get(SUBCOMMANDS)
+        commands = subcommands(ctx.command_path.split()[1:]) if subcommands else {}
+        return commands or dict(self.commands)
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the list of subcommands, each with a translated one-line summary."""
-        subcommands = ctx.meta.get(SUBCOMMANDS)
-        documented_commands = subcommands(ctx.command_path.split()[1:]) if subcommands else {}
-        commands = documented_commands or self.commands
+        commands = self._documented_commands(ctx)
         with formatter.section("Commands"):
             formatter.write_dl([(name, summary_of(command)) for name, command in commands.items()])
 

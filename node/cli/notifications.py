@@ -8,6 +8,7 @@ import click
 
 from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
+from passby.node.api.amount_due import is_payment_on_hold, unpaid_minor
 from passby.node.cli import formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean, command
 from passby.node.cli.option_parsers import change
@@ -55,7 +56,7 @@ def _lines(session: Session, news: NotificationList) -> list[str]:
         lines.append(f"  {formatting.moment(notice['at_ms'])}  {clean(notice['text'])}")
         if price := prices.get(notice["id"]):
             lines += [f"    {line}" for line in answer_lines(session, price)]
-        elif command := notice.get("command"):
+        elif notice["kind"] != "price" and (command := notice.get("command")):
             lines.append(f"    {session.line(command.removeprefix('passby '))}")
     if any(notice["kind"] == "fits" for notice in unseen):
         command = session.line("item garage alerts off")
@@ -70,9 +71,9 @@ def _open_prices(session: Session) -> dict[str, MessageJson]:
     from passby.node.notifications.notice_store import notice_id  # imports trio
 
     response = api.list_quotes(session)
+    bids = [bid for bid in response["bids"] if not bid["answered"]]
     return {
-        notice_id(bytes.fromhex(message["id"])): message
-        for message in (*response["bids"], *response["quotes"])
+        notice_id(bytes.fromhex(message["id"])): message for message in (*bids, *response["quotes"])
     }
 
 
@@ -208,7 +209,8 @@ def reminder_for(trade: TradeJson) -> tuple[str, str]:
     step = next((name for name in ("return", "handover", "reserve") if name in awaited), "")
     leg = _leg(trade, awaited[step]["number"] if step else 0)
     item_name = clean(leg["name"] or "?")
-    unpaid_leg = next((candidate for candidate in trade["legs"] if is_owed(candidate)), None)
+    payable = [] if is_payment_on_hold(trade) else trade["legs"]
+    unpaid_leg = next((one for one in payable if is_owed(one) and unpaid_minor(trade, one)), None)
     if step == "return" and leg["back_by_ms"]:
         recipient, day = _name(awaited[step]), formatting.hour(leg["back_by_ms"])
         text = _(
@@ -219,7 +221,7 @@ def reminder_for(trade: TradeJson) -> tuple[str, str]:
         )
     elif unpaid_leg is not None:
         recipient = formatting.who(trade["taker_name"], trade["taker"])
-        money = formatting.money(unpaid_leg["total_minor"] or 0, unpaid_leg["currency"] or "")
+        money = formatting.money(unpaid_minor(trade, unpaid_leg), unpaid_leg["currency"] or "")
         text = _(
             "Hi {name}, just a reminder about the {money} for “{thing}”.",
             name=recipient,

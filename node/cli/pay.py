@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from passby.node.api import market_endpoints as api
+from passby.node.api.amount_due import is_payment_on_hold, unpaid_minor
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.messages import payment_lines
@@ -65,13 +66,14 @@ def how_to_pay(session: Session, trade: TradeJson) -> list[str]:
     """Return lines that show what the user owes in a trade, how to pay, and who confirms it."""
     lines = []
     instructions = payment_lines(trade.get("payments", []))
-    unpaid_legs = [
-        leg for leg in trade["legs"] if leg["total_minor"] and not (leg["paid"] or leg["own"])
-    ]
+    unpaid_legs = [leg for leg in trade["legs"] if unpaid_minor(trade, leg) and not leg["own"]]
+    if unpaid_legs and is_payment_on_hold(trade):
+        details = session.line(f"trade show {formatting.short(trade['id'])}")
+        return [_("The payment is on hold because of your issue. Details: {line}", line=details)]
     for leg in unpaid_legs:
         seller = formatting.who(leg["lister_name"], leg["lister"])
         price, name = (
-            formatting.money(leg["total_minor"] or 0, leg["currency"] or ""),
+            formatting.money(unpaid_minor(trade, leg), leg["currency"] or ""),
             clean(leg["name"] or "?"),
         )
         lines.append(_("You owe {who} {price} for {thing}.", who=seller, price=price, thing=name))
@@ -84,10 +86,14 @@ def how_to_pay(session: Session, trade: TradeJson) -> list[str]:
     for seller in dict.fromkeys(
         formatting.who(leg["lister_name"], leg["lister"]) for leg in unpaid_legs
     ):
-        lines.append(
-            _("Once your payment arrives, {who} confirms it with: passby paid", who=seller)
-        )
+        lines.append(_confirmation_hint(trade, seller))
     return lines or [_("There is nothing left to pay.")]
+
+
+def _confirmation_hint(trade: TradeJson, seller: str) -> str:
+    # The seller runs this command, so it must not name the user's data directory.
+    line = f"passby receive {formatting.short(trade['id'])} --money"
+    return _("Once your payment arrives, {who} confirms it with: {line}", who=seller, line=line)
 
 
 def tell_paid(session: Session, trade_id: str, text: str) -> None:
@@ -101,7 +107,7 @@ def tell_paid(session: Session, trade_id: str, text: str) -> None:
     seller = formatting.who(*seen(trade)[1])
     lines = [
         _("Sent to {name}: {text}", name=seller, text=text),
-        _("Once the money arrives, {who} confirms it with: passby paid", who=seller),
+        _confirmation_hint(trade, seller),
     ]
     session.out(trade, lambda: lines)
 
@@ -132,10 +138,10 @@ def _trade_with_price(session: Session, words: Sequence[str], price: TypedPrice)
     candidates = api.resolve_name(session, for_="paid", words=" ".join(words))["found"]
     owed = (price.minor, price.currency)
     trade_ids = [
-        str(candidate["id"])
-        for candidate in candidates
-        for leg in api.get_trade(session, candidate["id"])["legs"]
-        if leg["own"] and not leg["paid"] and (leg["total_minor"], leg["currency"]) == owed
+        trade["id"]
+        for trade in (api.get_trade(session, candidate["id"]) for candidate in candidates)
+        for leg in trade["legs"]
+        if leg["own"] and (unpaid_minor(trade, leg), leg["currency"]) == owed
     ]
     return trade_ids[0] if len(trade_ids) == 1 else None
 

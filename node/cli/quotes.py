@@ -306,12 +306,22 @@ def take_bid_by_id(session: Session, prefix: str) -> bool:
     }
     response = api.send_quote(session, body)
     bidder = formatting.who(bid["other_name"], bid["other"])
-    next_step = _(
-        "Accepted. `passby notifications` shows when the trade with {who} is agreed.", who=bidder
+    accepted = _(
+        "You accepted {who}'s offer of {price} for {what}, {amount}.",
+        who=bidder,
+        price=formatting.money(bid["total_minor"], bid["currency"]),
+        what=clean(bid["name"] or _("something")),
+        amount=formatting.amount(bid["amount"], bid["unit"]),
     )
-    if response.get("recalls"):
+    pending = _(
+        "Nothing is reserved yet: {who} still has to confirm by {time}.",
+        who=bidder,
+        time=formatting.hour(response["valid_until_ms"]),
+    )
+    next_step = _("To check: {command}", command=session.line("notifications"))
+    if recalls := response.get("recalls", ()):
         next_step = _("Because of the recall, you'll be asked again if {who} agrees.", who=bidder)
-    session.out(response, lambda: [*_price_lines(response), session.addressed(next_step)])
+    session.out(response, lambda: [accepted, *recall_lines(recalls), pending, next_step])
     ask_pickup_address(session, bid["unit"])
     return True
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from passby.node.api.amount_due import discount_minor, price_minor
 from passby.node.cli import formatting
 from passby.node.cli.command_tree import documented
 from passby.node.cli.deposit import deposit_facts
@@ -122,7 +123,7 @@ def trade_row(session: Session, trade: TradeJson) -> list[str]:
         lateness(trade) or state_words(trade),
         mark + clean((first["name"] or "-") + formatting.way(first.get("way"))) + extra_count,
         formatting.amount(first["amount"], first["unit"]),
-        _swap_goods(swapped) if is_swap else _total_cost(legs),
+        _swap_goods(swapped) if is_swap else _discounted(trade) or _total_cost(legs),
         formatting.who(*other),
         _next_step(session, trade),
     ]
@@ -174,7 +175,7 @@ def trade_lines(session: Session, trade: TradeJson) -> list[str]:
     return [
         _title(trade),
         *trade_recall_lines(session, trade),
-        *(_leg_line(leg, is_swap=is_swap) for leg in trade["legs"]),
+        *(_leg_line(trade, leg, is_swap=is_swap) for leg in trade["legs"]),
         *formatting.facts(
             [
                 *_goods_facts(trade),
@@ -193,8 +194,7 @@ def trade_lines(session: Session, trade: TradeJson) -> list[str]:
                 *_warning_facts(trade),
             ]
         ),
-        *(_entry_line(entry) for entry in trade.get("entries", [])),
-        *talk_lines(trade.get("talk", [])),
+        *_history_lines(trade),
         *payment_lines(trade.get("payments", [])),
         *rating_lines(trade.get("ratings", [])),
         *kept_lines(trade),
@@ -253,24 +253,23 @@ def _title(trade: TradeJson) -> str:
     return f"{title} ({_other_device(trade)})" if trade.get("other_device") else title
 
 
-def _leg_line(leg: LegJson, *, is_swap: bool) -> str:
+def _leg_line(trade: TradeJson, leg: LegJson, *, is_swap: bool) -> str:
     seller = formatting.who(leg.get("lister_name"), leg["lister"])
     preposition = _("delivered by") if leg.get("carries") else _("from")
     amount = formatting.amount(leg["amount"], leg["unit"])
-    price = (
-        _("in a swap") if is_swap and leg["total_minor"] == 0 else _("for {cost}", cost=_cost(leg))
-    )
+    cost = _discounted(trade) or _cost(leg)
+    price = _("in a swap") if is_swap and leg["total_minor"] == 0 else _("for {cost}", cost=cost)
     loan_period = (
         _(", lent for {span}", span=formatting.span(leg["lent_s"])) if leg["lent_s"] else ""
     )
-    progress = _done(leg)
+    progress = _done(leg, price_minor(trade, leg))
     name = clean((leg["name"] or _("something")) + formatting.way(leg.get("way")))
     return f"  {name}: {amount} {price}, {preposition} {seller}{loan_period}" + (
         f"; {', '.join(progress)}" if progress else ""
     )
 
 
-def _done(leg: LegJson) -> list[str]:
+def _done(leg: LegJson, agreed_minor: int) -> list[str]:
     """Return progress labels, such as "handed over" and "paid", for one offer (leg) in a trade.
 
     The quantity received or sum paid is included if it differs from the agreed one.
@@ -303,7 +302,7 @@ def _done(leg: LegJson) -> list[str]:
             else _("received")
         )
     if leg["paid"] and (leg["total_minor"] or paid_minor):
-        differs = paid_minor is not None and leg["currency"] and paid_minor != leg["total_minor"]
+        differs = paid_minor is not None and leg["currency"] and paid_minor != agreed_minor
         labels.append(
             _("{money} paid", money=formatting.money(paid_minor or 0, leg["currency"] or ""))
             if differs
@@ -439,6 +438,17 @@ def _warning_facts(trade: TradeJson) -> list[tuple[str, str]]:
     ]
 
 
+def _history_lines(trade: TradeJson) -> list[str]:
+    """Return a trade's ledger entries and messages as one list, oldest first."""
+    talk = trade.get("talk", [])
+    message_lines = talk_lines(talk)
+    events = [(entry["at_ms"], _entry_line(entry)) for entry in trade.get("entries", [])]
+    events += zip((message["at_ms"] for message in talk), message_lines, strict=False)
+    events.sort(key=lambda event: event[0])
+    delivery_notes = message_lines[len(talk) :]
+    return [*(line for __, line in events), *delivery_notes]
+
+
 def _entry_line(entry: TradeEntry) -> str:
     return (
         f"  {formatting.moment(entry['at_ms'])}  {clean(entry['words'])}"
@@ -471,6 +481,18 @@ def _swap_goods(legs: list[LegJson]) -> str:
             thing=clean(leg["name"] or "?"),
         )
         for leg in legs
+    )
+
+
+def _discounted(trade: TradeJson) -> str:
+    """Format a reduced price as "30.00 EUR (10.00 EUR off)", or return "" without a discount."""
+    if not (discount := discount_minor(trade)):
+        return ""
+    leg = trade["legs"][0]
+    return _(
+        "{price} ({discount} off)",
+        price=formatting.money(price_minor(trade, leg), leg["currency"] or ""),
+        discount=formatting.money(discount, leg["currency"] or ""),
     )
 
 

@@ -37,7 +37,8 @@ if TYPE_CHECKING:
     "--reply",
     nargs=2,
     metavar="TRADE TEXT",
-    help="Reply to a review of you. Replies are public and permanent.",
+    help="Reply to a review of you. You must first rate the trade with `passby trade rate`."
+    " Replies are public and permanent.",
 )
 def reviews_command(
     session: Session, *, name: tuple[str, ...], limit: int, reply: tuple[str, str] | None

@@ -19,6 +19,7 @@ from passby.node.cli.command_lookup import (
     command_at,
     direct_command,
     load_command,
+    reject_unknown_subcommand,
     subcommands,
     top_level_names,
 )
@@ -35,6 +36,7 @@ from passby.node.cli.sentence_routing import (
 )
 from passby.node.home.data_directory import default_path
 from passby.node.i18n.catalogue import catalogue, system_language
+from passby.node.i18n.os_errors import os_reason
 from passby.node.parsing.region import Region
 from passby.protocol.errors import ChangedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
@@ -90,10 +92,14 @@ class Commands(LocalisedCommand, click.Group):
         region = Region.in_home(home.expanduser() if home else default_path())
         ctx.with_resource(use_formats(region.neutral() if "--json" in args else region))
         if is_sentence(args):
-            from passby.node.cli.sentence_actions import last_line
+            from passby.node.cli.sentence_actions import first_reading, last_line
 
             session = Session(home, as_json="--json" in args)
-            args = last_line(session, args, {*COMMANDS, *UNLISTED}, line_to_run)
+            commands = {*COMMANDS, *UNLISTED}
+            reject_unknown_subcommand(
+                args, lambda: first_reading(session, args, commands, line_to_run)
+            )
+            args = last_line(session, args, commands, line_to_run)
         elif args[0] != "read":  # `read` takes its sentence unparsed
             args = line_to_run(args, home)
         if args[0] == "help":
@@ -317,7 +323,7 @@ def _suggested_option(error: click.NoSuchOption) -> str | None:
 def unexpected(error: Exception) -> LocalError:
     """Wrap an unexpected exception in a `LocalError`, as either a system error or a passby bug."""
     if isinstance(error, OSError) and error.strerror:
-        reason = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
+        reason = f"{error.filename}: {os_reason(error)}" if error.filename else os_reason(error)
         return LocalError(_("Operating system error: {what}.", what=reason), "", Exit.IO)
     return LocalError(
         _("This is a bug in passby: {name}: {error}", name=type(error).__name__, error=error),

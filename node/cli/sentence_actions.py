@@ -90,6 +90,22 @@ def last_line(
     return line_of(len(parts), last)
 
 
+def first_reading(
+    session: Session, args: list[str], commands: Collection[str], line_to_run: _LineToRun
+) -> list[str]:
+    """Return the likeliest command line for a sentence, or [] if there is none. Runs nothing."""
+    words = args[: words_end(args)]
+    parsed = heard(session, words, commands, steps=True) if session.is_running else {}
+    if parts := parsed.get("steps"):
+        return choices_of(parts[0])[0][1]
+    try:
+        return line_to_run(words, session.told)
+    except CommandSuggestionError as error:
+        return list(error.line)
+    except UsageError:
+        return []
+
+
 def _print_ignored_words(session: Session, remarks: Iterable[str], line: list[str]) -> None:
     """In an interactive session, print the typed phrases that the command line `line` ignores."""
     ignored = [remark for remark in remarks if session.can_ask and remark not in " ".join(line)]

@@ -107,8 +107,14 @@ config_command = CommandGroup("config", help="View and change your settings (con
 config_command.examples = ("passby config set currency GBP",)
 
 
+def _complete_key(_ctx: click.Context, _parameter: click.Parameter, prefix: str) -> list[str]:
+    from passby.node.home.config import KEYS
+
+    return [key for key in KEYS if key.startswith(prefix)]
+
+
 @config_command.add("get", "passby config get", "passby config get listen")
-@click.argument("key", required=False)
+@click.argument("key", required=False, shell_complete=_complete_key)
 def config_get(session: Session, *, key: str | None) -> None:
     """Show one setting, or all of them."""
     from passby.node.home.config import KEYS, nearest, shown_value, typed_value
@@ -132,7 +138,7 @@ def config_get(session: Session, *, key: str | None) -> None:
 @config_command.add(
     "set", "passby config set currency GBP", "passby config set listen /ip4/0.0.0.0/tcp/4412"
 )
-@click.argument("key")
+@click.argument("key", shell_complete=_complete_key)
 @click.argument("value")
 def config_set(session: Session, *, key: str, value: str) -> None:
     """Change one setting.

@@ -69,7 +69,7 @@ def _issue(
     measure: str | None,
     **answers: bool,
 ) -> None:
-    """Ask for a discount or a return after the pickup, or answer such a request.
+    """Report a problem and ask for a discount or a return, or answer such a report.
 
     The payment is on hold until the seller answers. An accepted discount reduces the amount due, or
     becomes a refund if you have already paid.

@@ -130,6 +130,8 @@ def dispute_command(
 ) -> None:
     """Report a problem with something you received.
 
+    `passby trade issue` replaces this command, and lets the seller accept a discount or a return.
+
     The seller gets your message, and you see your options for settling the problem. If you
     received less than the seller claims to have handed over, use --amount to sign a receipt for
     the actual amount.
@@ -142,7 +144,8 @@ def dispute_command(
         trade_id = which(session, "dispute", trade)
     if not text:
         raise UsageError(
-            _("Describe the problem with the item."), "passby trade dispute chest a leg is broken"
+            _("Describe the problem with the item."),
+            'passby trade issue chest --problem damaged --return --text "A leg is broken"',
         )
     details = api.get_trade(session, trade_id)
     legs = [leg for leg in details["legs"] if leg["to"] == 0]
@@ -210,11 +213,11 @@ def _remedy_lines(session: Session, trade: TradeJson, leg: LegJson, text: str) -
         return lines
     if leg["paid"]:
         return [*lines, _("  agree on a lower price: {who} gives you a partial refund", who=seller)]
-    discount_line = f"passby paid {short_id} 5 euro"
+    discount_line = f"passby receive {short_id} --money --paid PRICE"
     return [
         *lines,
         _(
-            "  agree on a lower price: {who} then runs, for example, {line}",
+            "  agree on a lower price: {who} then runs {line}",
             who=seller,
             line=discount_line,
         ),
@@ -223,17 +226,19 @@ def _remedy_lines(session: Session, trade: TradeJson, leg: LegJson, text: str) -
 
 def evidence_lines(trade: TradeJson) -> list[str]:
     """Format a trade's evidence, with each party's signed entries and messages in a column."""
-    sides: dict[str, list[str]] = {}
+    events: list[tuple[int, str, str]] = []
     for entry in trade.get("entries", []):
         line = f"{formatting.moment(entry['at_ms'])} {clean(entry['words'])} [{entry['id'][:8]}]"
         text = f": {clean(entry['text'])}" if entry["text"] else ""
-        sides.setdefault(entry["author"], []).append(line + text)
+        events.append((entry["at_ms"], entry["author"], line + text))
     for message in trade.get("talk", []):
         if message["kind"] == "say":
             text = _("writes: {text} [{id}]", text=clean(message["text"]), id=message["id"][:8])
-            sides.setdefault(message["author"], []).append(
-                f"{formatting.moment(message['at_ms'])} {text}"
-            )
+            line = f"{formatting.moment(message['at_ms'])} {text}"
+            events.append((message["at_ms"], message["author"], line))
+    sides: dict[str, list[str]] = {}
+    for __, author, line in sorted(events, key=lambda event: event[0]):
+        sides.setdefault(author, []).append(line)
     names = _party_names(trade)
     keys = sorted(sides, key=lambda key: (key != trade["taker"], key))
     lines = [

@@ -23,6 +23,7 @@ from typing import IO, Final, Generic, ParamSpec, Protocol, TypeVar
 
 from passby.node.home.corrupt_files import is_run_here, make_way, read_or_begin, set_aside
 from passby.node.home.shell_quoting import shell_path
+from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import ConfigError, Exit, LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.utf8_conversion import in_utf_8
@@ -96,7 +97,7 @@ def go_on_with_copy(path: Path) -> None:
 def unwritable(path: Path, error: OSError, hint: str = "") -> LocalError:
     """Return the `LocalError` for a failed write to `path`, such as on a full disk."""
     return LocalError(
-        _("Could not write {path}: {why}.", path=path, why=error.strerror),
+        _("Could not write {path}: {why}.", path=path, why=os_reason(error)),
         hint,
         Exit.IO,
     )
@@ -108,7 +109,7 @@ def unreadable(path: Path, error: OSError) -> LocalError:
     This is a `ConfigError` if the file is at fault, or a plain `LocalError` if the system has run
     out of resources.
     """
-    message = _("{path} cannot be read: {why}.", path=path, why=error.strerror)
+    message = _("{path} cannot be read: {why}.", path=path, why=os_reason(error))
     if error.errno in _RESOURCE_ERRORS:
         return LocalError(message, "", Exit.IO)
     return ConfigError(message)

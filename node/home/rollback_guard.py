@@ -44,6 +44,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self
 
 from passby.ledger.validation_verdicts import Head
+from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
@@ -407,7 +408,11 @@ def _restored_error(reason: str) -> RestoredError:
 
 def _io_error(path: Path, error: OSError) -> LocalError:
     return LocalError(
-        _("Could not access the rollback guard file {path}: {why}.", path=path, why=error.strerror),
+        _(
+            "Could not access the rollback guard file {path}: {why}.",
+            path=path,
+            why=os_reason(error),
+        ),
         "Free up disk space and check that you own the file. Your last entry was saved, but"
         " hasn't been sent to any peer yet.",
         Exit.IO,

@@ -14,6 +14,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import ConfigError
 from passby.protocol.i18n import gettext as _
 
@@ -196,7 +197,7 @@ def _load(chain: Path, key: Path) -> FittingCertificate:
             file.read_bytes()
         except OSError as error:
             raise ConfigError(
-                _("{path} cannot be read: {error}.", path=file, error=error.strerror),
+                _("{path} cannot be read: {error}.", path=file, error=os_reason(error)),
                 _("The node needs permission to read this file, including after each renewal."),
             ) from None
     context = _new_server_context()

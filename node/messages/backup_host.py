@@ -25,6 +25,7 @@ from passby.node.home.atomic_files import (
     sync_folder,
     unwritable,
 )
+from passby.node.i18n.os_errors import os_reason
 from passby.node.messages.retention_limits import BACKUP_CARRY_S
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
@@ -378,7 +379,7 @@ def read_kept(folder: Path, device: bytes) -> tuple[KeepBackup, bytes]:
 
 def _unreadable(file: Path, error: OSError) -> LocalError:
     return LocalError(
-        _("{file} cannot be read: {why}.", file=file, why=error.strerror),
+        _("{file} cannot be read: {why}.", file=file, why=os_reason(error)),
         exit_code=Exit.IO,
     )
 

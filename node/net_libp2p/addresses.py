@@ -19,6 +19,7 @@ from libp2p.transport.tcp import tcp
 from multiaddr import Multiaddr
 
 from passby.node.home.port_owner import explain_listen_port_in_use
+from passby.node.i18n.os_errors import os_reason
 from passby.node.net_libp2p import limits
 from passby.node.network.default_gateway import passing_addresses
 from passby.node.network.interface import PortTakenError
@@ -118,7 +119,7 @@ def check_free(address: Multiaddr) -> None:
                     "Cannot listen on {host} port {port}: {why}.",
                     host=host,
                     port=port,
-                    why=error.strerror,
+                    why=os_reason(error),
                 ),
                 "choose one of this machine's addresses, or 0.0.0.0 for all of them",
             ) from error

@@ -23,6 +23,7 @@ from urllib.parse import quote
 import trio
 
 from passby.node.home.config import Config
+from passby.node.i18n.os_errors import os_reason
 from passby.node.notifications.notice_store import Notice, NoticeStore, notification_payload
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import LocalError
@@ -393,7 +394,7 @@ async def _run(argv: list[str], data: bytes, environment: dict[str, str]) -> str
                 return None
             return _("{program} exited with code {code}.", program=argv[0], code=result.returncode)
     except OSError as error:
-        return _("Could not run {program}: {error}.", program=argv[0], error=error.strerror)
+        return _("Could not run {program}: {error}.", program=argv[0], error=os_reason(error))
     return _(
         "{program} timed out after {seconds:.0f} s.", program=argv[0], seconds=COMMAND_WITHIN_S
     )

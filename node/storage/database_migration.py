@@ -34,6 +34,7 @@ from passby.ledger.store_sqlite import SqliteStore
 from passby.node.home.atomic_files import sync_folder, write_private
 from passby.node.home.backup import runs_of, split_runs, take_in
 from passby.node.home.corrupt_files import set_aside
+from passby.node.i18n.os_errors import os_reason
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError, RemoteError
 from passby.protocol.i18n import gettext as _
@@ -187,7 +188,7 @@ class Upgrade:
         except BaseException as error:
             shutil.rmtree(self._work_dir, ignore_errors=True)
             if isinstance(error, OSError):
-                raise _failed(str(error.strerror)) from error
+                raise _failed(os_reason(error)) from error
             if isinstance(error, LocalError) and not isinstance(error, schema.LedgerDamagedError):
                 raise _failed(f"{error.message} {error.hint}".strip()) from error
             raise
@@ -203,7 +204,7 @@ class Upgrade:
             shutil.rmtree(self._work_dir)
         except OSError as error:
             raise LocalError(
-                _("Could not finish the upgrade: {why}.", why=error.strerror),
+                _("Could not finish the upgrade: {why}.", why=os_reason(error)),
                 "Check that you own the data directory and that the disk has free space,"
                 " then start the node again.",
                 Exit.IO,

@@ -28,6 +28,7 @@ from passby.ledger.damage_scan import LedgerState, Problem, scan_file, scan_ledg
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.repair_sqlite import RepairableStore
+from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import ConfigError, DamagedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import RUN_MAX
@@ -173,7 +174,7 @@ def mend(path: Path) -> Mended:
             os.close(folder)
     except OSError as error:
         raise LocalError(
-            _("Could not move the damaged ledger aside: {why}.", why=error.strerror),
+            _("Could not move the damaged ledger aside: {why}.", why=os_reason(error)),
             "Check that you own the data directory, then try again.",
             Exit.IO,
         ) from error

@@ -37,6 +37,7 @@ class Debt(NamedTuple):
         minor: the amount in minor units of `currency`.
         is_due: whether payment is due now. If False, it awaits the handover or an issue's outcome.
         is_refund: whether this is a refund of a payment for returned or discounted goods.
+        is_deposit: whether this is the refund of a loan's deposit.
     """
 
     trade: bytes
@@ -47,6 +48,7 @@ class Debt(NamedTuple):
     currency: str
     is_due: bool
     is_refund: bool = False
+    is_deposit: bool = False
 
 
 def kept_money(trade: Trade, refunds: Mapping[bytes, int]) -> dict[int, int]:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from passby.ledger.limits import POLICY_MAX
 from passby.ledger.witness_policy import NO_POLICY, Policy, parse_policy
+from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import ConfigError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.utf8_conversion import in_utf_8
@@ -62,6 +63,6 @@ def read_policy(path: Path) -> bytes:
 
 def _unreadable(path: Path, error: OSError) -> ConfigError:
     return ConfigError(
-        _("{path} cannot be read: {why}.", path=path, why=error.strerror),
+        _("{path} cannot be read: {why}.", path=path, why=os_reason(error)),
         "Check that you own the file.",
     )

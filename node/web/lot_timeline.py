@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 from typing import Any, Final, NamedTuple
 
+from passby.node.api.amount_due import price_minor
 from passby.node.api.ledger_types import Recount
 from passby.node.api.listing_types import LotJson
 from passby.node.api.trade_types import LegJson, TradeJson
@@ -248,7 +249,7 @@ def stages_of(
     yield stage(_("Listed"), listed_ms, formatting.amount(total, lot["unit"]), stock)
     for trade, leg in handed_over[-_HANDOVERS_SHOWN:]:
         name = trade["taker_name"] or _("a neighbour")
-        minor = leg["total_minor"] or 0
+        minor = price_minor(trade, leg)
         amount_text = "" if leg["amount"] == 1 else formatting.amount(leg["amount"], lot["unit"])
         price_text = formatting.money(minor, leg["currency"] or "") if minor else _("Free")
         if not is_lent:

@@ -299,8 +299,9 @@ def _format_value(key: str, value: Any) -> str:
 
 
 @ledger_command.add(
-    "export", "passby ledger export > chains.ndjson", "passby ledger export --out chains.ndjson"
+    "export", "passby ledger export chains.ndjson", "passby ledger export > chains.ndjson"
 )
+@click.argument("path", type=FILE, required=False, metavar="[FILE]")
 @click.option(
     "--out",
     "target",
@@ -309,12 +310,17 @@ def _format_value(key: str, value: Any) -> str:
     help="Write to FILE. The file is created only once the export is complete.",
 )
 @source_option
-def ledger_export(session: Session, *, target: Path | None, source: Path | None = None) -> None:
+def ledger_export(
+    session: Session, *, target: Path | None, source: Path | None = None, path: Path | None = None
+) -> None:
     """Export all entries as JSON, one per line.
 
     Each line contains the signed record and its decoded fields. Anyone can verify the file with
     `passby audit FILE`.
     """
+    if path and target:
+        raise UsageError(_("Give the file either as an argument or with --out."))
+    target = target or path
     refuse_overwriting(source or session.path, target)
     with ExitStack() as stack:
         if _is_online(session, source):

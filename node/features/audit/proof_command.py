@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -10,6 +11,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE
 from passby.node.cli.framework import Session, clean, command
+from passby.node.cli.resolve_names import which
 from passby.node.features.audit.bundle_file import read_bundle
 from passby.node.features.audit.options import refuse_overwriting, source_option
 from passby.node.home.shell_quoting import shell_path
@@ -26,10 +28,11 @@ __all__ = ["lines", "plain", "proof_command", "read_bundle"]
 
 @command(
     "proof",
+    "passby ledger proof bike --out bike.proof",
     "passby ledger proof 5c77aa01 --out trade.proof",
     "passby ledger proof 4be1f0 --out liar.proof",
 )
-@click.argument("identity", metavar="ID")
+@click.argument("identity", nargs=-1, required=True, metavar="TRADE|ID")
 @click.option(
     "--out",
     "path",
@@ -46,7 +49,7 @@ __all__ = ["lines", "plain", "proof_command", "read_bundle"]
 def proof_command(
     session: Session,
     *,
-    identity: str,
+    identity: tuple[str, ...],
     path: Path,
     alone: bool,
     force: bool,
@@ -54,17 +57,23 @@ def proof_command(
 ) -> None:
     """Export a proof of a trade, offer or entry that anyone can verify.
 
-    ID is the id of a trade, offer or entry, or the key of someone who has broken a protocol
-    rule. To verify the file on any computer, run `passby audit --bundle FILE`.
+    TRADE names one of your trades by its item or person. ID is the id of any trade, offer or entry,
+    or the key of someone who has broken a protocol rule.
+
+    To verify the file on any computer, run `passby audit --bundle FILE`.
     """
     from passby.node.features.audit.ledger_source import open_source
     from passby.node.features.audit.proof_bundle import check_bundle, encode_bundle, gather
 
     refuse_overwriting(source or session.path, path)
+    text = " ".join(identity)
+    if source is None and not re.fullmatch(r"(?i)[0-9a-f]{6,64}…*", text.strip()):
+        session.answer_if_down()
+        text = which(session, "trade", identity)
     with open_source(session, source) as ledger:
         # Read from one snapshot, because a running node may keep writing.
         ledger.reader.begin_snapshot()
-        about, subject = _resolve_subject(session, ledger.reader, identity, alone=alone)
+        about, subject = _resolve_subject(session, ledger.reader, text, alone=alone)
         bundle = gather(ledger.reader, about, subject)
         data = encode_bundle(bundle)
         try:

@@ -194,13 +194,14 @@ def _owed_lines(session: Session, owed: OwedJson) -> list[str]:
     rows = []
     for debt in owed["debts"]:
         name = formatting.who(debt["author_name"], debt["author"])
+        item = clean(debt["name"] or "something")
         rows.append(
             [
                 _("{name} owes you", name=name)
                 if debt["to_you"]
                 else _("you owe {name}", name=name),
                 formatting.money(debt["minor"], debt["currency"]),
-                clean(debt["name"] or "something"),
+                _("{thing} (deposit)", thing=item) if debt.get("deposit") else item,
                 _due_text(debt),
                 session.line(clean(debt["command"]).removeprefix("passby ")),
             ]
@@ -210,7 +211,7 @@ def _owed_lines(session: Session, owed: OwedJson) -> list[str]:
         ("owed to you", _format_sums(owed["to_you"])),
         ("you owe", _format_sums(owed["by_you"])),
     ]
-    if any(not debt["to_you"] for debt in owed["debts"]):
+    if any(not (debt["to_you"] or debt["refund"]) for debt in owed["debts"]):
         lines += [
             "",
             _("A debt is settled once the seller confirms receiving your payment."),

@@ -102,7 +102,7 @@ class TotalsApi(ApiComponent):
         debts = [
             (own_trade, debt)
             async for own_trade in self.own_trades()
-            for debt in own_debts(node, own_trade)
+            for debt in (*own_debts(node, own_trade), *self._deposits_due_back(own_trade))
         ]
         own_devices = node.circle.own
         sums: dict[str, Counter[str]] = {"to_you": Counter(), "by_you": Counter()}
@@ -121,10 +121,29 @@ class TotalsApi(ApiComponent):
     def own_trades(self) -> AsyncIterator[Trade]:
         return own_trades(self._node)
 
+    def _deposits_due_back(self, trade: Trade) -> Iterator[Debt]:
+        own = self._node.circle.own
+        for deposit in self._node.follow_ups.deposits(trade):
+            lender = deposit.leg.lister
+            if deposit.state == "to_return" and lender and (lender in own) != (trade.taker in own):
+                yield Debt(
+                    trade.id,
+                    deposit.leg.lot,
+                    lender,
+                    trade.taker,
+                    deposit.minor,
+                    deposit.currency,
+                    is_due=True,
+                    is_refund=True,
+                    is_deposit=True,
+                )
+
     def _debt_json(self, trade: Trade, debt: Debt) -> OwedPaymentJson:
         is_creditor = debt.creditor in self._node.circle.own
         short_id = trade.id.hex()[:8]
-        if debt.is_refund and not is_creditor:
+        if debt.is_deposit:
+            command = f"passby trade deposit {short_id} --returned"
+        elif debt.is_refund and not is_creditor:
             money = show_money(debt.minor, debt.currency)
             command = f"passby trade refund {short_id} {shell_text(money)}"
         elif not is_creditor or debt.is_refund:
@@ -139,6 +158,7 @@ class TotalsApi(ApiComponent):
             "name": self._name_of(debt.lot),
             **shown_debt(self._node, debt),
             "command": command,
+            "deposit": debt.is_deposit,
         }
 
     def deals_in(self, trade: Trade) -> Iterator[TradeDeal]:

@@ -29,6 +29,7 @@ from passby.node.features.rides.track_point_validation import (
     has_month_first,
     ms_of,
 )
+from passby.node.i18n.os_errors import os_reason
 from passby.node.parsing.word_table_loader import folded
 from passby.node.parsing.word_table_loader import folded_words as words
 from passby.node.parsing.xml_records import BadXml, read_records
@@ -100,7 +101,7 @@ def _read_decompressed(path: Path) -> bytes:
         elif path.suffix == ".gz":
             raise zlib.error
     except OSError as error:
-        raise no_track(path, error.strerror or "it cannot be read") from None
+        raise no_track(path, os_reason(error)) from None
     except zlib.error:
         raise no_track(path, "it cannot be unpacked") from None
     if len(data) > TRACK_FILE_MAX:

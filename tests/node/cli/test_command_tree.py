@@ -14,7 +14,7 @@ from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, told
 
 from passby.node.cli import COMMANDS, UNLISTED, run
 from passby.node.cli.command_lookup import VIEWS, direct_command, load_command, walk
-from passby.node.cli.command_tree import MOVED, TOP_LEVEL, documented, internal_path
+from passby.node.cli.command_tree import MOVED, SUPERSEDED, TOP_LEVEL, documented, internal_path
 from passby.node.cli.framework import Session
 
 ROOT = Path(__file__).parents[3]
@@ -41,8 +41,9 @@ def test_the_help_has_at_most_35_entries_of_one_line_each(
 
 def test_every_command_has_exactly_one_documented_path() -> None:
     sentence_shortcuts = {"name", "hide", "unhide", "undo"}
+    superseded = {internal_path(path)[0] for path in SUPERSEDED}
     expected = []
-    for name in {*COMMANDS, *UNLISTED} - sentence_shortcuts:
+    for name in {*COMMANDS, *UNLISTED} - sentence_shortcuts - superseded:
         command = load_command(name)
         members = command.commands if isinstance(command, click.Group) else [""]
         expected += [f"{name} {member}".strip() for member in members]

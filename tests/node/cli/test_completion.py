@@ -25,6 +25,9 @@ from passby.node.cli.command_tree import TOP_LEVEL
         ("edit bike --perc", ["--percent"]),
         ("completion ", ["bash", "zsh", "fish"]),
         ("boo", []),
+        ("config set lan", ["language"]),
+        ("config get curr", ["currency"]),
+        ("config set language lan", []),
     ],
 )
 def test_a_request_is_answered_from_the_documented_tree(

@@ -18,6 +18,7 @@ from typing import Any, Final, Literal, NamedTuple, TextIO
 import msgspec
 
 from passby.geo.categories import is_joined, parse_category
+from passby.node.i18n.os_errors import os_reason
 from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
 from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean
@@ -26,6 +27,7 @@ from passby.node.parsing.lot_fields import COLUMNS
 from passby.node.parsing.numbers import shown
 from passby.node.parsing.times import parse_until
 from passby.protocol.errors import RemoteError, UsageError
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PAYLOAD_MAX
 from passby.protocol.payloads import (
     Condition,
@@ -57,9 +59,10 @@ def reading_of(path: Path) -> Iterator[None]:
     try:
         yield
     except (OSError, ValueError) as error:
-        reason = error.strerror if isinstance(error, OSError) else str(error)
+        reason = os_reason(error) if isinstance(error, OSError) else str(error)
         raise UsageError(
-            f"{path} cannot be read: {reason}", "check the file name and permissions"
+            _("{path} cannot be read: {why}.", path=path, why=reason),
+            "check the file name and permissions",
         ) from None
 
 

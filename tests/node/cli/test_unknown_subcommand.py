@@ -1,0 +1,70 @@
+"""A mistyped subcommand is reported, and never runs as a sentence."""
+
+from __future__ import annotations
+
+import click
+import pytest
+from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
+
+from passby.node.cli.command_lookup import walk
+
+pytestmark = pytest.mark.e2e
+
+GROUPS = [" ".join(path) for path, command in walk() if isinstance(command, click.Group)]
+
+
+@pytest.fixture
+def chatting(pair: Pair, capsys: Capture) -> Pair:
+    """Anna and Bo, after Bo has written to Anna, so that free text would be sent as her reply."""
+    anna, bo = pair
+    if not anna.says(capsys, "listing", "list")["lots"]:
+        told(anna, capsys, "offer bike 40 euro")
+        finds(bo, capsys, "bike")
+        told(bo, capsys, "message ask bike is it still there?")
+        until(lambda: "still there" in told(anna, capsys, "notifications"))
+    return pair
+
+
+def test_every_group_rejects_an_unknown_subcommand(chatting: Pair, capsys: Capture) -> None:
+    anna, _ = chatting
+    before = told(anna, capsys, "message list")
+    wrong = {}
+    for line in (f"{group} {word}" for group in GROUPS for word in ("run", "start", "xyzzy")):
+        if line in {"message xyzzy", "alert xyzzy", "listing start"}:
+            continue  # a message, an alert for "xyzzy", and `listing resume`
+        capsys.readouterr()
+        code = anna.code(*line.split())
+        if code != 2 or "No such command" not in (shown := "".join(capsys.readouterr())):
+            wrong[line] = (code, shown if code == 2 else capsys.readouterr())
+    assert wrong == {}
+    assert told(anna, capsys, "message list") == before
+
+
+@pytest.mark.parametrize(
+    ("typed", "suggested"),
+    [
+        ("community run", "community on"),
+        ("community start", "community on"),
+        ("community start now", "community on"),
+        ("community stop", "community off"),
+        ("community witness enable", "community witness on"),
+        ("message sned Bo hello", "message send"),
+        ("message lst", "message list"),
+        ("neighbour info Bo", "neighbour show"),
+        ("trade pya", "trade pay"),
+    ],
+)
+def test_the_likely_subcommand_is_suggested(
+    chatting: Pair, capsys: Capture, typed: str, suggested: str
+) -> None:
+    message, hint, _ = refused(chatting[0], capsys, typed)
+    assert "No such command" in message
+    assert f"Did you mean `passby {suggested}" in hint
+
+
+def test_a_sentence_that_starts_with_a_group_still_runs(chatting: Pair, capsys: Capture) -> None:
+    anna, bo = chatting
+    told(anna, capsys, "message Bo see you at six")
+    until(lambda: "see you at six" in told(bo, capsys, "notifications"))
+    told(bo, capsys, "alert marbles")
+    assert len(bo.says(capsys, "alert")["wishes"]) == 1
