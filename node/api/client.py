@@ -11,7 +11,6 @@ import json
 import socket
 from typing import TYPE_CHECKING, Any, Final
 
-from passby.node.i18n.os_errors import os_reason
 from passby.node.parsing.region import HEADER, current_region
 from passby.node.parsing.typed_text import check_decodable
 from passby.protocol.errors import (
@@ -24,6 +23,7 @@ from passby.protocol.errors import (
 )
 from passby.protocol.i18n import current_formats, current_language
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -184,12 +184,10 @@ def _buy_once(
         seen = _confirm_terms(lot, quantity, quote, line, text, dates)
         if quote is None or lot.get("deposit_minor"):  # a quote's price cannot change
             body["seen"] = seen
-    elif quote is None:
-        if deal.price is not None and named_minor is not None:
+    elif quote is None or limits:
+        if quote is None and deal.price is not None and named_minor is not None:
             limits |= {"total_minor": named_minor, "currency": deal.price.currency}
         body["seen"] = [limits] if limits else []
-    elif limits:
-        body["seen"] = [limits]
     ask_for(session, body, acknowledged, anyway=anyway)
 
 
@@ -442,7 +440,7 @@ def _lot(session: Session, words: tuple[str, ...], *, is_sure: bool, is_lent: bo
             if error.exit_code != Exit.REFUSED or not offers or (is_sure and offers[1:]):
                 raise
     if offers[1:]:
-        find_line = session.line(f"find {shell_text(words)}")
+        find_line = session.line(f"search {shell_text(words)}")
         session.note(
             _(
                 "Found {count}. The best match is below. To see all: {more}",

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import Exit, LocalError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

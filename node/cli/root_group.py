@@ -36,11 +36,11 @@ from passby.node.cli.sentence_routing import (
 )
 from passby.node.home.data_directory import default_path
 from passby.node.i18n.catalogue import catalogue, system_language
-from passby.node.i18n.os_errors import os_reason
 from passby.node.parsing.region import Region
 from passby.protocol.errors import ChangedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import use_catalogue, use_formats
+from passby.protocol.os_errors import os_reason
 
 __all__ = [
     "COMMANDS",

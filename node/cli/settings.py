@@ -34,7 +34,7 @@ def name_command(session: Session, *, words: tuple[str, ...]) -> None:
     """Change your name, as neighbours read it."""
     name = " ".join(words)
     if not name:
-        raise UsageError("Enter your new name.", session.line("name Bobby"))
+        raise UsageError("Enter your new name.", session.line("config set name Bobby"))
     change(session, "name", name)
     _take_up(session, "name", session.home.config().name)
     result = {"name": session.home.config().name}

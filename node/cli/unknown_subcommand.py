@@ -50,10 +50,15 @@ def no_such_command(group: str, word: str, names: Collection[str]) -> UsageError
     return UsageError(message, "\n".join(hints))
 
 
+def is_command_verb(word: str) -> bool:
+    """Return whether `word` is a subcommand in many other programs, such as "start"."""
+    return word in _SYNONYMS
+
+
 def is_surely_command(words: Sequence[str], names: Collection[str]) -> bool:
     """Return whether the word after a group's name is meant as a subcommand, not as text."""
     group, word, *rest = words
-    if group == "community" and word in _SYNONYMS:
+    if group == "community" and is_command_verb(word):
         return True
     if not rest and word in _SERVICE_VERBS and group != "listing":
         return True
@@ -64,7 +69,7 @@ def is_surely_command(words: Sequence[str], names: Collection[str]) -> bool:
 
 def may_be_command(words: Sequence[str]) -> bool:
     """Return whether words that start with a group's name have the form of a command line."""
-    return len(words) == 2 or words[1] in _SYNONYMS
+    return len(words) == 2 or is_command_verb(words[1])
 
 
 def is_fallback(line: Sequence[str]) -> bool:

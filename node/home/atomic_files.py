@@ -23,9 +23,9 @@ from typing import IO, Final, Generic, ParamSpec, Protocol, TypeVar
 
 from passby.node.home.corrupt_files import is_run_here, make_way, read_or_begin, set_aside
 from passby.node.home.shell_quoting import shell_path
-from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import ConfigError, Exit, LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 from passby.protocol.utf8_conversion import in_utf_8
 
 

@@ -94,6 +94,7 @@ from passby.node.home.corrupt_files import make_way
 from passby.node.home.shell_quoting import shell_path
 from passby.protocol.errors import ConfigError, DamagedError, LocalError, RemoteError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -543,7 +544,7 @@ def _read(path: Path) -> bytes:
         return path.read_bytes()
     except OSError as error:
         raise DamagedError(
-            _("{path} cannot be read: {why}.", path=path, why=error.strerror),
+            _("{path} cannot be read: {why}.", path=path, why=os_reason(error)),
             FROM_BACKUP,
         ) from error
 

@@ -44,9 +44,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self
 
 from passby.ledger.validation_verdicts import Head
-from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 if TYPE_CHECKING:
     from passby.ledger.audit_chain import Finding

@@ -14,9 +14,9 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import ConfigError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 if TYPE_CHECKING:
     from passby.node.home.config import Config

@@ -25,7 +25,6 @@ from passby.node.home.atomic_files import (
     sync_folder,
     unwritable,
 )
-from passby.node.i18n.os_errors import os_reason
 from passby.node.messages.retention_limits import BACKUP_CARRY_S
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
@@ -46,6 +45,7 @@ from passby.protocol.errors import Code, DamagedError, Exit, LocalError, RemoteE
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SIGNATURE_BYTES, verify
 from passby.protocol.limits import KEPT_BACKUP_MAX
+from passby.protocol.os_errors import os_reason
 
 BACKUPS_CARRIED_MAX: Final = 2
 """Maximum number of concurrent backup transfers.

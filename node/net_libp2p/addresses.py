@@ -19,7 +19,6 @@ from libp2p.transport.tcp import tcp
 from multiaddr import Multiaddr
 
 from passby.node.home.port_owner import explain_listen_port_in_use
-from passby.node.i18n.os_errors import os_reason
 from passby.node.net_libp2p import limits
 from passby.node.network.default_gateway import passing_addresses
 from passby.node.network.interface import PortTakenError
@@ -27,6 +26,7 @@ from passby.node.network.websocket_address import websocket_address
 from passby.protocol.discovery_messages import SeenAddress
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 PEER_ID_MIN: Final = 32
 """Minimum length of a peer id in characters. Every id that libp2p generates is longer."""

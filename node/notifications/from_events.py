@@ -21,6 +21,7 @@ from passby.ledger.open_lots import said_in
 from passby.node.market.listing_edit_entries import first_id, newest_id, paused_by
 from passby.node.market.passing_requests import is_passing_request
 from passby.node.messages.message_store import is_between_devices
+from passby.node.notifications.new_reviews import recent_review_notices, review_notice
 from passby.node.notifications.notice_store import Kind, Notice, NoticeStore, notice_id, shortened
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import moment, money_with_sign, show_amount, show_money
@@ -88,6 +89,7 @@ class NotificationProducer:
             for notice in (
                 *things_spoken_of(self._node, set(self._purchased_offers.values())),
                 *ends_soon(self._node),
+                *recent_review_notices(self._node, self._book),
             ):
                 self._book.add(notice)
 
@@ -345,6 +347,12 @@ class NotificationProducer:
     # --- other people's offers ------------------------------------------------------------------
 
     def _on_records(self, records: Sequence[Record]) -> None:
+        for entry in (record.entry for record in records):
+            if entry.body.type == EntryType.RATING:
+                with use_catalogue(self._language):
+                    notice = review_notice(self._node, self._book, entry.body.refs[0], entry.author)
+                if notice is not None:
+                    self._book.add(notice)
         if any(record.entry.body.stock for record in records) and not self._moved.is_set():
             recipients = {stored.message.to for stored in self._node.messenger.every()}
             if any(record.entry.author in recipients for record in records):

@@ -52,6 +52,7 @@ Kind = Literal[
     "route",
     "fits",
     "refill",
+    "review",
 ]
 """Machine-readable category of a notification.
 
@@ -74,6 +75,7 @@ Kind = Literal[
 - route: a wanted item is on one of the user's routes, or a passer-by wants one of the user's items.
 - fits: an offer is compatible with a vehicle or appliance in the user's inventory.
 - refill: a maker offers a refill subscription, or a refill is due.
+- review: a trading partner has reviewed the user.
 """
 
 _SUMMARY_TEXTS: Final[dict[str, tuple[str, str]]] = {
@@ -85,6 +87,7 @@ _SUMMARY_TEXTS: Final[dict[str, tuple[str, str]]] = {
     "day": ("{number} pickup date change.", "{number} pickup date changes."),
     "message": ("{number} new message.", "{number} new messages."),
     "price": ("{number} new price offer.", "{number} new price offers."),
+    "review": ("{number} new review.", "{number} new reviews."),
     "changed": ("{number} offer was updated.", "{number} offers were updated."),
     "gone": ("{number} item is no longer available.", "{number} items are no longer available."),
     "rule": ("{number} suggestion from your rules.", "{number} suggestions from your rules."),
@@ -193,7 +196,8 @@ class NoticeFields(TypedDict):
             you own. `refill`: a refill is offered or due. `ends`: a deadline is near. `recall`: a
             product recall. `maker`: another notice or reply from a manufacturer. `rule`: an
             automation rule acted. `flag`: an offer was reported. `mailbox`: your mailbox changed.
-            `hint`: a recommended offer. `reminder`: a reminder is due.
+            `hint`: a recommended offer. `reminder`: a reminder is due. `review`: someone reviewed
+            you.
         text: The notification's text.
         who: The person that the notification is about, or null.
         lot, trade, thing: The ids of the related listing, trade and inventory item, or null.

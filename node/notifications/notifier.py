@@ -23,11 +23,11 @@ from urllib.parse import quote
 import trio
 
 from passby.node.home.config import Config
-from passby.node.i18n.os_errors import os_reason
 from passby.node.notifications.notice_store import Notice, NoticeStore, notification_payload
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 GATHER_S: Final = 1.0
 """Seconds to wait for further notifications before delivering a batch.

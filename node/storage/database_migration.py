@@ -34,10 +34,10 @@ from passby.ledger.store_sqlite import SqliteStore
 from passby.node.home.atomic_files import sync_folder, write_private
 from passby.node.home.backup import runs_of, split_runs, take_in
 from passby.node.home.corrupt_files import set_aside
-from passby.node.i18n.os_errors import os_reason
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError, RemoteError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 UPGRADE_ROOM: Final = 3
 """Free disk space required for an upgrade, as a multiple of the size of the databases.

@@ -28,10 +28,10 @@ from passby.ledger.damage_scan import LedgerState, Problem, scan_file, scan_ledg
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.repair_sqlite import RepairableStore
-from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import ConfigError, DamagedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import RUN_MAX
+from passby.protocol.os_errors import os_reason
 
 log = logging.getLogger(__name__)
 

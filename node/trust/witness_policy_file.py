@@ -6,9 +6,9 @@ from pathlib import Path
 
 from passby.ledger.limits import POLICY_MAX
 from passby.ledger.witness_policy import NO_POLICY, Policy, parse_policy
-from passby.node.i18n.os_errors import os_reason
 from passby.protocol.errors import ConfigError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 from passby.protocol.utf8_conversion import in_utf_8
 
 

@@ -235,9 +235,7 @@ def _status_lines(
     if not enabled:
         return [
             _("Your node doesn't start automatically."),
-            *formatting.facts(
-                [("to change this", session.line(f"node autostart on{system_flag}"))]
-            ),
+            *formatting.facts([("to turn it on", session.line(f"node autostart on{system_flag}"))]),
         ]
     return [
         _(
@@ -246,7 +244,7 @@ def _status_lines(
             else "Your node starts automatically with this computer, but isn't running right now."
         ),
         *formatting.facts(
-            [*facts, ("to change this", session.line(f"node autostart off{system_flag}"))]
+            [*facts, ("to turn it off", session.line(f"node autostart off{system_flag}"))]
         ),
     ]
 

@@ -88,7 +88,9 @@ def _balance_sentence(debts: list[OwedPaymentJson]) -> str:
 
 def _debt_line(debt: OwedPaymentJson) -> MoneyLine:
     name = debt["name"] or _("Something")
-    if debt["refund"]:
+    if debt["deposit"]:
+        text = _("{thing}: deposit due back", thing=name)
+    elif debt["refund"]:
         text = _("{thing}: refund due", thing=name)
     elif debt["said_paid_ms"]:
         text = _("{thing}: waiting for payment confirmation", thing=name)

@@ -56,7 +56,9 @@ def goods_to_keep(node: Participant, things: Inventory, trade: Trade) -> Receive
         return {
             "name": offer.name,
             "thing": None if item_id is None else item_id.hex(),
-            "command": f"passby thing {'keep' if item_id is None else 'show'} {short_id}",
+            "command": f"passby thing keep {short_id}"
+            if item_id is None
+            else f"passby thing show {short_id}",
         }
     return None
 

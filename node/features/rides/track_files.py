@@ -29,12 +29,12 @@ from passby.node.features.rides.track_point_validation import (
     has_month_first,
     ms_of,
 )
-from passby.node.i18n.os_errors import os_reason
 from passby.node.parsing.word_table_loader import folded
 from passby.node.parsing.word_table_loader import folded_words as words
 from passby.node.parsing.xml_records import BadXml, read_records
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 from passby.protocol.utf8_conversion import in_utf_8
 
 TRACK_FILE_MAX: Final = 128 * 2**20

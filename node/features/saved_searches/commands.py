@@ -19,6 +19,7 @@ from passby.node.cli.lot_input import ANY, lot_of
 from passby.node.cli.lots import wanted_options
 from passby.node.cli.render_lots import price_of
 from passby.node.cli.resolve_names import which
+from passby.node.cli.unknown_subcommand import is_command_verb
 from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.features.saved_searches.command_hooks import matches_elsewhere, wish_lines
 from passby.node.parsing.times import local_zone
@@ -66,7 +67,7 @@ class _GarageGroup(CommandGroup):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        if args[0] not in self.commands:
+        if args[0] not in self.commands and not is_command_verb(args[0]):
             raise CommandSuggestionError(["thing", "add", *args[: words_end(args)]])
         return super().resolve_command(ctx, args)
 

@@ -32,11 +32,16 @@ def test_every_group_rejects_an_unknown_subcommand(chatting: Pair, capsys: Captu
     for line in (f"{group} {word}" for group in GROUPS for word in ("run", "start", "xyzzy")):
         if line in {"message xyzzy", "alert xyzzy", "listing start"}:
             continue  # a message, an alert for "xyzzy", and `listing resume`
+        if line in {"node start", "item refill start"}:
+            continue  # aliases of `up` and `item refill subscribe`
+        if line == "item garage xyzzy":
+            continue  # suggests `item add xyzzy`
         capsys.readouterr()
         code = anna.code(*line.split())
-        if code != 2 or "No such command" not in (shown := "".join(capsys.readouterr())):
-            wrong[line] = (code, shown if code == 2 else capsys.readouterr())
-    assert wrong == {}
+        shown = "".join(capsys.readouterr())
+        if code != 2 or "No such command" not in shown:
+            wrong[line] = shown
+    assert not wrong, str(wrong)
     assert told(anna, capsys, "message list") == before
 
 

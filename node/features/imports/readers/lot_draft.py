@@ -18,7 +18,6 @@ from typing import Any, Final, Literal, NamedTuple, TextIO
 import msgspec
 
 from passby.geo.categories import is_joined, parse_category
-from passby.node.i18n.os_errors import os_reason
 from passby.node.parsing.ambiguity import UNKNOWN, LocaleConventions
 from passby.node.parsing.amounts import Measure, TypedAmount, parse_amount
 from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean
@@ -29,6 +28,7 @@ from passby.node.parsing.times import parse_until
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PAYLOAD_MAX
+from passby.protocol.os_errors import os_reason
 from passby.protocol.payloads import (
     Condition,
     Offer,

@@ -106,7 +106,7 @@ def deal_of(terms: Mapping[str, Any], item: Mapping[str, Any]) -> OfferDeal:
         case "leaseout" | "lease" | "rent" if is_demand:
             raise UsageError(
                 "requests to borrow an item can't be imported",
-                "post the request manually: passby want",
+                "post the request manually: passby request",
             )
         case "leaseout" | "lease" | "rent":
             return OfferDeal("offer", is_lent=True)
