@@ -161,7 +161,16 @@ def send_price(
     response: MessageJson = session.post(
         f"/v1/{resource}", {key: value for key, value in body.items() if value is not None}
     )
-    session.out(response, lambda: [*_price_lines(response), _(_DELIVERY_NOTE)])
+    pending = [_pending_line(response)] if resource == "quotes" else []
+    session.out(response, lambda: [*_price_lines(response), *pending, _(_DELIVERY_NOTE)])
+
+
+def _pending_line(quote: MessageJson) -> str:
+    return _(
+        "Nothing is reserved yet: {who} still has to confirm by {time}.",
+        who=formatting.who(quote.get("other_name"), quote["other"]),
+        time=formatting.hour(quote["valid_until_ms"]),
+    )
 
 
 def _current_demand_line(session: Session, about: str, to: str | None) -> str:
@@ -313,11 +322,7 @@ def take_bid_by_id(session: Session, prefix: str) -> bool:
         what=clean(bid["name"] or _("something")),
         amount=formatting.amount(bid["amount"], bid["unit"]),
     )
-    pending = _(
-        "Nothing is reserved yet: {who} still has to confirm by {time}.",
-        who=bidder,
-        time=formatting.hour(response["valid_until_ms"]),
-    )
+    pending = _pending_line(response)
     next_step = _("To check: {command}", command=session.line("notifications"))
     if recalls := response.get("recalls", ()):
         next_step = _("Because of the recall, you'll be asked again if {who} agrees.", who=bidder)

@@ -26,7 +26,7 @@ def test_a_price_that_both_have_named_is_taken(pair: Pair, capsys: Capture) -> N
     assert "You offered Ida 30.00 EUR" in told(tom, capsys, "offer 30 euro for the lawn mower")
     assert "You offered Ida 31.00 EUR" in told(tom, capsys, "bid 31 euro for the lawn mower")
     until(lambda: "31.00 EUR" in told(ida, capsys, "prices"))
-    assert "You quoted Tom 31.00 EUR" in told(ida, capsys, "accept the lawn mower")
+    assert "You accepted Tom's offer of 31.00 EUR" in told(ida, capsys, "accept the lawn mower")
     until(lambda: "31.00 EUR" in told(tom, capsys, "prices"))
     assert "for 31.00 EUR, from Ida" in told(tom, capsys, "take the lawn mower for 31 euro")
 

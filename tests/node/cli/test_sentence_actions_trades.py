@@ -101,7 +101,9 @@ def test_the_price_that_somebody_would_pay_is_accepted_with_a_yes(
     finds(bo, capsys, "toaster")
     told(bo, capsys, "buy the toaster for 3 euro")
     until(lambda: "3.00 EUR" in told(anna, capsys, "prices"))
-    assert "You quoted Bo 3.00 EUR" in told(anna, capsys, "accept 3 euro for the toaster")
+    assert "You accepted Bo's offer of 3.00 EUR" in told(
+        anna, capsys, "accept 3 euro for the toaster"
+    )
     until(lambda: "3.00 EUR" in told(bo, capsys, "prices"))
     assert "for 3.00 EUR, from Anna" in told(bo, capsys, "ja")
 
