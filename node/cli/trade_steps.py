@@ -13,6 +13,7 @@ import click
 
 from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
+from passby.node.api.amount_due import unpaid_minor
 from passby.node.cli import formatting
 from passby.node.cli.cancel_listing import cancel_listing
 from passby.node.cli.deposit import deposit_facts, money_option
@@ -498,7 +499,8 @@ def receive_command(
         if paid is not None:
             from passby.node.parsing.prices import parse_price
 
-            leg = open_leg(api.get_trade(session, trade_id))
+            current = api.get_trade(session, trade_id)
+            leg = open_leg(current)
             price = parse_price(paid, leg["currency"])
             if price.currency != leg["currency"]:
                 raise RefusedError(
@@ -510,7 +512,7 @@ def receive_command(
                     _("Enter the amount you received in {currency}.", currency=leg["currency"]),
                 )
             body["amount_minor"] = price.minor
-            if session.can_ask and (shortfall := (leg["total_minor"] or 0) - price.minor) > 0:
+            if session.can_ask and (shortfall := unpaid_minor(current, leg) - price.minor) > 0:
                 question = _(
                     "This settles the trade and waives the remaining {price}. Continue?",
                     price=formatting.money(shortfall, leg["currency"]),

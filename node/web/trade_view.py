@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from datetime import tzinfo
 from typing import Final, Literal, NamedTuple
 
+from passby.node.api.amount_due import discount_minor
 from passby.node.api.trade_types import DebtJson, LegJson, OwnStep, TradeJson
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.web import formatting
@@ -531,6 +532,7 @@ def _terms_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> st
         minor = sum(
             trade_leg["total_minor"] or 0 for trade_leg in trade["legs"] if trade_leg["own"]
         )
+    minor -= discount_minor(trade)
     amount_text = (
         ""
         if leg["amount"] == 1 or not leg["unit"]
