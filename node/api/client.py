@@ -23,6 +23,7 @@ from passby.protocol.errors import (
 )
 from passby.protocol.i18n import current_formats, current_language
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -324,7 +325,7 @@ class Client:
         except OSError as error:
             sock.close()
             raise LocalError(
-                _("Could not connect to the node: {why}.", why=error.strerror or error),
+                _("Could not connect to the node: {why}.", why=os_reason(error)),
                 "It may be overloaded; try again in a moment.",
             ) from None
         return sock

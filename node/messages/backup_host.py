@@ -45,6 +45,7 @@ from passby.protocol.errors import Code, DamagedError, Exit, LocalError, RemoteE
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SIGNATURE_BYTES, verify
 from passby.protocol.limits import KEPT_BACKUP_MAX
+from passby.protocol.os_errors import os_reason
 
 BACKUPS_CARRIED_MAX: Final = 2
 """Maximum number of concurrent backup transfers.
@@ -378,7 +379,7 @@ def read_kept(folder: Path, device: bytes) -> tuple[KeepBackup, bytes]:
 
 def _unreadable(file: Path, error: OSError) -> LocalError:
     return LocalError(
-        _("{file} cannot be read: {why}.", file=file, why=error.strerror),
+        _("{file} cannot be read: {why}.", file=file, why=os_reason(error)),
         exit_code=Exit.IO,
     )
 

@@ -26,6 +26,7 @@ from passby.node.network.websocket_address import websocket_address
 from passby.protocol.discovery_messages import SeenAddress
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 PEER_ID_MIN: Final = 32
 """Minimum length of a peer id in characters. Every id that libp2p generates is longer."""
@@ -118,7 +119,7 @@ def check_free(address: Multiaddr) -> None:
                     "Cannot listen on {host} port {port}: {why}.",
                     host=host,
                     port=port,
-                    why=error.strerror,
+                    why=os_reason(error),
                 ),
                 "choose one of this machine's addresses, or 0.0.0.0 for all of them",
             ) from error

@@ -259,8 +259,8 @@ class GateRefusal(Enum):
                 return "is blocked. To unblock them, run `passby neighbour unblock WHO`."
             case GateRefusal.BANNED:
                 return (
-                    "is banned for protocol violations. To lift the ban, run `passby neighbour"
-                    " unban WHO`."
+                    "is banned for protocol violations. To lift the ban, run"
+                    " `passby neighbour unban WHO`."
                 )
             case GateRefusal.MUTED:
                 return "is banned for protocol violations. Try again in an hour."

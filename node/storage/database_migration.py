@@ -37,6 +37,7 @@ from passby.node.home.corrupt_files import set_aside
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError, RemoteError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 UPGRADE_ROOM: Final = 3
 """Free disk space required for an upgrade, as a multiple of the size of the databases.
@@ -187,7 +188,7 @@ class Upgrade:
         except BaseException as error:
             shutil.rmtree(self._work_dir, ignore_errors=True)
             if isinstance(error, OSError):
-                raise _failed(str(error.strerror)) from error
+                raise _failed(os_reason(error)) from error
             if isinstance(error, LocalError) and not isinstance(error, schema.LedgerDamagedError):
                 raise _failed(f"{error.message} {error.hint}".strip()) from error
             raise
@@ -203,7 +204,7 @@ class Upgrade:
             shutil.rmtree(self._work_dir)
         except OSError as error:
             raise LocalError(
-                _("Could not finish the upgrade: {why}.", why=error.strerror),
+                _("Could not finish the upgrade: {why}.", why=os_reason(error)),
                 "Check that you own the data directory and that the disk has free space,"
                 " then start the node again.",
                 Exit.IO,

@@ -31,6 +31,7 @@ from passby.ledger.repair_sqlite import RepairableStore
 from passby.protocol.errors import ConfigError, DamagedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import RUN_MAX
+from passby.protocol.os_errors import os_reason
 
 log = logging.getLogger(__name__)
 
@@ -173,7 +174,7 @@ def mend(path: Path) -> Mended:
             os.close(folder)
     except OSError as error:
         raise LocalError(
-            _("Could not move the damaged ledger aside: {why}.", why=error.strerror),
+            _("Could not move the damaged ledger aside: {why}.", why=os_reason(error)),
             "Check that you own the data directory, then try again.",
             Exit.IO,
         ) from error

@@ -34,6 +34,7 @@ from passby.node.parsing.word_table_loader import folded_words as words
 from passby.node.parsing.xml_records import BadXml, read_records
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 from passby.protocol.utf8_conversion import in_utf_8
 
 TRACK_FILE_MAX: Final = 128 * 2**20
@@ -100,7 +101,7 @@ def _read_decompressed(path: Path) -> bytes:
         elif path.suffix == ".gz":
             raise zlib.error
     except OSError as error:
-        raise no_track(path, error.strerror or "it cannot be read") from None
+        raise no_track(path, os_reason(error)) from None
     except zlib.error:
         raise no_track(path, "it cannot be unpacked") from None
     if len(data) > TRACK_FILE_MAX:
