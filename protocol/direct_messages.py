@@ -131,7 +131,7 @@ class IssueUpdate(msgspec.Struct, frozen=True, omit_defaults=True):
 class DepositUpdate(msgspec.Struct, frozen=True):
     """A party's statement that the deposit for leg `number` was `paid` or `returned`.
 
-    The sum is for display only. The proposal determines the agreed sum.
+    The statement counts only if its sum is the agreed one.
     """
 
     number: Amount

@@ -21,6 +21,7 @@ from passby.node.trade.follow_ups import Collection
 from passby.node.trade.issues import Issue, IssueAction
 from passby.node.trade.price_offers import PriceOffer, price_offers
 from passby.node.trade.replaced_trades import is_negotiated, replaced_by, replacement_of
+from passby.node.trade.shown_terms_check import offer_changes
 from passby.protocol.direct_messages import Quote
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
@@ -65,8 +66,16 @@ def price_offer_json(node: Participant, offer: PriceOffer) -> PriceOfferJson:
         "text": price.text,
         "valid_until_ms": price.valid_until_ms if isinstance(price, Quote) else None,
         "trade": offer.request.id.hex() if offer.request else None,
+        "changes": _changes_since_request(node, offer) if offer.buyer == me else [],
         "recalls": node.desk.recalls.of_offers([offer.lot]),
     }
+
+
+def _changes_since_request(node: Participant, offer: PriceOffer) -> list[str]:
+    if offer.request is None:
+        return []
+    requested = said_in(node.chains.reader.record(offer.request.legs[0].lot))
+    return offer_changes(requested, offer.offer) if isinstance(requested, Offer) else []
 
 
 def is_negotiable(node: Participant, trade: Trade) -> bool:
@@ -161,6 +170,8 @@ def _status_note(fields: NegotiatedTerms, trade: Trade) -> str | None:
             return _("Issue resolved")
     if any(deposit["state"] == "to_return" for deposit in fields["deposits"]):
         return _("Deposit to be paid back")
+    if _has_unconfirmed_return(fields):
+        return _("Deposit marked as paid back")
     return None
 
 
@@ -169,10 +180,18 @@ def _needs_reply(fields: NegotiatedTerms, trade: Trade, party: bytes) -> bool:
     if (offer and offer["your_turn"]) or (fields["collected"] and fields["can_mark_collected"]):
         return True
     if is_buyer or party not in trade.parties():
-        return is_buyer and issue is not None and issue["state"] == "declined"
-    if issue and (issue["state"] == "open" or issue["refund_minor"]):
+        is_declined = issue is not None and issue["state"] == "declined"
+        return is_buyer and (is_declined or _has_unconfirmed_return(fields))
+    if issue and (issue["state"] == "open" or issue["refund_minor"] or issue["unconfirmed_minor"]):
         return True
     return any(deposit["state"] == "to_return" for deposit in fields["deposits"])
+
+
+def _has_unconfirmed_return(fields: NegotiatedTerms) -> bool:
+    """Return whether the user can confirm that a deposit was paid back, as the other party says."""
+    return any(
+        deposit["state"] == "returned" and deposit["steps"] for deposit in fields["deposits"]
+    )
 
 
 def _deposit_json(node: Participant, trade: Trade, deposit: Deposit, party: bytes) -> DepositJson:
@@ -225,8 +244,8 @@ def _lenders_deposit(deposit: Deposit, who: str, money: str, *, is_confirmed: bo
     match deposit.state:
         case "not_agreed":
             return _(
-                "{who} hasn’t agreed to your {money} deposit, probably because their app is too old"
-                " to show it. This loan has no deposit unless you arrange one in the chat.",
+                "{who} hasn’t agreed to your {money} deposit. Their app may be out of date."
+                " This loan has no deposit unless you arrange one in the chat.",
                 who=who,
                 money=money,
             )
@@ -236,6 +255,12 @@ def _lenders_deposit(deposit: Deposit, who: str, money: str, *, is_confirmed: bo
             return _("You have {who}’s {money} deposit.", who=who, money=money)
         case "paid":
             return _("{who} marked the {money} deposit as paid.", who=who, money=money)
+        case "to_return" if not is_confirmed:
+            return _(
+                "{who} marked the {money} deposit as paid. If you received it, pay it back.",
+                who=who,
+                money=money,
+            )
         case "to_return":
             return _("Pay the {money} deposit back to {who}.", who=who, money=money)
         case "returned" if is_confirmed:
@@ -262,6 +287,7 @@ def _issue_json(node: Participant, trade: Trade, issue: Issue, party: bytes) -> 
         "state": issue.state,
         "price_minor": node.follow_ups.price_minor(trade, issue),
         "refund_minor": node.follow_ups.refund_due_minor(trade, issue),
+        "unconfirmed_minor": node.follow_ups.unconfirmed_minor(trade, issue),
         "steps": [ISSUE_STEPS[action] for action in issue.actions(trade, party)],
         "words": "",
     }
@@ -311,6 +337,8 @@ def _agreement_words(issue: IssueJson, trade: Trade, who: str, *, is_buyer: bool
         outcome = _("{who} accepted the return. Arrange a time to bring the item back.", who=who)
     else:
         outcome = _("You accepted the return. {who} will bring the item back.", who=who)
+    if issue["unconfirmed_minor"]:
+        return f"{outcome} {_unconfirmed_words(issue, trade, who, is_buyer=is_buyer)}"
     if not issue["refund_minor"]:
         return outcome
     money = money_with_sign(issue["refund_minor"], currency)
@@ -320,6 +348,27 @@ def _agreement_words(issue: IssueJson, trade: Trade, who: str, *, is_buyer: bool
         else _("You owe {who} a refund of {money}.", who=who, money=money)
     )
     return f"{outcome} {refund}"
+
+
+def _unconfirmed_words(issue: IssueJson, trade: Trade, who: str, *, is_buyer: bool) -> str:
+    money = money_with_sign(issue["unconfirmed_minor"], issue["currency"])
+    match trade.legs[0].returned is not None, is_buyer:
+        case True, True:
+            return _("{who} hasn’t marked your {money} as refunded yet.", who=who, money=money)
+        case True, False:
+            return _("{who} says they paid {money}. If so, refund it.", who=who, money=money)
+        case False, True:
+            return _(
+                "To get a refund, you need {who} to confirm your {money} payment.",
+                who=who,
+                money=money,
+            )
+        case _:
+            return _(
+                "{who} marked {money} as paid. Please confirm what you received.",
+                who=who,
+                money=money,
+            )
 
 
 def _collection_json(

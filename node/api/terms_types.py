@@ -27,6 +27,8 @@ class PriceOfferJson(TypedDict):
         text: The sender's message.
         valid_until_ms: When a seller's price expires. Null for a buyer's offer.
         trade: The id of the buyer's unanswered request that a trade at this price would replace.
+        changes: For a buyer, a sentence about each term that has become worse since that request.
+            Show them before the user accepts.
         recalls: The recalls that apply to the goods.
     """
 
@@ -50,6 +52,7 @@ class PriceOfferJson(TypedDict):
     text: str | None
     valid_until_ms: int | None
     trade: str | None
+    changes: list[str]
     recalls: list[Recall]
 
 
@@ -124,6 +127,9 @@ class IssueJson(TypedDict):
             contests a refusal, and `closed` if they withdrew it or nobody wrote for 30 days.
         price_minor: What the buyer now pays in total.
         refund_minor: What the seller still has to pay back.
+        unconfirmed_minor: A payment that the buyer has reported and the seller has yet to confirm,
+            if the agreement makes all or part of it refundable. Otherwise 0. After a return, it can
+            only be refunded, not confirmed.
         steps: The trade steps that you can take, such as `accept-issue`.
         words: A description for the user.
     """
@@ -139,6 +145,7 @@ class IssueJson(TypedDict):
     state: Literal["open", "agreed", "declined", "disputed", "closed"]
     price_minor: int
     refund_minor: int
+    unconfirmed_minor: int
     steps: list[str]
     words: str
 

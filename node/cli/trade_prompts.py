@@ -195,15 +195,28 @@ def is_known(session: Session, body: ProposeFields) -> bool:
 
     This is false if an offer was edited, or if no amount is given and the remaining stock differs
     from the listed quantity. It is also false if the proposal includes transport by a carrier or
-    names no offer, because those terms are computed only when proposing.
+    names no offer, because those terms are computed only when proposing, and for a loan with a
+    deposit, which needs the user's agreement.
     """
     if body.get("carriers") or not body.get("lot"):
         return False
     parts = [body, *body.get("more", ()), *body.get("given", ())]
     lots = [api.get_lot(session, part["lot"]) for part in parts]
     return all(
-        lot["entry"] == lot["id"] and ("amount" in part or lot["remaining"] == lot["listed"])
+        lot["entry"] == lot["id"]
+        and ("amount" in part or lot["remaining"] == lot["listed"])
+        and not lot.get("deposit_minor")
         for lot, part in zip(lots, parts, strict=True)
+    )
+
+
+def quotes_deposit(session: Session, body: ProposeFields) -> bool:
+    """Return whether a proposal accepts a quote for a loan with a deposit."""
+    quote_id = body.get("quote")
+    return bool(quote_id) and any(
+        api.get_lot(session, quote["lot"]).get("deposit_minor")
+        for quote in api.list_quotes(session)["quotes"]
+        if quote["id"].startswith(quote_id or "")
     )
 
 

@@ -50,6 +50,7 @@ from passby.node.cli.trade_prompts import (
     note_left_off,
     open_leg,
     post_as_seen,
+    quotes_deposit,
     said_at_return,
     tell_known,
     yes_to_day,
@@ -220,6 +221,8 @@ def ask_for(
     if session.can_ask and not body.keys() & {"seen", "quote"}:
         if session.is_unseen or not is_known(session, body):
             body["seen"] = None
+    elif session.can_ask and "seen" not in body and quotes_deposit(session, body):
+        body["seen"] = None
     elif session.is_unseen and (quote_id := body.get("quote")):
         take_quote(session, [quote_id])
     body = {**body, "acknowledged_recalls": list(acknowledged)}

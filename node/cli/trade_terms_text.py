@@ -30,6 +30,7 @@ def terms_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
         facts.append((_("price"), clean(note)))
     if (offer := trade.get("price_offer")) and offer["state"] != "declined":
         facts.append((_("latest offer"), formatting.money(offer["total_minor"], offer["currency"])))
+        facts += [("", clean(change)) for change in offer["changes"]]
         if offer["your_turn"]:
             facts.append((_("to accept"), session.line(f"accept {formatting.short(offer['id'])}")))
     if issue := trade.get("issue"):
@@ -54,9 +55,16 @@ def _issue_facts(session: Session, trade: TradeJson, issue: IssueJson) -> list[t
     for step in issue["steps"]:
         line = f"trade issue {short_id} {_ISSUE_FLAGS[step]} --report {issue['number']}"
         facts.append(("", session.line(line)))
-    if issue["refund_minor"] and trade["role"] == "lister":
-        from passby.node.parsing.prices import show_money
+    if trade["role"] != "lister":
+        return facts
+    from passby.node.parsing.prices import show_money
 
+    if issue["unconfirmed_minor"]:
+        money = show_money(issue["unconfirmed_minor"], issue["currency"]).replace(" ", "")
+        is_returned = trade["legs"][0]["returned"]
+        line = f"trade refund {short_id}" if is_returned else f"receive {short_id} --money --paid"
+        facts.append(("", session.line(f"{line} {money}")))
+    if issue["refund_minor"]:
         money = show_money(issue["refund_minor"], issue["currency"])
         facts.append(("", session.line(f"trade refund {short_id} {money}")))
     return facts

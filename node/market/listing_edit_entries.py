@@ -15,6 +15,7 @@ from passby.geo.cells import is_cell
 from passby.ledger.entry_drafts import Change, Close, Draft
 from passby.ledger.open_lots import cell_until, said_in
 from passby.node.clock import Clock
+from passby.node.market.deposit_note import without_deposit_note
 from passby.node.market.listing import AtMs, lot_json
 from passby.node.market.location_privacy import LocationPrivacy
 from passby.node.market.market import Market
@@ -247,8 +248,11 @@ def changed_listing(before: Json, changes: Json) -> Json:
     old expiry is cleared. If a loan was due when the offer expired and the expiry changes, the loan
     period changes with it.
     """
-    if "lent_s" in changes and not changes["lent_s"]:
-        before = before | {"deposit_minor": None}  # only a loan has a deposit
+    if deposit_minor := before.get("deposit_minor"):
+        is_still_loan = changes.get("lent_s", True)
+        if not (is_still_loan and changes.get("deposit_minor", True)):
+            text = without_deposit_note(changes.get("text", before.get("text")), deposit_minor)
+            before, changes = before | {"deposit_minor": None}, changes | {"text": text}
     window = before["window"] or {}
     until_ms, lent_s = changes.get("until_ms"), before.get("lent_s")
     if until_ms and lent_s and window and not changes.keys() & {"window", "lent_s"}:

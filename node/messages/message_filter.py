@@ -26,12 +26,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
+from functools import cache
 from typing import Final
 
-from passby.node.messages.message_store import MessageStore
+from passby.node.messages.message_store import MessageStore, is_trade_record
 from passby.node.messages.retention_limits import TALK_FOR_S
 from passby.node.storage.chains import Chains
-from passby.node.storage.trade_queries import parties_of, speaks_for
+from passby.node.storage.trade_queries import fold_of, parties_of, speaks_for
 from passby.protocol.direct_messages import Message, MessageKind, Quote, Status
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import PLACED_TYPES, EntryType
@@ -43,7 +44,7 @@ TALK_STRANGERS_MAX: Final = 200
 
 A stranger is an author who is neither vouched for nor trading with this device. The limit is enough
 for an evening's quotes. When it is reached, the stranger with the most messages loses one to make
-room for a stranger with fewer.
+room for a stranger with fewer. The records of an agreed trade (`is_trade_record`) do not count.
 """
 TALK_ABOUT_MAX: Final = 100
 """Maximum number of stored messages from one author about one trade or listing.
@@ -102,9 +103,9 @@ class MessageFilter:
         if message.at_ms > now_ms + FUTURE_MAX_S * 1000:
             return Status.NOT_NOW
         status = self._check_permission(message)
-        return self._check_limits(message) if status is Status.TAKEN else status
+        return self._check_limits(message, now_ms) if status is Status.TAKEN else status
 
-    def _check_limits(self, message: Message) -> Status:
+    def _check_limits(self, message: Message, now_ms: int) -> Status:
         """Apply the message storage limits per author and for all strangers, evicting if needed."""
         author = message.author
         if self.is_own_device(author):
@@ -117,6 +118,16 @@ class MessageFilter:
         if same_subject >= TALK_ABOUT_MAX:
             return Status.REFUSED
         if not self._is_known(author):
+            is_agreed = cache(lambda subject: self._is_agreed_trade(subject, now_ms))
+            if is_trade_record(message) and is_agreed(message.about):
+                return Status.TAKEN
+            if len(received) >= TALK_STRANGERS_MAX:
+                # The other party becomes a stranger again once the ledger entries are complete.
+                received = [
+                    stored
+                    for stored in received
+                    if not (is_trade_record(stored.message) and is_agreed(stored.message.about))
+                ]
             count_by_author = Counter(stored.message.author for stored in received)
             strangers = {
                 sender_key: count
@@ -138,6 +149,12 @@ class MessageFilter:
                     ]
                 )
         return Status.TAKEN
+
+    def _is_agreed_trade(self, subject: bytes, now_ms: int) -> bool:
+        record = self._chains.reader.record(subject)
+        if record is None or record.entry.body.type != EntryType.PROPOSE:
+            return False
+        return any(leg.commit for leg in fold_of(self._chains, subject, now_ms).legs)
 
     def _unanswered_count(self, author: bytes) -> int:
         """Return the number of chat messages from `author` since this device last wrote to them."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import logging
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
@@ -57,6 +57,8 @@ MessageState = Literal["in", "done", "waiting", "held", "unsaid", "sent", "refus
 """
 _EVICTION_DIVISOR: Final = 16
 """When a storage limit is exceeded, messages are evicted until 1/16 of the limit is free."""
+_RECORDS_DIVISOR: Final = 2
+"""Trade records may use up to half of each storage limit, so that they cannot displace all chat."""
 _MessageSlot = tuple[bytes, bytes, MessageKind, bytes, bytes]
 
 log = logging.getLogger(__name__)
@@ -105,6 +107,17 @@ def is_between_devices(message: Message) -> bool:
     return any(field is not None for field in (body.order, body.outcome, body.codes))
 
 
+def is_trade_record(message: Message) -> bool:
+    """Return whether a message records a deposit, an issue, a collection, a payment or a refund.
+
+    The ledger has no copy of these facts, so such a message outlasts ordinary ones.
+    """
+    body = message.body
+    return isinstance(body, MessageText) and bool(
+        body.issue or body.deposit or body.collected or body.paid_minor or body.refunded_minor
+    )
+
+
 class MessageStore:
     """The sent and received messages of this device, indexed in memory and logged to a file.
 
@@ -113,6 +126,8 @@ class MessageStore:
     """
 
     def __init__(self, path: Path | None) -> None:
+        self.is_open_trade: Callable[[bytes], bool] = lambda _subject: False
+        """Returns whether the subject of a message is an unfinished trade of this device."""
         self._path = path
         self._log = None if path is None else PrivateLog[MessageLine](path, MessageLine)
         self._write_lock = trio.Lock()
@@ -181,8 +196,8 @@ class MessageStore:
         """Add a message or update its state, deleting any message that it replaces.
 
         If a storage limit is exceeded, the oldest messages of the author who uses the most bytes
-        are evicted first, so that one author cannot push out the messages of others. The change is
-        not durable until `save` returns.
+        are evicted first, so that one author cannot push out the messages of others. Trade records
+        have their own limit. The change is not durable until `save` returns.
         """
         replaced = self.instead_of(message)
         if replaced is not None and replaced.message.id != message.id:
@@ -262,22 +277,61 @@ class MessageStore:
 
         More are evicted than strictly necessary, so that eviction is rare.
         """
+        if not self._exceeds(TALK_HELD_MAX, TALK_BYTES_MAX):
+            return []
+        evicted = self._evict_records()
+        ordinary: dict[bytes, list[StoredMessage]] = {}
+        sizes: Counter[bytes] = Counter()
+        for stored in sorted(self._messages.values(), key=lambda stored: stored.message.at_ms):
+            if not is_trade_record(stored.message):
+                ordinary.setdefault(stored.message.author, []).append(stored)
+                sizes[stored.message.author] += len(stored.message.raw)
+        while self._exceeds(
+            TALK_HELD_MAX - TALK_HELD_MAX // _EVICTION_DIVISOR,
+            TALK_BYTES_MAX - TALK_BYTES_MAX // _EVICTION_DIVISOR,
+        ):
+            top_author = max(sizes, key=lambda author: (sizes[author], author))
+            oldest = ordinary[top_author].pop(0)
+            sizes[top_author] -= len(oldest.message.raw)
+            self._remove(oldest.message.id)
+            evicted.append(oldest)
+        return evicted
+
+    def _exceeds(self, max_count: int, max_bytes: int) -> bool:
+        return len(self._messages) > max_count or self._bytes_by_author.total() > max_bytes
+
+    def _evict_records(self) -> list[StoredMessage]:
+        """Evict trade records until they are within their share of the limits, and return them.
+
+        A trade's records go together, because a part of them would show an earlier state. Finished
+        trades go first, oldest first. Then follow the open trades with the most bytes per peer.
+        """
+        records = [stored for stored in self._messages.values() if is_trade_record(stored.message)]
+        excess_count = len(records) - TALK_HELD_MAX // _RECORDS_DIVISOR
+        excess_bytes = sum(len(stored.message.raw) for stored in records)
+        excess_bytes -= TALK_BYTES_MAX // _RECORDS_DIVISOR
+        if excess_count <= 0 and excess_bytes <= 0:
+            return []
+        by_subject: dict[bytes, list[StoredMessage]] = {}
+        bytes_by_peer: Counter[bytes] = Counter()
+        for stored in records:
+            by_subject.setdefault(stored.message.about, []).append(stored)
+            bytes_by_peer[_peer_of(stored)] += len(stored.message.raw)
+
+        def rank(subject: bytes) -> tuple[bool, int]:
+            if not self.is_open_trade(subject):
+                return False, 0
+            return True, -max(bytes_by_peer[_peer_of(stored)] for stored in by_subject[subject])
+
         evicted: list[StoredMessage] = []
-        max_count, max_bytes = TALK_HELD_MAX, TALK_BYTES_MAX
-        if len(self._messages) > max_count or self._bytes_by_author.total() > max_bytes:
-            max_count, max_bytes = (
-                max_count - max_count // _EVICTION_DIVISOR,
-                max_bytes - max_bytes // _EVICTION_DIVISOR,
-            )
-        while len(self._messages) > max_count or self._bytes_by_author.total() > max_bytes:
-            top_author = max(
-                self._bytes_by_author, key=lambda author: (self._bytes_by_author[author], author)
-            )
-            candidates = (
-                stored for stored in self._messages.values() if stored.message.author == top_author
-            )
-            evicted.append(min(candidates, key=lambda stored: stored.message.at_ms))
-            self._remove(evicted[-1].message.id)
+        for subject in sorted(by_subject, key=rank):  # ties stay in order of arrival
+            if excess_count <= 0 and excess_bytes <= 0:
+                break
+            for stored in by_subject[subject]:
+                excess_count -= 1
+                excess_bytes -= len(stored.message.raw)
+                self._remove(stored.message.id)
+                evicted.append(stored)
         return evicted
 
     def _add(self, stored: StoredMessage) -> None:
@@ -299,6 +353,10 @@ class MessageStore:
         slot = _slot(message)
         if slot is not None and self._slots.get(slot) == message.id:
             del self._slots[slot]
+
+
+def _peer_of(stored: StoredMessage) -> bytes:
+    return stored.message.author if stored.state in ("in", "done") else stored.message.to
 
 
 def _slot(message: Message) -> _MessageSlot | None:

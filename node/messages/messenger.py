@@ -159,6 +159,10 @@ class Messenger:
         """
         self._filter.is_own_device = is_own
 
+    def know_open_trades(self, is_open: Callable[[bytes], bool]) -> None:
+        """Set the predicate that selects the trades whose records are evicted last."""
+        self._store.is_open_trade = is_open
+
     def on_not_forwarded(self, callback: Callable[[bytes], None]) -> None:
         """Register a callback for the key ID of each guest's message that no peer could take."""
         self._delivery.on_not_forwarded(callback)

@@ -224,6 +224,23 @@ def moment(at_ms: int, zone: tzinfo, *, is_deadline: bool = False) -> str:
     return numeric_date(at) if is_whole_day else date_time(at)
 
 
+def named_day(at_ms: int, zone: tzinfo) -> str:
+    """Format a time as "Sunday 27 December at 11:00". Omits 23:59, which means the whole day.
+
+    Never uses relative words such as "tomorrow", because a message may be read on another day.
+    """
+    from passby.node.parsing.epoch_ms import from_ms
+
+    try:
+        at = from_ms(at_ms, zone)
+    except UsageError:  # the timestamp is out of range
+        return _("later")
+    date = _("{day} {month}", day=at.day, month=_(f"{at:%B}"))
+    day = _("{weekday} {date}", weekday=_(f"{at:%A}"), date=date)
+    is_whole_day = (at.hour, at.minute) == _END_OF_DAY[:2]
+    return day if is_whole_day else _("{day} at {time}", day=day, time=clock(at))
+
+
 def with_weekdays(text: str) -> str:
     """Insert the translated weekday before each date in `text`, in the neutral or the local format.
 

@@ -35,6 +35,7 @@ from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.fulfilled_requests import FulfilledRequests
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.trade.price_negotiation import Quotes
+from passby.node.trade.replaced_trades import replaced_by
 from passby.node.trade.shown_terms_check import as_seen, seen_of
 from passby.node.trade.trade_service import TradeService
 from passby.protocol.direct_messages import Message, MessageKind, Quote
@@ -166,7 +167,7 @@ class LoweredPriceAcceptor:
         may have made other proposals since.
         """
         for quote in self._lower_quotes(trade):
-            replacement = self._find_new_proposal(trade, quote.lot)
+            replacement = self._find_new_proposal(trade, quote)
             if replacement is not None and replacement.legs[0].reserve:
                 return replacement
         return None
@@ -207,14 +208,14 @@ class LoweredPriceAcceptor:
             return
         if old_trade.state is not TradeState.PROPOSED or quote.amount != old_terms.amount:
             return
+        if quote.total_minor > old_terms.total_minor:
+            return  # a counter-offer, which the user must answer
         if new_offer is None:
             self._is_awaiting_offer = True
             return
         if not _differs_only_in_price(offer_of(old_offer), offer_of(new_offer)):
             return  # the user must review the other changes
-        if (
-            self._find_new_proposal(old_trade, quote.lot) is None
-        ):  # may exist already after a restart
+        if self._find_new_proposal(old_trade, quote) is None:  # may exist after a restart
             agreed = seen_of(leg.lot, offer_of(old_offer), old_terms.amount, old_terms.total_minor)
             deposit_minor = agreed_deposit_minor(self._chains, old_trade, leg)
             agreed = msgspec.structs.replace(agreed, deposit_minor=deposit_minor)
@@ -262,14 +263,23 @@ class LoweredPriceAcceptor:
         """Return the id of the latest version of the offer that `trade` references."""
         return self._offers.newest(trade.legs[0].lot)
 
-    def _find_new_proposal(self, old_trade: Trade, lot: bytes) -> Trade | None:
-        """Return the newest proposal for `lot` by the same buyer since `old_trade`, or None."""
+    def _find_new_proposal(self, old_trade: Trade, quote: Quote) -> Trade | None:
+        """Return the buyer's newest proposal that takes up `quote` for `old_trade`, or None."""
         for trade_id in self._chains.reader.trades(old_trade.propose.at_ms):
             record = self._chains.reader.record(trade_id)
             if record is None or record.entry.author != old_trade.taker or trade_id == old_trade.id:
                 continue
-            if lot in record.entry.body.refs:
-                return self._trade_service.trade(trade_id)
+            if quote.lot not in record.entry.body.refs:
+                continue
+            trade = self._trade_service.trade(trade_id)
+            terms, replaced = self._single_lot_terms(trade), replaced_by(self._chains, trade)
+            if (
+                terms is not None
+                and terms.amount == quote.amount
+                and terms.total_minor <= quote.total_minor
+                and (replaced is None or replaced.id == old_trade.id)
+            ):
+                return trade
         return None
 
 

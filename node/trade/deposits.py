@@ -45,6 +45,10 @@ class Deposit(NamedTuple):
             return ("returned", trade.taker) in self.reports
         return ("paid", self.leg.lister) in self.reports
 
+    def awaits_borrower(self, trade: Trade) -> bool:
+        """Return whether only the lender says that the deposit was paid back."""
+        return self.state == "returned" and not self.is_confirmed(trade)
+
     def events_for(self, trade: Trade, party: bytes) -> list[DepositEvent]:
         """Return the events that `party` can report now."""
         if self.state == "not_agreed" or self.leg.commit is None:
@@ -107,17 +111,19 @@ def deposit_of(
     """
     offer = _listed(chains, leg)
     assert offer is not None
+    is_called_off = leg.handover is None and not (is_open or trade.state in OPEN_STATES)
+    is_over = leg.returned is not None or (is_called_off and not leg.received)
+    agreed = (leg.number, offer.deposit_minor, offer.price.currency)
     reports = frozenset(
         (update.event, message.author)
         for message in messages
         if isinstance(message.body, MessageText)
         and (update := message.body.deposit) is not None
-        and update.number == leg.number
+        and (update.number, update.minor, update.currency) == agreed
+        and (is_over or update.event == "paid")
         and message.author in (trade.party(TAKER), leg.lister)
     )
     events = {event for event, _party in reports}
-    is_called_off = leg.handover is None and not (is_open or trade.state in OPEN_STATES)
-    is_over = leg.returned is not None or (is_called_off and not leg.received)
     state: DepositState
     if lacks_deposit(chains, trade, leg):
         state = "not_agreed"

@@ -22,7 +22,7 @@ from msgspec.structs import replace
 from passby.ledger.open_lots import said_in
 from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only
-from passby.node.messages.message_store import TALK_HELD_MAX
+from passby.node.messages.message_store import TALK_HELD_MAX, is_trade_record
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import is_lent, owed_minor, priced_in, readers_for, terms_in
@@ -97,6 +97,7 @@ class TradeFollowUps:
         self._subjects = self._stored_subjects()
         """Ids of the trades that have a message for this class. Saves scanning all messages."""
         messenger.on_heard(self._on_message)
+        messenger.know_open_trades(self._needs_messages)
         trades.on_trade(self._on_trade)
         trades.on_unfinished(self.is_unfinished)
 
@@ -104,17 +105,30 @@ class TradeFollowUps:
         """Return whether a trade still has an unresolved issue or a deposit to be returned."""
         if trade.id not in self._subjects:
             return False
-        if any(deposit.state == "to_return" for deposit in self.deposits(trade)):
+        is_borrower = trade.taker == self._trades.me
+        if any(
+            deposit.state == "to_return" or (is_borrower and deposit.awaits_borrower(trade))
+            for deposit in self.deposits(trade)
+        ):
             return True
         issue = self.issue(trade)
         if issue is None or issue.state == "closed":
             return False
         is_returning = issue.is_return_agreed and trade.legs[0].returned is None
-        return issue.state != "agreed" or is_returning or self.refund_due_minor(trade, issue) > 0
+        refund_minor = self.refund_due_minor(trade, issue) or self.unconfirmed_minor(trade, issue)
+        return issue.state != "agreed" or is_returning or refund_minor > 0
+
+    def _needs_messages(self, subject: bytes) -> bool:
+        """Return whether `subject` is an own trade that is open, or whose deposit is still held."""
+        if not self._trades.refresh(subject):
+            return False
+        trade = self._trades.trade(subject)
+        is_held = any(deposit.state == "paid" for deposit in self.deposits(trade))
+        return is_held or self._trades.is_open(trade)
 
     def _stored_subjects(self) -> set[bytes]:
         messages = (stored.message for stored in self._messenger.every())
-        return {message.about for message in messages if _is_follow_up(message)}
+        return {message.about for message in messages if is_trade_record(message)}
 
     def _add_subject(self, trade_id: bytes) -> None:
         if len(self._subjects) >= TALK_HELD_MAX:
@@ -180,8 +194,11 @@ class TradeFollowUps:
         """Return the issue that the buyer has reported in a trade, or None."""
         if trade.id not in self._subjects or not may_have_issue(trade):
             return None
-        total_minor = owed_minor(self._chains, trade, trade.legs[0])
-        return issue_of(trade, total_minor, self._messages(trade), self._clock())
+        leg = trade.legs[0]
+        if (terms := priced_in(terms_in(self._chains, trade), leg)) is None:
+            return None
+        is_loan = is_lent(self._chains, leg)
+        return issue_of(trade, terms, self._messages(trade), self._clock(), is_loan=is_loan)
 
     def price_minor(self, trade: Trade, issue: Issue) -> int:
         """Return what the buyer pays in total, given the state of the issue."""
@@ -196,6 +213,27 @@ class TradeFollowUps:
             return 0
         kept_minor = kept_money(trade, refunds_of(self._messenger, trade))[1]
         return max(0, kept_minor - self.price_minor(trade, issue))
+
+    def unconfirmed_minor(self, trade: Trade, issue: Issue) -> int:
+        """Return the payment that the buyer reported, if the agreement makes it refundable.
+
+        Returns 0 once the seller has signed a receipt, from which `refund_due_minor` follows. No
+        receipt is possible after a return, so the sum then stands until the seller has refunded it.
+        """
+        leg = trade.legs[0]
+        if issue.state != "agreed" or leg.money_receipt is not None:
+            return 0
+        reported = (
+            message.body.paid_minor or 0
+            for message in self._messages(trade)
+            if isinstance(message.body, MessageText) and message.author == trade.taker
+        )
+        paid_minor = min(max(reported, default=0), owed_minor(self._chains, trade, leg))
+        if leg.returned is not None:
+            refunded_minor = refunds_of(self._messenger, trade).get(leg.lister or b"", 0)
+            return max(0, paid_minor - self.price_minor(trade, issue) - refunded_minor)
+        is_refundable = issue.is_return_agreed or paid_minor > self.price_minor(trade, issue)
+        return paid_minor if is_refundable else 0
 
     def remedies(self, trade: Trade, party: bytes, issue: Issue | None) -> list[IssueRemedy]:
         """Return what `party` can ask for in a new report. Empty if they cannot report now."""
@@ -329,7 +367,9 @@ class TradeFollowUps:
     async def _settle(self, trade: Trade, issue: Issue) -> None:
         """Sign the seller's money receipt, if the agreement leaves nothing more to be paid."""
         leg = trade.legs[0]
-        is_free_now = issue.discount_minor and not self.price_minor(trade, issue)
+        is_free_now = issue.discount_minor and not (
+            self.price_minor(trade, issue) or self.unconfirmed_minor(trade, issue)
+        )
         if leg.money_receipt is not None and leg.disputed:
             await self._trades.accept(trade.id)
         elif not (leg.money_receipt or leg.returned) and is_free_now:
@@ -440,15 +480,10 @@ class TradeFollowUps:
             self._wakeup.set()
 
     def _on_message(self, message: Message) -> None:
-        if _is_follow_up(message):
+        if is_trade_record(message):
             self._add_subject(message.about)
             if self._trades.refresh(message.about):
                 self._on_trade(self._trades.trade(message.about))
-
-
-def _is_follow_up(message: Message) -> bool:
-    body = message.body
-    return isinstance(body, MessageText) and bool(body.issue or body.deposit or body.collected)
 
 
 def _note(text: str | None) -> str | None:

@@ -18,10 +18,13 @@ from collections.abc import Iterable
 from typing import Final, Literal, NamedTuple, get_args
 
 from passby.protocol.direct_messages import IssueReport, Message, MessageText
+from passby.protocol.payloads import LotTerms
 from passby.protocol.trade import Trade
 
 ISSUE_WITHIN_S: Final = 14 * 24 * 3600
 """Seconds after the handover in which a buyer can report an issue. A loan has no such deadline."""
+_SENDING_S: Final = 60
+"""Seconds allowed between the buyer's check of that deadline and the signing of their report."""
 ISSUE_OPEN_FOR_S: Final = 30 * 24 * 3600
 """Seconds without a message after which an issue that is not agreed closes.
 
@@ -81,31 +84,34 @@ def may_have_issue(trade: Trade) -> bool:
 
 
 def issue_of(
-    trade: Trade, total_minor: int, messages: Iterable[Message], now_ms: int
+    trade: Trade, terms: LotTerms, messages: Iterable[Message], now_ms: int, *, is_loan: bool
 ) -> Issue | None:
     """Return a trade's issue, or None if the buyer has reported none.
 
-    `total_minor` is the agreed price. Reports that ask for more than that, or that use a problem or
-    remedy which this version does not know, are ignored.
+    Reports that do not fit the agreed `terms`, or that use a problem or remedy which this version
+    does not know, are ignored. So is an issue that began after the deadline.
     """
     if not may_have_issue(trade):
         return None
     leg = trade.legs[0]
-    authors = {"accept": leg.lister, "decline": leg.lister}
-    reported_ms: dict[IssueReport, int] = {}
-    answers: set[tuple[str, IssueReport]] = set()
-    latest_ms = 0
+    assert leg.handover is not None
+    authors = dict.fromkeys(("accept", "decline"), leg.lister)
+    authors |= dict.fromkeys(("report", "dispute", "withdraw"), trade.taker)
+    step_ms: dict[tuple[str, IssueReport], int] = {}
     for message in messages:
         update = message.body.issue if isinstance(message.body, MessageText) else None
-        if update is None or message.author != authors.get(update.action, trade.taker):
+        if update is None or message.author != authors.get(update.action):
             continue
-        latest_ms = max(latest_ms, message.at_ms)
-        if update.action != "report":
-            answers.add((update.action, update.report))
-        elif _is_valid(update.report, total_minor):
-            reported_ms.setdefault(update.report, message.at_ms)
-    if not reported_ms:
+        if _is_valid(update.report, terms, is_loan=is_loan):
+            # Repeating a step does not extend the hold on the payment.
+            step_ms.setdefault((update.action, update.report), message.at_ms)
+    reported_ms = {
+        report: at_ms for (action, report), at_ms in step_ms.items() if action == "report"
+    }
+    deadline_ms = leg.handover.at_ms + (ISSUE_WITHIN_S + _SENDING_S) * 1000
+    if not reported_ms or (min(reported_ms.values()) > deadline_ms and not is_loan):
         return None
+    answers, latest_ms = step_ms.keys(), max(step_ms.values())
     reports = sorted(reported_ms, key=lambda report: (report.number, reported_ms[report]))
     for report in reports:
         # An acceptance stands even if it crossed a newer report.
@@ -117,16 +123,18 @@ def issue_of(
         state = "agreed"  # the seller gave their return code
     elif ("withdraw", report) in answers or now_ms > latest_ms + ISSUE_OPEN_FOR_S * 1000:
         state = "closed"
-    elif ("dispute", report) in answers:
-        state = "disputed"
     elif ("decline", report) in answers:
-        state = "declined"
+        state = "disputed" if ("dispute", report) in answers else "declined"
     return Issue(report, state, reported_ms[report])
 
 
-def _is_valid(report: IssueReport, total_minor: int) -> bool:
+def _is_valid(report: IssueReport, terms: LotTerms, *, is_loan: bool) -> bool:
     if report.problem not in _PROBLEMS or report.remedy not in _REMEDIES:
         return False
-    if report.remedy == "discount" and not 0 < report.discount_minor <= total_minor:
+    if report.remedy == "discount" and not 0 < report.discount_minor <= terms.total_minor:
         return False
-    return report.number <= REPORTS_MAX
+    if report.remedy == "return" and is_loan and terms.total_minor:
+        return False  # a loan comes back anyway, which must not waive its fee
+    if report.received is not None and report.received >= terms.amount:
+        return False
+    return report.currency == terms.currency and report.number <= REPORTS_MAX

@@ -100,6 +100,8 @@ def _current(
     offer = said_in(record)
     if record is None or stock is None or not isinstance(offer, Offer):
         return None
+    if price.currency != offer.price.currency:
+        return None
     is_quote = isinstance(price, Quote)
     until_ms = (
         price.valid_until_ms if isinstance(price, Quote) else message.at_ms + BID_SHOWN_S * 1000

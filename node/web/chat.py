@@ -14,10 +14,10 @@ from functools import cache
 from typing import Final, NamedTuple
 
 from passby.node.api.message_types import MessageJson, ThreadJson
-from passby.node.api.trade_text import named_day
 from passby.node.api.trade_types import TradeEntry, TradeJson
 from passby.node.i18n.catalogue import LOCALE, catalogue
 from passby.node.messages.delay_wording import delay_text, last_delayed
+from passby.node.parsing.display_formatting import named_day
 from passby.node.parsing.times import local_zone
 from passby.node.web import formatting, terms_panels
 from passby.node.web.request_context import RequestContext
@@ -56,6 +56,7 @@ class ChatLine(NamedTuple):
         at_ms: when the message was sent, or 0 for a note.
         time: the time of day, as text.
         day: the label of the day separator above this line, or "" if there is none.
+        deposit_minor: the deposit that `text` states for the quoted listing, or 0.
     """
 
     text: str
@@ -70,6 +71,7 @@ class ChatLine(NamedTuple):
     at_ms: int = 0
     time: str = ""
     day: str = ""
+    deposit_minor: int = 0
 
 
 async def chat_of(
@@ -108,7 +110,10 @@ async def talk_of(visit: RequestContext, found: ThreadJson) -> list[ChatLine]:
         if event:
             system_line = line._replace(text=event, is_system=True)
             if message["id"] in open_quotes:
+                deposit = terms_panels.quoted_deposit(visit, message)
                 system_line = system_line._replace(
+                    text=formatting.joined(event, deposit.text),
+                    deposit_minor=deposit.minor,
                     quote=message["id"],
                     thing=f"/thing/{message['lot']}",
                     recalls=tuple(open_quotes[message["id"]]),

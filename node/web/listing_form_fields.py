@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple
 from zlib import crc32
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.market.deposit_note import without_deposit_note
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import in_user_units
 from passby.node.parsing.sentence_to_lot import lent_until_ms
@@ -122,7 +123,7 @@ def values_of(lot: Mapping[str, Any], currency: str, now_ms: int, zone: tzinfo) 
     window = lot.get("window") or {}
     values = {
         "name": lot["name"] or "",
-        "text": lot.get("text") or "",
+        "text": without_deposit_note(lot.get("text"), lot.get("deposit_minor")) or "",
         "pictures": " ".join(lot.get("pictures") or ()),
         "condition": lot.get("condition") or "",
         "gtin": lot.get("gtin") or "",

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from markupsafe import Markup
 
+from passby.ledger.open_lots import said_in
 from passby.node.api.listing_types import LotJson
 from passby.node.api.message_types import MessageJson, ThreadJson
 from passby.node.api.terms_types import PriceOfferJson
@@ -18,6 +19,7 @@ from passby.node.trade.terms_text import problem_text
 from passby.node.web import formatting
 from passby.node.web.request_context import RequestContext
 from passby.protocol.i18n import gettext as _
+from passby.protocol.payloads import Offer
 
 
 class TradePanels(NamedTuple):
@@ -41,21 +43,31 @@ class _OfferCard(NamedTuple):
     terms: str
     hint: str
     sign: str
+    asks_place: bool
+    shows_recalls: bool
+
+
+class QuotedDeposit(NamedTuple):
+    """The deposit of a quoted listing, in minor units and as text. 0 and "" if it has none."""
+
+    minor: int
+    text: str
 
 
 def for_trade(visit: RequestContext, trade: TradeJson) -> TradePanels:
     """Render the panels of a trade's page."""
     leg, issue, offer = trade["legs"][0], trade["issue"], trade["price_offer"]
     is_buyer = trade["role"] == "taker"
-    # After a short receipt, the seller's usual step offers sums that ignore the agreement.
+    # After a short receipt or a payment in full, the seller's usual step offers the wrong sums.
     must_confirm = (
         issue is not None
         and issue["state"] == "agreed"
-        and leg["disputed"]
+        and (leg["disputed"] or issue["unconfirmed_minor"] > 0)
         and any(step["step"] == "receipt" for step in trade["your_turn"])
     )
     currency = leg["currency"] or ""
-    path, card = f"/trade/{trade['id']}", _offer_card(visit, offer) if offer else None
+    path = f"/trade/{trade['id']}"
+    card = _offer_card(visit, offer, shows_recalls=not trade.get("recalls")) if offer else None
     other = (leg["lister_name"] if is_buyer else trade["taker_name"]) or _("a neighbour")
     received = issue["received"] if issue else None
     main = visit.piece(
@@ -103,7 +115,8 @@ def for_listing(visit: RequestContext, lot: LotJson) -> Markup:
         "terms_listing",
         visit=visit,
         back=f"/thing/{lot['id']}",
-        offers=[_offer_card(visit, offer) for offer in offers],
+        # A buyer's listing page already starts with the recalls.
+        offers=[_offer_card(visit, offer, shows_recalls=is_own) for offer in offers],
         lot=lot
         if is_available and lot["total_minor"] and not (is_own or is_awaiting_user)
         else None,
@@ -133,6 +146,15 @@ def handled_quotes(visit: RequestContext, thread: ThreadJson) -> set[str]:
     return {message["id"] for message in thread.get("messages", ()) if message["kind"] == "quote"}
 
 
+def quoted_deposit(visit: RequestContext, quote: MessageJson) -> QuotedDeposit:
+    """Return the deposit to show beside the button that accepts a quote."""
+    offer = said_in(visit.node.participant.chains.reader.record(bytes.fromhex(quote["lot"])))
+    if not (isinstance(offer, Offer) and offer.lent_s and offer.deposit_minor):
+        return QuotedDeposit(0, "")
+    money = formatting.money(offer.deposit_minor, offer.price.currency)
+    return QuotedDeposit(offer.deposit_minor, _("{money} deposit", money=money))
+
+
 def event_line(message: MessageJson, _other_name: str = "") -> str:
     """Return the text of a generated chat message in the reader's language, or else ""."""
     return message.get("event", "")
@@ -148,7 +170,9 @@ def _offers_in(visit: RequestContext, thread: ThreadJson) -> list[PriceOfferJson
     ]
 
 
-def _offer_card(visit: RequestContext, offer: PriceOfferJson) -> _OfferCard:
+def _offer_card(
+    visit: RequestContext, offer: PriceOfferJson, *, shows_recalls: bool = True
+) -> _OfferCard:
     currency, who = offer["currency"], offer["other_name"] or _("a neighbour")
     price = formatting.money(offer["total_minor"], currency)
     terms = [
@@ -167,6 +191,8 @@ def _offer_card(visit: RequestContext, offer: PriceOfferJson) -> _OfferCard:
         " · ".join(filter(None, terms)),
         _offer_hint(visit, offer, who),
         currency_sign(currency),
+        offer["selling"] and offer["your_turn"] and not visit.own_place(),
+        shows_recalls,
     )
 
 

@@ -392,7 +392,8 @@ def _is_paused(trade: TradeJson) -> bool:
     if trade["collected"] or (offer and offer["state"] != "declined"):
         return True
     if issue and issue["state"] == "agreed":  # the usual step would offer sums that ignore it
-        return leg["disputed"] and any(step["step"] == "receipt" for step in trade["your_turn"])
+        is_unusual = leg["disputed"] or issue["unconfirmed_minor"] > 0
+        return is_unusual and any(step["step"] == "receipt" for step in trade["your_turn"])
     # The return of a loan does not wait for an answer about its fee.
     is_on_hold = issue is not None and issue["state"] in {"open", "disputed"}
     return is_on_hold and (not leg["lent_s"] or leg["disputed"])

@@ -21,6 +21,7 @@ from passby.node.api.limits import ANSWER_AWAITED_MAX_S
 from passby.node.api.listing_types import LotJson, OfferTerms
 from passby.node.api.lots import OwnAnswer
 from passby.node.api.trade_types import TradeJson
+from passby.node.market.deposit_note import without_deposit_note
 from passby.node.parsing.times import parse_until
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.web import formatting, terms_panels
@@ -137,7 +138,9 @@ async def question(visit: RequestContext) -> Response:
 @confirms_recalls(_listing_path)
 async def take(visit: RequestContext) -> Response:
     """Propose a trade at the price that the seller has quoted."""
-    body = {"quote": visit.form.get("quote", "")}
+    body: dict[str, Any] = {"quote": visit.form.get("quote", "")}
+    if re.fullmatch(r"[0-9]{1,15}", deposit := visit.form.get("deposit", "")):
+        body["seen"] = [{"deposit_minor": int(deposit)}]
     trade = await visit.do(
         visit.node.trading.begin, acknowledged_recalls=acknowledged_in(visit), **body
     )
@@ -291,13 +294,14 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
     much = None if view.is_wanted else how_much(lot)
     is_buying = not view.is_own and not view.is_wanted
     warnings = await visit.render_slot("offer-warnings", lot=lot)
+    description = without_deposit_note(lot["text"], lot.get("deposit_minor"))
     can_answer = view.is_wanted and not view.is_own and visit.is_owner
     answers = _answer_views(visit, lot) if can_answer else []
     return await visit.page(
         "thing",
         here=f"{view.path}?as=stranger" if view.is_own else view.path,
         thing=view,
-        text=_without_shown_recall(lot["text"], warnings),
+        text=_without_shown_recall(description, warnings),
         owner=owner,
         lamp=await witness_indicator(visit, lot["entry"], lot["author"], owner)
         if is_buying
@@ -325,7 +329,10 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         is_reserved=lot["reserved"] > 0,
         price_offers=terms_panels.for_listing(visit, lot) if is_buying else "",
         quotes=[
-            own_lot.named_price(quote, lot["unit"])
+            {
+                **own_lot.named_price(quote, lot["unit"]),
+                "deposit": terms_panels.quoted_deposit(visit, quote),
+            }
             for quote in quotes
             # A quote about the listing itself answers a price offer, and is shown with that.
             if quote["lot"] in {lot["id"], lot["entry"]} - {quote["about"]}

@@ -11,6 +11,7 @@ from starlette.responses import Response
 from passby.node.api.listing_types import LotJson, OwnLotStatus
 from passby.node.api.message_types import MessageJson
 from passby.node.api.parsing_types import Interpretation
+from passby.node.market.deposit_note import without_deposit_note
 from passby.node.web import formatting, terms_panels
 from passby.node.web.http_base import SHOWN_ENDED
 from passby.node.web.lot_timeline import asking, shares_of, stages_of, tally_of
@@ -200,7 +201,7 @@ async def shown(
         422 if new_name else 200,  # the edit has not been applied yet
         here=view.path,
         thing=view,
-        text=lot["text"],
+        text=without_deposit_note(lot["text"], lot.get("deposit_minor")),
         standing=status,
         posted=posted_on(visit, lot),
         is_over=lot["until_ms"] <= now_ms,

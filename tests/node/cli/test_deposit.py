@@ -32,10 +32,14 @@ def test_the_agreed_deposit_is_shown_at_every_step(pair: Pair, capsys: Capture) 
     assert "Deposit: 20.00 EUR" in refused(bo, capsys, "borrow tile cutter")[0]
     told(anna, capsys, "listing edit cutter --deposit 25EUR")
     until(lambda: "25.00 EUR deposit" in told(bo, capsys, "search cutter"))
-    message, hint = refused(bo, capsys, "borrow tile cutter --yes")
+    blind = bo.says(capsys, "borrow", "tile cutter", "--yes")
+    assert [deposit["state"] for deposit in blind["deposits"]] == ["not_agreed"]
+    told(bo, capsys, f"cancel {blind['id']}")
+    message, hint = refused(bo, capsys, f"trade propose {blind['legs'][0]['lot']} --deposit 20EUR")
     assert "requires a deposit of 25.00 EUR" in message
     asked = told(bo, capsys, hint[hint.index("trade propose") :])
     assert "shown once they accept" in asked
+    until(lambda: anna.says(capsys, "trade", "show", blind["id"])["state"] == "CANCELLED")
     until(lambda: anna.code("accept", "tile cutter") == 0)
     code = until(lambda: bo.says(capsys, "trade", "show", "cutter")["code"])
     until(lambda: anna.says(capsys, "trade", "show", "cutter")["legs"][0]["committed"])

@@ -19,6 +19,7 @@ from passby.node.cli.lots import offer_command, request_command
 from passby.node.features.imports.export_lots import schemaorg, table
 from passby.node.features.imports.readers import LotDraft, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import lot_of
+from passby.node.market.deposit_note import with_deposit_note
 from passby.node.market.listing import UNSAID, Listing, draft_of, read_listed
 from passby.node.market.listing_edit_entries import as_told, listing_of
 from passby.node.parsing.lot_fields import FIELDS
@@ -108,6 +109,8 @@ def lots(draw: st.DrawFn) -> Offer | Request:
         }
         said = msgspec.structs.replace(said, minimum=least, **shares)
         said = said if said.lent_s else msgspec.structs.replace(said, deposit_minor=None)
+        text = with_deposit_note(said.text, said.deposit_minor, said.price.currency)
+        said = msgspec.structs.replace(said, text=text)
     return said
 
 

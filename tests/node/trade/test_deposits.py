@@ -8,7 +8,11 @@ from typing import Any
 import pytest
 from tests.node.trade.two_traders import Pair, Trader, two_traders
 
+from passby.node.messages import message_filter, message_store
+from passby.node.storage.trade_queries import offer_of
+from passby.protocol.direct_messages import DepositUpdate, MessageKind, MessageText, Status, compose
 from passby.protocol.errors import ChangedError, RefusedError, UsageError
+from passby.protocol.keys import SigningKey
 
 
 @pytest.fixture
@@ -53,11 +57,9 @@ async def test_a_deposit_is_tracked_from_the_request_until_it_is_paid_back(pair:
     assert anna.open_trades() == ben.open_trades() == []
 
 
-async def test_a_request_fails_unless_the_deposit_was_shown(pair: Pair) -> None:
+async def test_a_request_fails_if_a_lower_deposit_was_shown(pair: Pair) -> None:
     lot = await pair.listed(500, lent_s=86_400, deposit_minor=2000)
     unshown: list[list[dict[str, Any]]] = [
-        [],
-        [{"total_minor": 500}],
         [{"deposit_minor": None}],
         [{"deposit_minor": 1999}],
     ]
@@ -66,6 +68,87 @@ async def test_a_request_fails_unless_the_deposit_was_shown(pair: Pair) -> None:
             await pair.ben.propose(lot, seen=seen)
         assert error.value.now[0]["deposit_minor"] == 2000
     assert pair.ben.open_trades() == []
+
+
+async def test_a_program_that_knows_no_deposits_requests_the_loan_without_one(pair: Pair) -> None:
+    lot = await pair.listed(500, amount=3, lent_s=86_400, deposit_minor=2000)
+    for seen in ([], [{"total_minor": 500}], [{"text": "Deposit: 20.00 EUR"}]):
+        trade = await pair.ben.propose(lot, amount=1, seen=seen)
+        assert await _sees_deposit(pair.ben, trade, "not_agreed", confirmed=False) == []
+    with pytest.raises(ChangedError, match=r"Deposit: 20\.00 EUR"):  # a stale page
+        await pair.ben.propose(lot, amount=1, seen=[{"text": None}])
+
+
+async def test_the_description_follows_the_deposit_for_older_nodes(pair: Pair) -> None:
+    node = pair.anna.node
+    lot = await pair.listed(500, lent_s=86_400, deposit_minor=2000, text="With case")
+    yen = {"minor": 500, "per_amount": 1, "currency": "JPY"}
+    with pytest.raises(UsageError, match="same currency"):
+        await node.own_offers.change(lot, {"price": yen})
+    edits: list[tuple[dict[str, Any], str]] = [
+        ({"name": "Stool"}, "With case Deposit: 20.00 EUR"),
+        ({"deposit_minor": 2550}, "With case Deposit: 25.50 EUR"),
+        ({"text": None}, "Deposit: 25.50 EUR"),
+        ({"text": "Blue", "deposit_minor": 0}, "Blue"),
+        ({"price": yen, "deposit_minor": 900}, "Blue Deposit: 900 JPY"),
+        ({"lent_s": None}, "Blue"),
+    ]
+    for changes, text in edits:
+        record = node.chains.reader.record(await node.own_offers.change(lot, changes))
+        assert record is not None
+        assert offer_of(record).text == text
+
+
+async def test_one_partys_word_neither_settles_a_deposit_nor_makes_it_a_fact(pair: Pair) -> None:
+    anna, ben, __ = pair
+    lot = await pair.listed(0, lent_s=86_400, deposit_minor=2000)
+    trade = await pair.hand_over(await pair.agreed(lot, seen=[{"deposit_minor": 2000}]))
+    await ben.send(anna, trade, MessageText("Paid", deposit=DepositUpdate(1, "paid", 1, "EUR")))
+    assert anna.trades.trade(trade)["deposits"][0]["state"] == "due"
+    await ben.step(trade, "deposit-paid")
+    await _sees_deposit(anna, trade, "paid", confirmed=False)
+    await pair.give_back(trade)
+    assert "If you received it" in anna.trades.trade(trade)["deposits"][0]["words"]
+    await anna.step(trade, "deposit-returned")
+    await _sees_deposit(ben, trade, "returned", confirmed=False)
+    assert (ben.open_trades(), ben.trades.trade(trade)["needs_reply"]) == ([trade], True)
+
+
+async def test_a_deposit_is_not_paid_back_during_the_loan(pair: Pair) -> None:
+    anna, ben, __ = pair
+    lot = await pair.listed(0, lent_s=86_400, deposit_minor=2000)
+    trade = await pair.hand_over(await pair.agreed(lot, seen=[{"deposit_minor": 2000}]))
+    await anna.step(trade, "deposit-paid")
+    await _sees_deposit(ben, trade, "paid", confirmed=True)
+    early = MessageText("Paid back", deposit=DepositUpdate(1, "returned", 2000, "EUR"))
+    await anna.send(ben, trade, early)
+    assert ben.trades.trade(trade)["deposits"][0]["state"] == "paid"
+
+
+@pytest.mark.parametrize(
+    ("module", "limit"), [(message_store, "TALK_HELD_MAX"), (message_filter, "TALK_STRANGERS_MAX")]
+)
+async def test_a_deposit_outlasts_the_chat(
+    pair: Pair, monkeypatch: pytest.MonkeyPatch, module: object, limit: str
+) -> None:
+    anna, ben, __ = pair
+    lot = await pair.listed(0, amount=2, lent_s=86_400, deposit_minor=2000)
+    trade = await pair.agreed(lot, amount=1, seen=[{"deposit_minor": 2000}])
+    await ben.step(trade, "deposit-paid")
+    await pair.give_back(await pair.hand_over(trade))
+    await anna.step(trade, "putback")
+    await _sees_deposit(anna, trade, "to_return", confirmed=False)
+    monkeypatch.setattr(module, limit, 4)
+    for number in range(4):
+        await ben.send(anna, trade, MessageText(f"Chat {number}"))
+    to, stranger = anna.household.author, SigningKey(b"s" * 32)
+    question = compose(
+        stranger, to, ben.node.clock(), bytes(16), MessageKind.SAY, lot, MessageText("Hello")
+    )
+    assert anna.node.messenger._accept_message(question) is Status.TAKEN
+    shown = anna.trades.trade(trade)
+    assert "Chat 0" not in [message["text"] for message in shown["talk"]]
+    assert shown["deposits"][0]["state"] == "to_return"
 
 
 async def test_an_accepted_offer_also_needs_the_deposit_to_be_shown(pair: Pair) -> None:

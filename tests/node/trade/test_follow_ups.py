@@ -72,3 +72,17 @@ async def test_a_sale_cannot_be_marked_as_collected(pair: Pair) -> None:
     for trader in (pair.anna, pair.ben):
         with pytest.raises(RefusedError, match="Only a free item"):
             await trader.step(trade, "collected")
+
+
+async def test_a_collected_gift_is_not_offered_again_after_its_listing_changed(pair: Pair) -> None:
+    anna, ben, street = pair
+    lot = await pair.listed(0, amount=3)
+    trade = await pair.agreed(lot, amount=1, handover_until_ms=ben.node.clock() + 300_000)
+    await anna.step(trade, "collected")
+    await anna.node.own_offers.change(lot, {"name": "Stool"})
+    street.clock.ahead_ms += 301_000
+    anna.node.desk.recheck_all()
+    await anna.sees(trade, lambda shown: shown["legs"][0]["released"])
+    stocks = map(anna.node.chains.reader.lot, {lot, anna.node.own_offers.newest(lot)})
+    left = sum(stock.remaining for stock in stocks if stock and not stock.closed)
+    assert left == 2

@@ -8,7 +8,7 @@ import pytest
 from tests.node.trade.two_traders import Pair, Trader, two_traders
 
 from passby.node.api.trade_types import TradeJson
-from passby.node.trade.issues import ISSUE_OPEN_FOR_S
+from passby.node.trade.issues import ISSUE_OPEN_FOR_S, ISSUE_WITHIN_S
 from passby.protocol.direct_messages import IssueReport, IssueUpdate, MessageKind, MessageText
 from passby.protocol.errors import ChangedError, RefusedError, UsageError
 
@@ -124,3 +124,68 @@ async def test_a_declined_issue_can_be_disputed_and_closes_when_nobody_writes(pa
     street.clock.ahead_ms += (ISSUE_OPEN_FOR_S + 1) * 1000
     assert not (await _sees_issue(ben, trade, "closed"))["can_report_issue"]
     assert anna.debts(trade) == [(4000, True, False)]
+
+
+async def _send_step(pair: Pair, trade: str, action: str, report: IssueReport) -> TradeJson:
+    """Have Ben send a step that his API would refuse, and return the trade as Anna then sees it."""
+    await pair.ben.send(pair.anna, trade, MessageText(action, issue=IssueUpdate(action, report)))
+    return pair.anna.trades.trade(trade)
+
+
+async def test_reports_that_do_not_fit_the_trade_are_ignored(pair: Pair) -> None:
+    trade = await pair.hand_over(await pair.agreed(await pair.listed(4000, lent_s=86_400)))
+    for report in (
+        IssueReport(1, "damaged", "discount", "JPY", 500),
+        IssueReport(1, "less", "discount", "EUR", 500, received=7),
+        IssueReport(1, "damaged", "return", "EUR"),
+    ):
+        assert (await _send_step(pair, trade, "report", report))["issue"] is None
+    await pair.give_back(trade)
+    assert pair.anna.debts(trade) == [(4000, True, False)]
+
+
+async def test_a_late_report_does_not_hold_the_payment(pair: Pair) -> None:
+    trade = await _delivered(pair)
+    pair.street.clock.ahead_ms += (ISSUE_WITHIN_S + 3600) * 1000
+    await _send_step(pair, trade, "report", IssueReport(1, "damaged", "return", "EUR"))
+    assert pair.anna.debts(trade) == [(4000, True, False)]
+
+
+async def test_a_buyer_can_neither_skip_the_answer_nor_prolong_the_hold(pair: Pair) -> None:
+    trade, report = await _delivered(pair), IssueReport(1, "damaged", "return", "EUR")
+    await _send_step(pair, trade, "report", report)
+    issue = (await _send_step(pair, trade, "dispute", report))["issue"]
+    assert issue is not None
+    assert issue["steps"] == ["accept-issue", "decline-issue"]
+    pair.street.clock.ahead_ms += (ISSUE_OPEN_FOR_S + 1) * 1000
+    await _send_step(pair, trade, "dispute", report)
+    assert pair.anna.debts(trade) == [(4000, True, False)]
+
+
+@pytest.mark.parametrize("discount_minor", [1000, 4000, None])
+async def test_a_payment_that_the_seller_had_not_confirmed_is_refunded_too(
+    pair: Pair, discount_minor: int | None
+) -> None:
+    anna, ben, __ = pair
+    trade = await _delivered(pair)
+    await ben.step(trade, "pay")
+    remedy = "discount" if discount_minor else "return"
+    await ben.step(trade, "issue", problem="damaged", remedy=remedy, amount_minor=discount_minor)
+    await _sees_issue(anna, trade, "open")
+    await anna.sees(trade, lambda shown: len(shown["talk"]) == 2)
+    await anna.step(trade, "accept-issue")
+    await _sees_issue(ben, trade, "agreed")
+    if remedy == "return":
+        await pair.give_back(trade)
+    shown = anna.trades.trade(trade)
+    assert shown["issue"] is not None
+    assert (shown["issue"]["unconfirmed_minor"], shown["needs_reply"]) == (4000, True)
+    if remedy == "return":  # the ledger takes no receipt after the return
+        await anna.step(trade, "putback")
+        assert anna.open_trades() == [trade]
+        await anna.step(trade, "refund", amount_minor=4000, text="Here you are")
+        assert anna.open_trades() == []
+        return
+    await anna.step(trade, "paid", amount_minor=4000)
+    await ben.sees(trade, lambda shown: shown["legs"][0]["paid"])
+    assert ben.debts(trade) == anna.debts(trade) == [(discount_minor, True, True)]

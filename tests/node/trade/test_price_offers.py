@@ -129,3 +129,32 @@ async def test_withdrawing_one_of_two_equal_requests_is_no_replacement(pair: Pai
     lot = await pair.listed(4500, amount=2)
     first, __ = [await pair.ben.propose(lot, amount=1) for __ in range(2)]
     assert (await pair.ben.step(first, "cancel"))["replaced_by"] is None
+
+
+async def test_a_price_for_an_edited_listing_names_the_other_changes(pair: Pair) -> None:
+    anna, ben, __ = pair
+    lot = await pair.listed(4500, lent_s=7 * 86_400)
+    request = await ben.propose(lot)
+    await anna.sees_state(request, "PROPOSED")
+    await anna.node.own_offers.change(lot, {"lent_s": 2 * 86_400, "deposit_minor": 900})
+    await anna.offers.make(4000, trade=request)
+    assert (await ben.sees_offer("accepted", 4000))["changes"] == [
+        "“Chair” requires a deposit of 9.00 EUR.",
+        "“Chair” can now only be borrowed for 2 days.",
+    ]
+    assert ben.open_trades() == [request]
+
+
+async def test_a_lower_price_replaces_each_of_two_equal_requests(pair: Pair) -> None:
+    anna, ben, __ = pair
+    lot = await pair.listed(4500, amount=2)
+    requests = [await ben.propose(lot, amount=1) for __ in range(2)]
+    replacements = set()
+    for request in requests:
+        await anna.sees_state(request, "PROPOSED")
+        await anna.offers.make(4000, trade=request)
+        replacement = (await ben.sees_state(request, "CANCELLED"))["replaced_by"]
+        assert replacement is not None
+        replacements.add(replacement["id"])
+    totals = [ben.trades.trade(trade)["legs"][0]["total_minor"] for trade in replacements]
+    assert totals == [4000, 4000]

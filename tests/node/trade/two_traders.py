@@ -16,6 +16,7 @@ from passby.node.api.terms_types import PriceOfferJson
 from passby.node.api.trade_types import TradeJson
 from passby.node.api.trades import ProposeBody, StepBody, TradesApi
 from passby.node.api.witnesses import WitnessesApi
+from passby.protocol.direct_messages import MessageKind, MessageText
 
 
 class Trader:
@@ -54,6 +55,12 @@ class Trader:
             )
         )
         return self.offers.offers()["offers"][0]
+
+    async def send(self, to: Trader, subject: str, body: MessageText) -> None:
+        """Send a message without the API's checks, and wait until it has arrived."""
+        about = bytes.fromhex(subject)
+        sent = self.node.messenger.send(to.household.author, MessageKind.SAY, about, body)
+        await eventually(lambda: sent in [held.message for held in to.node.messenger.about(about)])
 
     def debts(self, trade: str) -> list[tuple[int, bool, bool]]:
         """Return each debt of a trade as (sum, is due, is a refund)."""

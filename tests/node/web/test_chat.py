@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from passby.node.api.trade_text import another_day_words, named_day
+from passby.node.api.trade_text import another_day_words
 from passby.node.i18n.catalogue import catalogue
-from passby.node.parsing.display_formatting import show_money
+from passby.node.parsing.display_formatting import named_day, show_money
 from passby.node.parsing.times import local_zone
 from passby.node.web import formatting
 from passby.node.web.chat import ChatLine, chat_of

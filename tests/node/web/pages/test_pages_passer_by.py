@@ -47,6 +47,7 @@ def test_accepting_a_bid_asks_for_the_address_and_both_see_the_pickup_time(
     bo.home.post("/v1/bids", {"lot": lot, "total_minor": 700})
     wait_for("the bid", lambda: "Bo offered" in anna.read("/"))
     assert ADDRESS_FIELD in anna.read("/")
+    assert ADDRESS_FIELD in anna.read(f"/thing/{lot}")
     (accept,) = re.findall(r'action="([^"]+/agree[^"]+)"', anna.get("/").page)
     assert anna.post(accept, place="").status == 303
     (quote,) = wait_for(

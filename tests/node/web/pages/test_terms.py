@@ -1,0 +1,45 @@
+"""The forms that accept a price show and send everything that the trade needs."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from tests.node.web.browsers import Browser, listed, seen
+
+from passby.node.lab.demo.local_cluster import wait_for
+
+pytestmark = pytest.mark.e2e
+
+PRICE = {"minor": 900, "per_amount": 1, "currency": "EUR"}
+
+
+def test_a_quoted_loan_is_accepted_with_the_deposit_that_was_shown(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, bo = both
+    request = listed(bo, name="Tent", side="request", price=PRICE)
+    seen(anna, request)
+    lot = listed(anna, name="Tent", price=PRICE, lent_s=86_400, deposit_minor=2000, text="Green")
+    path = seen(bo, lot)
+    anna.home.post("/v1/quotes", {"about": request, "lot": lot, "total_minor": 700})
+    (quote,) = wait_for("the quote", lambda: bo.home.get("/v1/quotes")["quotes"])
+    (thread,) = bo.home.get("/v1/threads")["threads"]
+    for page in (path, f"/messages/{thread['id']}"):
+        assert re.search(r"€20 deposit .{0,20}Accept offer", bo.read(page))
+        assert 'name="deposit" value="2000"' in bo.get(page).page
+    assert "Deposit: 20" not in bo.read(path) + anna.read(path) + anna.read(f"{path}/edit")
+    trade = bo.post(f"{path}/take", quote=quote["id"], deposit="2000").goes_to
+    assert bo.home.get(trade.replace("/trade/", "/v1/trades/"))["legs"][0]["deposit_minor"] == 2000
+
+
+def test_accepting_an_offer_saves_the_pickup_address(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    lot = listed(anna, name="Toaster", price=PRICE)
+    path = seen(bo, lot)
+    bo.post("/price-offers", lot=lot, price="7")
+    wait_for("the offer", lambda: "Pickup address Accept €7" in anna.read(path))
+    (action,) = re.findall(r'action="(/price-offers/\w+/accept)"', anna.get(path).page)
+    assert anna.post(action, place="Dam 1", back=path).status == 303
+    settings = {row["key"]: row["value"] for row in anna.home.get("/v1/settings")["settings"]}
+    assert settings["place"] == "Dam 1"
