@@ -14,14 +14,19 @@ from typing import Final, NamedTuple
 from passby.ledger.open_lots import cell_until, said_in
 from passby.node.api.trade_types import IncidentJson, LateLoan
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import clock, integer, show_amount, show_money
-from passby.node.parsing.times import from_ms, show_span
+from passby.node.parsing.display_formatting import (
+    integer,
+    named_day,
+    show_amount,
+    show_money,
+)
+from passby.node.parsing.times import show_span
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import owed_minor, priced_in, terms_in
 from passby.node.trust.display_names import Names
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType, Receipted
-from passby.protocol.errors import RemoteError, UsageError
+from passby.protocol.errors import RemoteError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, Terms, decode_payload
 from passby.protocol.trade import TAKER, Leg, Trade
@@ -191,21 +196,6 @@ def _no_show_command(node: Participant, trade: Trade, me: bytes) -> str | None:
         if trade.taker == me and not has_ended and stock.remaining:
             return f"passby propose {short_id}"
     return None
-
-
-def named_day(at_ms: int, zone: tzinfo) -> str:
-    """Format a time as "Sunday 27 December at 11:00". Omits 23:59, which means the whole day.
-
-    Never uses relative words such as "tomorrow", because a message may be read on another day.
-    """
-    try:
-        moment = from_ms(at_ms, zone)
-    except UsageError:  # the timestamp is out of range
-        return _("later")
-    date = _("{day} {month}", day=moment.day, month=_(f"{moment:%B}"))
-    day = _("{weekday} {date}", weekday=_(f"{moment:%A}"), date=date)
-    time = clock(moment)
-    return day if time == "23:59" else _("{day} at {time}", day=day, time=time)
 
 
 def another_day_words(until_ms: int, zone: tzinfo, *, is_yes: bool, is_loan: bool) -> str:

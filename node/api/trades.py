@@ -28,14 +28,14 @@ from passby.node.api.terms_json import ISSUE_STEPS
 from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.api.trade_json import own_debts, pending_receipts, shown_trade
 from passby.node.api.trade_step_waiting import ConfirmationWaiter
-from passby.node.api.trade_text import another_day_words, named_day
+from passby.node.api.trade_text import another_day_words
 from passby.node.api.trade_types import StepName, TradeId, TradeJson, TradeList
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
 from passby.node.idle_scheduling import collect_when_idle, run_when_idle
 from passby.node.market.listing_edit_entries import first_id
 from passby.node.market.market import shared_out
-from passby.node.parsing.display_formatting import show_money
+from passby.node.parsing.display_formatting import named_day, show_money
 from passby.node.parsing.json_value import SchemaOf
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant

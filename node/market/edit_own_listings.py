@@ -140,6 +140,9 @@ class OwnOffers:
         if stock is not None and changes.keys() <= {"amount"}:
             await self._set_amount(stock, read_listed(fields).amount, is_paused=is_paused)
             return old.id
+        keeps_deposit = fields.get("deposit_minor") and "deposit_minor" not in changes
+        if keeps_deposit and read_listed(fields).price.currency != old_fields["price"]["currency"]:
+            raise UsageError(_("The price and the deposit must be in the same currency."))
         if fields["side"] == "offer" and not fields["amount"]:
             raise RefusedError(
                 "The whole amount is already reserved on the previous terms.",

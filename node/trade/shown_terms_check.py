@@ -5,16 +5,14 @@ user's approval. The node compares these with the exact values that it is about 
 has changed for the worse, it signs nothing and raises a `ChangedError`, which describes the changes
 and includes the current values so that the user can approve them again.
 
-Values that were not shown are not compared, except that a proposal requires any deposit to have
-been shown. "Guarding against changed terms" in docs/reference/api/trades.md gives the rule for each
-value.
+Values that were not shown are not compared. A proposal agrees to a deposit only if it was shown.
+"Guarding against changed terms" in docs/reference/api/trades.md gives the rule for each value.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextvars import copy_context
-from itertools import zip_longest
 from typing import Annotated, TypeAlias
 
 import msgspec
@@ -22,15 +20,16 @@ from msgspec import UNSET, Meta, UnsetType
 
 from passby.geo.cells import cell_text, distance_m, parse_cell
 from passby.geo.places.reverse_geocode import place_near
+from passby.node.market.deposit_note import without_deposit_note
 from passby.node.market.listing import AtMs, ListingWindow, WholeAmount
 from passby.node.parsing.amounts import TypedAmount
-from passby.node.parsing.display_formatting import show_amount, show_money
-from passby.node.parsing.times import local_zone, show_span, show_until, show_window
+from passby.node.parsing.display_formatting import named_day, show_amount, show_money
+from passby.node.parsing.times import local_zone, show_span
 from passby.node.trade.proposal import ProposalPart
 from passby.protocol.errors import ChangedError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import LOTS_PER_PROPOSE_MAX
-from passby.protocol.payloads import Offer, Request, Terms, Window
+from passby.protocol.payloads import Offer, Request, Terms
 from passby.protocol.trade import Trade
 from passby.protocol.units import Unit
 
@@ -55,8 +54,8 @@ class DisplayedTerms(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
         total_minor, currency: the price of the whole quantity.
         window: the pickup window, or null for any time.
         lent_s: the loan period in seconds, or null if it is not a loan.
-        deposit_minor: the deposit of a loan, or null for none. A proposal for an offer with a
-            deposit fails unless this field is at least that sum.
+        deposit_minor: the deposit of a loan, or null for none. If this field is omitted, the
+            proposal agrees to no deposit, and the lender decides whether to lend without it.
         cell: the H3 cell of the listing.
         carry_to: the destination cell of a ride or transport, or null for ordinary goods.
         until_ms: the handover deadline, or the new deadline that a party has suggested.
@@ -152,7 +151,6 @@ def as_seen(seen: Sequence[DisplayedTerms] | None, *, given: int = 0) -> TermsCh
                 msgspec.to_builtins(current),
             )
         context.run(lambda: check_seen(seen, current, given=given))
-        context.run(lambda: _check_deposits_shown(seen, current, given))
 
     return check
 
@@ -162,16 +160,11 @@ def shown_deposits(seen: Sequence[DisplayedTerms] | None) -> list[int]:
     return [terms.deposit_minor or 0 for terms in seen or ()]
 
 
-def _check_deposits_shown(
-    seen: Sequence[DisplayedTerms], current: Sequence[DisplayedTerms], given: int
-) -> None:
-    missing = [
-        _deposit_text(terms)
-        for terms, shown in zip_longest(current[: len(current) - given], shown_deposits(seen))
-        if terms is not None and (terms.deposit_minor or 0) > (shown or 0)
-    ]
-    if missing:
-        raise ChangedError(" ".join(missing), "Nothing was sent.", msgspec.to_builtins(current))
+def offer_changes(before: Offer, now: Offer) -> list[str]:
+    """Describe how an offer has become worse for a buyer, apart from its price."""
+    seen, current = (seen_of(b"", offer, 1, 0) for offer in (before, now))
+    seen = msgspec.structs.replace(seen, lot=UNSET, deposit_minor=seen.deposit_minor or None)
+    return list(_describe_changes(seen, current, is_given=False))
 
 
 def _deposit_text(terms: DisplayedTerms) -> str:
@@ -214,7 +207,7 @@ def _describe_changes(
         yield _("This now refers to a different offer: {name}.", name=name)
     elif seen.name and current.name and seen.name != current.name:
         yield _("“{before}” has been renamed to “{name}”.", name=name, before=seen.name)
-    if UNSET not in (seen.text, current.text) and seen.text != current.text:
+    if UNSET not in (seen.text, current.text) and _is_reworded(seen, current):
         yield _(
             "The description of “{name}” has changed to: {text}",
             name=name,
@@ -227,6 +220,17 @@ def _describe_changes(
         yield _deposit_text(current)
     yield from _time_changes(seen, current, name)
     yield from _place_changes(seen, current, name)
+
+
+def _is_reworded(seen: DisplayedTerms, current: DisplayedTerms) -> bool:
+    """Compare the descriptions. Their deposit notes count unless the deposit itself is compared."""
+    if seen.text == current.text or seen.deposit_minor is UNSET:
+        return seen.text != current.text
+    before, now = (
+        without_deposit_note(terms.text or None, terms.deposit_minor or None)
+        for terms in (seen, current)
+    )
+    return before != now
 
 
 def _amount_and_price_changes(
@@ -270,7 +274,8 @@ def _time_changes(seen: DisplayedTerms, current: DisplayedTerms, name: str) -> I
         and current.window
         and not _is_window_covered(seen.window, current.window)
     ):
-        span = show_window(Window(current.window.from_ms, current.window.until_ms), local_zone())
+        times = (current.window.from_ms, current.window.until_ms)
+        span = " – ".join(named_day(at_ms, local_zone()) for at_ms in times)
         yield _("The pickup time for “{name}” has changed to {span}.", name=name, span=span)
     if UNSET not in (seen.lent_s, current.lent_s) and seen.lent_s != current.lent_s:
         if not current.lent_s:
@@ -280,7 +285,7 @@ def _time_changes(seen: DisplayedTerms, current: DisplayedTerms, name: str) -> I
             yield _("“{name}” can now only be borrowed for {span}.", name=name, span=span)
     if UNSET not in (seen.until_ms, current.until_ms) and seen.until_ms != current.until_ms:
         if current.until_ms:
-            day = show_until(current.until_ms, local_zone())
+            day = named_day(current.until_ms, local_zone())
             yield _("A new date has been proposed: {day}.", day=day)
         else:
             yield _("The request for a new date has been withdrawn.")

@@ -30,7 +30,7 @@ _SOURCE_FIELDS: Final = {
     "per_person": ("share", "unit"),
     "price": ("way", "price", "per", "per_quantity", "final_price", "final_at", "unit"),
     "lent_s": ("way", "loan", "loan_unit"),
-    "deposit_minor": ("way", "deposit"),
+    "deposit_minor": ("way", "deposit", "price"),  # the two sums share a currency
     "cell": ("place",),
     "carry_to": ("destination",),
     "window": ("pickup_from", "pickup_until"),
@@ -135,6 +135,9 @@ async def _read(
         for key in keys
         if (value := draft.get(key, defaults.get(key))) != current.get(key)
     }
+    price: Mapping[str, Any] = changes.get("price") or lot["price"]
+    if price["currency"] != lot["currency"] and draft.get("deposit_minor"):
+        changes["deposit_minor"] = draft["deposit_minor"]  # even if the number is the same
     if is_new_unit:
         changes |= {"minimum": None} | (
             {"step": 1, "per_day": None} if lot["side"] == "offer" else {}

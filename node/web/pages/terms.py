@@ -77,16 +77,20 @@ async def _take_step(visit: RequestContext) -> Response:
 async def _refund(visit: RequestContext, trade: TradeJson) -> None:
     """Record the refund that the page showed, unless it has been recorded since."""
     issue = trade["issue"]
-    if issue is None or not issue["refund_minor"] or trade["role"] != "lister":
+    if issue is None or trade["role"] != "lister":
         return
-    if _number(visit, "minor") != issue["refund_minor"]:
+    is_returned = trade["legs"][0]["returned"]
+    refund_minor = issue["refund_minor"] or (issue["unconfirmed_minor"] if is_returned else 0)
+    if not refund_minor:
+        return
+    if _number(visit, "minor") != refund_minor:
         raise RefusedError(_("This page is out of date: open it again."))
-    money = formatting.money(issue["refund_minor"], issue["currency"])
+    money = formatting.money(refund_minor, issue["currency"])
     await visit.do(
         visit.node.trading.step,
         trade["id"],
         "refund",
-        amount_minor=issue["refund_minor"],
+        amount_minor=refund_minor,
         text=_("I’ve refunded {money}.", money=money),
     )
 
@@ -110,6 +114,7 @@ async def _make_offer(visit: RequestContext) -> Response:
 
 @confirms_recalls(lambda visit: _origin(visit))  # noqa: PLW0108 - defined below
 async def _accept_offer(visit: RequestContext) -> Response:
+    await visit.tell_place()
     outcome = await visit.do(
         visit.node.price_offers.accept,
         visit.part("id"),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import AsyncIterator
+from datetime import datetime
 from typing import Any, Final
 
 import msgspec
@@ -19,6 +20,8 @@ from passby.node.api.messages import MessagesApi
 from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.api.trades import StepBody, TradesApi
 from passby.node.api.witnesses import WitnessesApi
+from passby.node.market.listing import ListingWindow
+from passby.node.parsing.times import local_zone
 from passby.node.storage.trade_queries import offer_of, terms_in
 from passby.node.trade.accept_lowered_price import LoweredPriceError
 from passby.node.trade.shown_terms_check import DisplayedTerms, as_seen, check_seen, seen_of
@@ -348,3 +351,12 @@ async def test_whatever_changes_nobody_owes_more_than_they_have_seen(
         await haste.trade(number)
     assert haste.refused
     assert haste.agreed
+
+
+def test_a_changed_time_is_given_in_words() -> None:
+    noon_ms = round(datetime(2027, 3, 2, 12, tzinfo=local_zone()).timestamp() * 1000)
+    now = DisplayedTerms(until_ms=noon_ms, window=ListingWindow(noon_ms, noon_ms + 3_600_000))
+    with pytest.raises(ChangedError) as error:
+        check_seen([DisplayedTerms(until_ms=None, window=None)], [now])
+    assert "Tuesday 2 March at 12:00 – Tuesday 2 March at 13:00." in error.value.message
+    assert error.value.message.endswith("proposed: Tuesday 2 March at 12:00.")
