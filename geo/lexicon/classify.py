@@ -116,7 +116,7 @@ class Lexicon:
             partial(core_name, fillers=readers[-1].beside, vocabulary=readers[-1].vocabulary)
         )
         self._compounds = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(self.compounds)
-        self._narrower = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(readers[-1].index.narrower)
+        self._narrower = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(self._narrower_uncached)
 
     def meaning(self, name: str) -> Meaning:
         """Classify `name` into a product and a category.
@@ -144,10 +144,15 @@ class Lexicon:
     def narrower(self, name: str) -> frozenset[str]:
         """Return the products that are a kind of what `name` denotes.
 
-        "Fahrrad" covers children's bikes and racing bikes, and "fruit" covers apples.
+        "Fahrrad" covers children's bikes and racing bikes, and "fruit" covers apples. A German or
+        Dutch noun also covers its compounds in other categories: "Stuhl" covers garden chairs.
         """
-        product = self.meaning(name).thing
-        return frozenset() if product is None else self._narrower(product)
+        return self._narrower(name[:NAME_LETTERS_READ])
+
+    def _narrower_uncached(self, name: str) -> frozenset[str]:
+        index, product = self._readers[-1].index, self.meaning(name).thing
+        compounds = index.compounds_ending_in(product, _key(name))
+        return compounds if product is None else compounds | index.narrower(product)
 
     def corrections(self, text: str) -> list[str]:
         """Return the likeliest readings of `text` without its typos, or [] if it has none."""

@@ -6,6 +6,8 @@ category. A *thing* is a product, and a *way* is one of its names.
 
 from __future__ import annotations
 
+import re
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import Final, NamedTuple
@@ -143,6 +145,10 @@ In each of them, the other product's name must be the head of this product's nam
 """
 _SUBTYPE_LANGUAGES: Final = 2
 """Like `_KIND_LANGUAGES`, for search results, which a person looks through before any trade."""
+_HEAD_LETTERS_MIN: Final = 3
+"""Minimum length of the stem of a compound's head noun, and of the part before it."""
+_TRANSLATION_PRODUCTS_MIN: Final = 2
+"""Number of products that must share an English head noun for it to translate an unlisted word."""
 
 
 class Owner(NamedTuple):
@@ -323,6 +329,54 @@ class NameIndex:
             reached |= new
             pending += new
         return frozenset(self.things[thing] for thing in reached - {start})
+
+    def compounds_ending_in(self, product: str | None, word: str) -> frozenset[str]:
+        """Return the products, in any category, with a German or Dutch name that ends in a noun.
+
+        A product counts only if an English name has the same head noun. A "Gartenstuhl" (garden
+        chair) is a "Stuhl", but a "Webstuhl" (loom) and a "Rollstuhl" (wheelchair) are not.
+
+        Args:
+            product: the ID of the product that the noun denotes, or None if it is not listed.
+            word: the stem of an unlisted noun, such as "helm". Its translation is taken to be the
+                most common English head noun of its compounds.
+        """
+        if product is None:
+            candidates = self._compounds_of({word})
+            counts = Counter(head for heads in candidates.values() for head in sorted(heads))
+            english = {
+                head for head, count in counts.most_common(1) if count >= _TRANSLATION_PRODUCTS_MIN
+            }
+        elif product in self.things:
+            names = self.names_of(self.things.index(product))
+            nouns = [(language, stems[0]) for language, stems in names if len(stems) == 1]
+            english = {noun for language, noun in nouns if language == _ENGLISH}
+            candidates = self._compounds_of(
+                {noun for language, noun in nouns if language in _COMPOUNDING_LANGUAGES}
+            )
+        else:
+            return frozenset()
+        named = (self.things[thing] for thing, heads in candidates.items() if heads & english)
+        return frozenset(named) - {product}
+
+    def _compounds_of(self, nouns: set[str]) -> dict[int, set[str]]:
+        """Map each product with a compound that ends in one of `nouns` to its English heads."""
+        ends = [
+            match.end()
+            for noun in sorted(nouns)
+            if len(noun) >= _HEAD_LETTERS_MIN
+            for match in re.finditer(f"{re.escape(noun)}$", self._names, re.MULTILINE)
+            if self._names[max(0, match.start() - _HEAD_LETTERS_MIN) : match.start()].isalpha()
+        ]
+        things = (
+            int(self._product[name_index])
+            for name_index in np.searchsorted(self._name_ends, ends)
+            if self._language[name_index] in _COMPOUNDING_LANGUAGES
+        )
+        return {
+            thing: {stems[-1] for language, stems in self.names_of(thing) if language == _ENGLISH}
+            for thing in things
+        }
 
     def _subtypes_in(self, category: int) -> dict[int, list[int]]:
         """Map each product of a category to its direct subtypes. Computed on first use."""

@@ -155,6 +155,8 @@ _NON_SERVICE_PENALTY: Final = 9.0
 """Log-likelihood penalty on non-service categories for a title such as "I paint your walls"."""
 _ENGLISH: Final = LANGUAGES.index("en")
 _GERMAN: Final = LANGUAGES.index("de")
+_COMPOUND_STARTS: Final = frozenset(("kinder", "baby", "damen", "herren", "dames", "heren"))
+"""Words that say who a product is for, and start many German and Dutch compounds."""
 _WORDS_MAX: Final = 12
 _COMPOSITE_END_MIN: Final = 4
 """Minimum length of a lexicon name that is recognised at the end of a compound word.
@@ -480,10 +482,14 @@ class TitleMatcher:
         )
 
     def _is_described_name(self, written: str) -> bool:
-        """Return whether a word joins a filler word and a lexicon name, as "Eichentisch" does."""
+        """Return whether a word joins a descriptive word and a lexicon name.
+
+        Examples are "Eichentisch" and "Kinderschrank".
+        """
         word = without_accents(written)
         return any(
-            word[:split].removesuffix("n") in self.beside and self.is_listed(word[split:])
+            (word[:split].removesuffix("n") in self.beside or word[:split] in _COMPOUND_STARTS)
+            and self.is_listed(word[split:])
             for split in range(_COMPOSITE_END_MIN, len(word) - _COMPOSITE_END_MIN + 1)
         )
 

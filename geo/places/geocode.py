@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
+from passby.geo.cells import cell_at
 from passby.geo.limits import PLACES_FOUND_MAX
 from passby.geo.places.regions import (
     country_called,
@@ -36,6 +37,7 @@ from passby.geo.places.reverse_geocode import (
     fold,
     home_countries,
     nearest_place,
+    place_containing,
     table,
     text_of,
 )
@@ -182,7 +184,8 @@ def _postcode_place(row: str, text: str, country: str, note: str = "") -> Place:
     if town is None:
         return Place(code, *point, 0, country, note)
     regions = town.regions if town.country == country else ()
-    return Place(f"{code}, {town.name}", *point, 0, country, note, regions)
+    name = place_containing(cell_at(*point)) or town.name
+    return Place(f"{code}, {name}", *point, 0, country, note, regions)
 
 
 LIKELIER: Final = 5

@@ -271,6 +271,48 @@ def place_near(cell: int) -> str:
     return "" if nearest is None else nearest.name
 
 
+_CORE_PEOPLE_PER_KM2: Final = 20_000
+"""A density that few cities exceed, so that a place covers at least the area that it implies."""
+_CORE_RADIUS_MIN_KM: Final = 1.0
+_RIVAL_DISTANCE_FACTOR: Final = 2
+"""A place may contain a point if it is less than this many times as far as the nearest place."""
+_CITY_PEOPLE_MIN: Final = 300_000
+"""Minimum population of a city with districts. A smaller place may be a district itself."""
+_DISTRICT_SIZE_FACTOR: Final = 5
+"""A city has at least this many times the population of a place that counts as its district."""
+
+
+@lru_cache(maxsize=PLACES_REMEMBERED)
+def place_containing(cell: int) -> str:
+    """Return the name of the district or town that `cell` clearly lies in, or "" if in doubt.
+
+    The tables have centres and populations but no boundaries. A cell between two districts
+    therefore gets the name of their city, and a cell between two villages gets none.
+    """
+    centre, resolution = centre_of(cell), resolution_of(cell)
+    spread_km = reach_of_cell_m(resolution) / 1000 if resolution < PUBLISHED_RESOLUTION else 0
+    away_km = {
+        place: apart_km(place.at, centre) for place in _places_within(centre, _SEARCH_RADII_KM[0])
+    }
+    rival_km = _RIVAL_DISTANCE_FACTOR * min(away_km.values(), default=0) + spread_km
+    rivals = [place for place, km in away_km.items() if km <= rival_km]
+    for place in sorted(away_km, key=away_km.__getitem__):
+        core_km = math.sqrt(place.people / _CORE_PEOPLE_PER_KM2 / math.pi)
+        if away_km[place] + spread_km <= max(core_km, _CORE_RADIUS_MIN_KM) and all(
+            rival is place or _is_district_of(rival, place) for rival in rivals
+        ):
+            return place.name
+    return ""
+
+
+def _is_district_of(district: Place, city: Place) -> bool:
+    return (
+        (district.country, district.regions[:1]) == (city.country, city.regions[:1])
+        and city.people >= _CITY_PEOPLE_MIN
+        and city.people >= _DISTRICT_SIZE_FACTOR * district.people
+    )
+
+
 def nearest_place(at: Point) -> Place | None:
     """Return the town or district nearest to a point, or None if there is none within 150 km."""
     for reach_km in _SEARCH_RADII_KM:

@@ -8,7 +8,6 @@ from typing import Any, Final, cast
 from starlette.responses import Response
 
 from passby.geo.limits import ANY_PRICE_MINOR
-from passby.geo.places.reverse_geocode import place_near
 from passby.node.api.listing_types import LotJson
 from passby.node.market.name_classifier import OTHER
 from passby.node.parsing.listing_types import ListingDraft
@@ -17,6 +16,7 @@ from passby.node.parsing.region import currency_sign
 from passby.node.parsing.sentence_to_lot import NAME_MAX
 from passby.node.parsing.unit_table import SYMBOLS
 from passby.node.web import formatting
+from passby.node.web.area_label import area_label
 from passby.node.web.http_base import SHOWN_NEAR
 from passby.node.web.listing_form_fields import FormState, priced_unit
 from passby.node.web.listing_form_preview import FormPreview, seen_by_others
@@ -117,7 +117,7 @@ def _place_note(visit: RequestContext, text: str, listing: FormListing) -> str:
     """Return a sentence that says who will see the text in the place field."""
     if listing.area:
         return _("Your listing will show this area: {place}", place=listing.area)
-    area = place_near(visit.node.participant.market.home)
+    area = area_label(visit.node.participant.market.home)
     if listing.address and visit.own_place():
         return _(
             "This replaces the pickup address for all your listings. It’s only shared once you"

@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple, TypeVar
 
 import trio
 
+from passby.geo.cells import parse_cell
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.common_types import Problem
 from passby.node.api.pricing import SuggestPriceBody
@@ -26,6 +27,7 @@ from passby.node.parsing.sentence_per_person_limits import take_haggling
 from passby.node.parsing.sentence_to_lot import NAME_MAX
 from passby.node.parsing.shelf_life import read_original_price
 from passby.node.parsing.unit_prices import cut_to_length
+from passby.node.web.area_label import area_label
 from passby.node.web.listing_form_fields import LOAN_UNIT_S, priced_unit, size_in
 from passby.node.web.request_context import RequestContext
 from passby.protocol.customary_units import CUSTOMARY_CODES, nearest
@@ -94,7 +96,7 @@ async def read_listing_form(
     if values["place"] and values["place"] != visit.own_place():
         cell, area = await reader.find("place", accepts_address=True)
         if cell:
-            lot["cell"] = cell
+            lot["cell"], area = cell, area_label(parse_cell(cell)) or area
         elif "place" not in reader.faults:
             address = values["place"]
     if values["destination"]:

@@ -9,6 +9,7 @@ from decimal import Decimal
 from functools import cache
 from typing import Any, Final, NamedTuple
 
+from passby.geo.cells import parse_cell
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.listing_types import LotJson, OfferTerms
 from passby.node.idle_scheduling import collect_when_idle
@@ -19,6 +20,7 @@ from passby.node.parsing.sentence_to_lot import lent_until_ms
 from passby.node.parsing.unit_table import in_customary_unit
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.web import formatting
+from passby.node.web.area_label import area_label
 from passby.node.web.reputation_view import House as House  # noqa: PLC0414
 from passby.node.web.reputation_view import format_stars
 from passby.node.web.reputation_view import (
@@ -250,7 +252,9 @@ def where_of(lot: LotJson) -> str:
     if way := lot["way"]:
         ends = (way["from"] or _("here"), way["to"] or _("there"))
         return _("From {start} to {end}", start=ends[0], end=ends[1])
-    return formatting.joined(lot["near"], formatting.walk(lot["distance_m"]))
+    return formatting.joined(
+        area_label(parse_cell(lot["cell"])), formatting.walk(lot["distance_m"])
+    )
 
 
 async def with_stars(visit: RequestContext, lots: Sequence[LotJson]) -> list[ListingCard]:

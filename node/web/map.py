@@ -52,6 +52,10 @@ _PROJECTIONS_CACHED: Final = 64
 """Number of cached map projections: enough for the listings in each cell around the user."""
 _ROUTE_REACH: Final = (150, 115)
 """Largest horizontal and vertical distance of a route from the centre, leaving room for labels."""
+_FRAME_REACH: Final = (210, 225)
+"""Half the width and half the height of the search map, unless its listings need more room."""
+_CELL_REACH: Final = 56
+"""Room around a cell's centre for its corners and outline. H3 cells vary in size."""
 
 
 class MapPatch(NamedTuple):
@@ -120,6 +124,8 @@ class MapView(NamedTuple):
         streets: the street map or the link that turns it on, as HTML.
         bounds: the south-west and north-east corners of the region whose listings were counted, in
             the format of `MapPatch.corners`, or "" if the map does not count listings.
+        frame: the SVG view box as (left, top, width, height), or None for the template's default.
+        beyond: the number of search results that lie outside the map.
     """
 
     patches: tuple[MapPatch, ...]
@@ -132,6 +138,8 @@ class MapView(NamedTuple):
     routes: tuple[MapRoute, ...] = ()
     streets: Markup = Markup("")
     bounds: str = ""
+    frame: tuple[int, int, int, int] | None = None
+    beyond: int = 0
 
 
 def _count_label(number: int) -> str:
@@ -143,6 +151,8 @@ async def map_view(
     cell: str | None = None,
     lots: Sequence[Mapping[str, Any]] | None = None,
     counted_as: Callable[[int], str] = _count_label,
+    *,
+    results: Sequence[Mapping[str, Any]] = (),
 ) -> MapView:
     """Build the map of listings around the user's home cell.
 
@@ -152,10 +162,13 @@ async def map_view(
         lots: the search results to count instead of all listings. A result with a `times` key
             counts that many times.
         counted_as: formats a count for a cell's label.
+        results: the listings that the map must fit, unless `res` or `cell` sets the resolution.
     """
-    resolution = _resolution(visit.query.get("res", ""), cell)
-    overview = await visit.node.lots.on_map(res=resolution)
     places = (await visit.node.places.places())["places"]
+    result_cells = [parse_cell(lot["cell"]) for lot in results]
+    fitting = _fitting_resolution(parse_cell(places[0]["cell"]), result_cells)
+    resolution = _resolution(visit.query.get("res", ""), cell, fitting)
+    overview = await visit.node.lots.on_map(res=resolution)
     home = parse_cell(overview["home"])
     cells = map_around(home, resolution)
     counts = overview["cells"] if lots is None else _count_by_cell(lots, resolution, cells)
@@ -176,7 +189,39 @@ async def map_view(
         sum(patch.things for patch in patches),
         streets=await visit.render_slot("map"),
         bounds=projection.bounds,
+        frame=_frame([(patch.x, patch.y) for patch in patches]),
+        beyond=_count_beyond(home, resolution, result_cells),
     )
+
+
+def _count_beyond(home: int, resolution: int, cells: Iterable[int]) -> int:
+    """Return how many of the listings' `cells` lie outside the map around `home`."""
+    on_map = set(map_around(home, resolution))
+    return sum(map_cell(cell, resolution) not in on_map for cell in cells)
+
+
+def _fitting_resolution(home: int, cells: Sequence[int]) -> int:
+    """Return the finest resolution whose map shows as many of `cells` as any map can."""
+    return min(
+        range(_CLOSEST, _WIDEST - 1, -1),
+        key=lambda resolution: _count_beyond(home, resolution, cells),
+    )
+
+
+def _frame(centres: Sequence[tuple[int, int]]) -> tuple[int, int, int, int]:
+    """Return a view box that contains the home cell and the cells with these `centres`.
+
+    The default box moves as little as possible, and grows only if moving is not enough.
+    """
+
+    def span(axis: int) -> tuple[int, int]:
+        positions = [0, *(centre[axis] for centre in centres)]
+        low, high = min(positions) - _CELL_REACH, max(positions) + _CELL_REACH
+        size = max(2 * _FRAME_REACH[axis], high - low)
+        return min(low, max(-_FRAME_REACH[axis], high - size)), size
+
+    (left, width), (top, height) = span(0), span(1)
+    return left, top, width, height
 
 
 async def listing_map(visit: RequestContext, cell: str) -> Markup:
@@ -333,14 +378,14 @@ def _count_by_cell(
     ]
 
 
-def _resolution(requested: str, cell: str | None) -> int:
-    """Return the requested H3 resolution if valid, else the one nearest to that of `cell`."""
+def _resolution(requested: str, cell: str | None, default: int = _CLOSEST) -> int:
+    """Return the requested H3 resolution if valid, else that nearest to `cell`'s, or `default`."""
     if requested in {"6", "7", "8"}:
         return int(requested)
     try:
-        resolution = resolution_of(parse_cell(cell)) if cell else _CLOSEST
+        resolution = resolution_of(parse_cell(cell)) if cell else default
     except LocalError:
-        return _CLOSEST
+        return default
     return min(max(resolution, _WIDEST), _CLOSEST)
 
 

@@ -16,7 +16,7 @@ from tests.shell import run_passby
 
 from passby.node.home.data_directory import Home
 
-OFFLINE = "Can’t reach the public IPFS network."
+OFFLINE = "Can’t search for neighbours right now."
 
 
 def test_setup_needs_an_answer_and_settings_can_change_it(browser: Browser, tmp_path: Path) -> None:
@@ -32,7 +32,8 @@ def test_setup_needs_an_answer_and_settings_can_change_it(browser: Browser, tmp_
         page.goto(re.findall(r"http://\S+", start.stdout.readline())[0])
         page.get_by_label("Your name").fill("Marta")
         page.get_by_label("Your area", exact=True).fill("Haarlem")
-        expect(page.get_by_text("your IP address and your area to about 250 km²")).to_be_visible()
+        expect(page.get_by_text("your IP address and roughly where you live")).to_be_visible()
+        expect(page.get_by_text("your IP address and your area to about 250 km²")).to_be_hidden()
         expect(page.locator("[name=public_discovery]:invalid")).to_have_count(2)
         is_sound(page, "discovery-setup")
         page.get_by_label("Yes, let them find me").check()

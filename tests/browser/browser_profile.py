@@ -55,7 +55,7 @@ def test_a_review_is_shown_on_the_profile_and_can_be_answered(
         for row in ("My listings", "My items", "Alerts", "My trades", "Money", "Holiday mode"):
             expect(page.get_by_role("link", name=row)).to_be_visible()
         expect(page.get_by_text(COMPLAINT)).to_be_visible()
-        page.get_by_text("Not counted in the rating").click()
+        expect(page.get_by_text("Not counted in the rating")).to_be_visible()
         page.get_by_text("Reply", exact=True).click()
         page.get_by_label("Your reply").fill("Sorry, I’ll refund you.")
         is_sound(page, "profile")

@@ -15,7 +15,8 @@ from playwright.sync_api import Browser, Page, expect
 from tests.browser.street import browsing
 from tests.node.features.street_map.local_tiles import LocalTiles, local_tiles
 
-from passby.geo.cells import cell_at, cell_text
+from passby.geo.cells import cell_at, cell_text, centre_of, parse_cell
+from passby.geo.map_cells import map_around
 from passby.node.lab.demo.local_cluster import LocalNode
 
 PHONE: Final = {"width": 390, "height": 844}
@@ -166,6 +167,29 @@ def test_a_route_and_a_listing_show_on_the_same_map(
         assert box
         shape.click(position={"x": box["width"] / 4, "y": box["height"] / 2})
         expect(page).to_have_url(re.compile(f"cell={cell_text(cell_at(52.375, 4.92))}"))
+
+
+@pytest.mark.usefixtures("tiles")
+def test_both_maps_fit_results_at_the_edge(browser: Browser, street: list[LocalNode]) -> None:
+    home = parse_cell(street[0].get("/v1/places")["places"][0]["cell"])
+    centres = sorted(map(centre_of, map_around(home, 8)))
+    for at in (centres[0], centres[-1], max(centres, key=lambda centre: centre[1])):
+        offer(street, "Banjo", at)
+    are_inside = """(areas) => areas.map((area) => {
+        const box = area.getBoundingClientRect();
+        const map = area.closest(".area-map").querySelector("svg.map").getBoundingClientRect();
+        return box.width > 20 && box.left >= map.left && box.right <= map.right
+            && box.top >= map.top && box.bottom <= map.bottom;
+    })"""
+    with browsing(browser, street[0], viewport=PHONE) as page:
+        go(page, f"{MAP}&q=banjo")
+        assert page.locator("svg.map a").evaluate_all(are_inside) == [True] * 3
+        check(page, "map-fit-hexagons")
+        agree(street[0])
+        page.reload()
+        wait_for_streets(page)
+        assert page.locator(".streets .area-shape").evaluate_all(are_inside) == [True] * 3
+        check(page, "map-fit-streets")
 
 
 def test_the_hexagons_remain_without_a_tile_server_and_without_javascript(

@@ -59,9 +59,9 @@ def discovery_text(progress: DiscoveryProgress) -> str:
         case "off":
             return _("Public discovery is off.")
         case "connecting":
-            return _("Connecting to the public IPFS network…")
+            return _("Starting the search for neighbours…")
         case "offline":
-            return _("Can’t reach the public IPFS network. passby keeps trying.")
+            return _("Can’t search for neighbours right now. passby keeps trying.")
         case "searching":
             searched = _(
                 "Searching for neighbours: {done} of {total} areas checked.",

@@ -17,11 +17,13 @@ from markupsafe import Markup
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 
+from passby.geo.cells import parse_cell
 from passby.node.api.listing_types import LotJson
 from passby.node.api.service import Service
 from passby.node.features.public_offers.board_api import BoardFeature
 from passby.node.network.token_bucket import Bucket
 from passby.node.parsing.times import local_zone
+from passby.node.web.area_label import area_label
 from passby.node.web.lot_view import ListingCard, thing_view
 from passby.node.web.request_context import Path, RequestContext, host_origin_in
 from passby.protocol.errors import LocalError
@@ -102,7 +104,7 @@ def _card(offer: LotJson, photo: str) -> ListingCard:
     return card._replace(
         path=path,
         picture=f"{path}/{photo}" if card.photos else card.picture,
-        where=" · ".join(filter(None, (offer["warning"], offer["near"]))),
+        where=" · ".join(filter(None, (offer["warning"], area_label(parse_cell(offer["cell"]))))),
     )
 
 

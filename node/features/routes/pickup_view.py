@@ -5,9 +5,11 @@ from __future__ import annotations
 from typing import NamedTuple
 from urllib.parse import urlencode
 
+from passby.geo.cells import parse_cell
 from passby.node.features.routes.responses import PassingJson, PickupJson
 from passby.node.features.routes.wording import detour_text, passing_text
 from passby.node.web import formatting
+from passby.node.web.area_label import area_label
 from passby.node.web.lot_view import ListingCard, thing_view
 from passby.node.web.request_context import RequestContext
 from passby.protocol.i18n import gettext as _
@@ -74,7 +76,7 @@ def pickup_view(context: RequestContext, pickup: PickupJson) -> PickupView:
         card=thing_view(lot, context.now_ms, context.zone),
         path=path,
         seller=lot["author_name"] or _("A neighbour"),
-        town=lot["near"] or "",
+        town=area_label(parse_cell(lot["cell"])),
         amount=formatting.amount(passings[0]["amount"], lot["unit"]) if passings else "",
         warning=lot["warning"] or "",
         passings=[passing_view(passing) for passing in passings],

@@ -135,7 +135,9 @@ async def near(visit: RequestContext) -> Response:
         why_empty="" if lots else await visit.render_slot("empty-market", is_filtered=is_narrowed),
         asked=map_query and f"{map_query}&",
         area_asked=area_query and f"{area_query}&",
-        map=await map_view(visit, search.cell, lots if search.is_filtered else None),
+        map=await map_view(
+            visit, search.cell, lots if search.is_filtered else None, results=lots[:end]
+        ),
     )
 
 

@@ -32,7 +32,7 @@ async def _send(visit: RequestContext) -> Response:
     - 200 with `{"chat": PATH}`: the message is on disk, and the browser can forget it.
     - 422 with `{"error": TEXT}`: the message was refused.
     - 401: the message was written by another session, whose queue the browser must delete.
-    - 503: the browser must try again.
+    - 503 with `{"error": TEXT}`: the browser tries again a few times, and then shows the error.
     """
     if visit.form.get("session") != visit.holder.id:
         return Response(status_code=HTTPStatus.UNAUTHORIZED)

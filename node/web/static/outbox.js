@@ -13,6 +13,7 @@
   const QUEUE_MAX = 100; // Far more than anyone types without a reply.
   const TIMEOUT_MS = 20_000;
   const AGAIN_MS = 3000;
+  const UNAVAILABLE_MAX = 3; // Attempts before a problem on the node, such as a full disk, counts as lasting.
   const QUIET_MS = 700; // A message that is confirmed this quickly never appears as pending.
   const CHAT_FORM = /^\/(?:trade\/[0-9a-f]+\/say|messages\/[0-9a-f]+|thing\/[0-9a-f]+\/question)$/;
   const parts = document.getElementById("outbox-parts").content;
@@ -33,11 +34,14 @@
 
   const quiet = new Set();
   let isWaiting = false;
+  let isAnswered = false; // Whether the latest attempt got a response, so that the browser is online.
+  const unavailable = new Map(); // The number of 503 responses from the node, by message ID.
   let lists = [];
   let rendered = "";
 
   function bubble(message) {
-    const item = part(message.error === undefined ? (isWaiting ? "waiting" : "sending") : "failed");
+    const waiting = isAnswered ? "retrying" : "waiting";
+    const item = part(message.error === undefined ? (isWaiting ? waiting : "sending") : "failed");
     item.querySelector("[data-text]").textContent = message.text;
     item.querySelector("[data-error]")?.append(message.error);
     item.querySelector("[data-does=retry]")?.addEventListener("click", () => {
@@ -55,7 +59,7 @@
   function render() {
     if (passbySession.isOver()) return;
     const messages = queue().filter(({ id }) => !quiet.has(id));
-    const state = JSON.stringify([messages, isWaiting]);
+    const state = JSON.stringify([messages, isWaiting, isAnswered]);
     if (state === rendered && lists.every((list) => list.isConnected)) return;
     rendered = state;
     for (const list of lists) list.remove();
@@ -85,16 +89,24 @@
   async function send(message) {
     const { id, to, text } = message;
     const body = new URLSearchParams({ id, to, text, session });
+    let response;
     try {
-      const response = await fetch("/outbox", { method: "POST", body, signal: AbortSignal.timeout(TIMEOUT_MS) });
-      if (![200, 422, 500].includes(response.status)) return false;
+      response = await fetch("/outbox", { method: "POST", body, signal: AbortSignal.timeout(TIMEOUT_MS) });
+      if (![200, 422, 500, 503].includes(response.status)) return false;
       // Parsing fails for the page of a Wi-Fi login portal, which must not count as a confirmation.
       const { chat, error = "" } = response.status === 500 ? {} : await response.json();
+      if (response.status === 503) {
+        unavailable.set(id, (unavailable.get(id) ?? 0) + 1);
+        if (!error || unavailable.get(id) < UNAVAILABLE_MAX) return false;
+      }
+      unavailable.delete(id);
       if (chat) confirmed(message, chat);
       else if (isQueued(message)) store({ ...message, error });
       return true;
     } catch {
       return false;
+    } finally {
+      isAnswered = response !== undefined;
     }
   }
 

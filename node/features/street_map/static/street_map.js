@@ -8,6 +8,7 @@
 const TILES_AT_ONCE = 3;
 const TILE_PX = 256;
 const FIT_ZOOM_MAX = 14;
+const AREA_MARGIN_PX = 8;
 
 let leaflet;
 function loadLeaflet() {
@@ -110,6 +111,7 @@ class StreetMap extends HTMLElement {
   #tiles;
   #shapes;
   #drawn = {};
+  #isMoved = false; // Whether the user has panned or zoomed since the view was fitted.
   // Load nothing until the map is on the screen.
   #visibility = new IntersectionObserver((entries) => entries.at(-1).isIntersecting && this.#start());
   #size = new ResizeObserver(() => this.clientWidth && this.#map?.invalidateSize());
@@ -155,6 +157,7 @@ class StreetMap extends HTMLElement {
       maxBoundsViscosity: 1,
     });
     L.control.zoom({ zoomInTitle: this.dataset.zoomIn, zoomOutTitle: this.dataset.zoomOut }).addTo(this.#map);
+    this.#map.on("movestart", () => { this.#isMoved = true; });
     this.#shapes = L.layerGroup().addTo(this.#map);
     this.#drawn = {};
     this.#draw();
@@ -181,11 +184,14 @@ class StreetMap extends HTMLElement {
     const svg = this.#svg;
     if (svg.innerHTML === this.#drawn.shapes) return;
     const all = (name) => [...svg.querySelectorAll(`[data-${name}]`)];
-    // Move the view only if the map is about another region, and not when its listings change.
+    // Keep a view that the user has chosen, unless the map is about another region.
     const routes = all("route").map(({ dataset }) => dataset.route).join(" ");
     const extent = [routes, ...all("area").map(({ dataset }) => dataset.area)].join(" ").trim();
     const subject = svg.dataset.bounds || routes || extent;
-    if (subject !== this.#drawn.subject) this.#fit(svg.dataset.bounds, extent);
+    if (subject !== this.#drawn.subject || !this.#isMoved) {
+      this.#fit(svg.dataset.bounds, extent);
+      this.#isMoved = false;
+    }
     this.#drawn = { shapes: svg.innerHTML, subject };
 
     const focused = this.contains(document.activeElement) && document.activeElement.getAttribute("href");
@@ -196,7 +202,7 @@ class StreetMap extends HTMLElement {
   }
 
   #fit(counted, extent) {
-    const map = this.#map.setMaxBounds(null).setMinZoom(0);
+    const map = this.#map.invalidateSize().setMaxBounds(null).setMinZoom(0);
     if (!counted) {
       map.fitBounds(points(extent), { padding: [36, 36], maxZoom: FIT_ZOOM_MAX, animate: false });
       return;
@@ -204,7 +210,11 @@ class StreetMap extends HTMLElement {
     // Listings are counted only within these bounds. Beyond them, the map would wrongly look empty.
     const bounds = L.latLngBounds(points(counted));
     map.setView(bounds.getCenter(), map.getBoundsZoom(bounds, true), { animate: false });
-    map.setMinZoom(map.getBoundsZoom(bounds)).setMaxBounds(bounds.pad(0.1));
+    const areas = L.latLngBounds([bounds.getCenter(), ...(extent ? points(extent) : [])]);
+    if (!map.getBounds().contains(areas)) {
+      map.fitBounds(areas, { padding: [AREA_MARGIN_PX, AREA_MARGIN_PX], maxZoom: map.getZoom(), animate: false });
+    }
+    map.setMinZoom(Math.min(map.getZoom(), map.getBoundsZoom(bounds))).setMaxBounds(bounds.pad(0.1));
   }
 }
 

@@ -90,7 +90,7 @@ def test_only_the_owner_turns_discovery_on_and_learns_that_it_is_offline(tmp_pat
         assert owner.post("/discovery", public_discovery="yes").status == 303
         wait_for("a failure", lambda: anna.get("/v1/discovery")["state"] == "offline")
         for text in (typed(anna, "status"), typed(anna, "book"), owner.read("/")):
-            assert "Can’t reach the public IPFS network." in text
+            assert "Can’t search for neighbours right now." in text
             assert "Check your" in text
             assert "Turn on public discovery" not in text
             assert "Leave passby running." in text

@@ -1,0 +1,39 @@
+"""German and Dutch compounds are found by their head noun."""
+
+from __future__ import annotations
+
+import pytest
+
+from passby.geo.lexicon.classify import SAME, shipped_names
+
+
+def _finds(query: str, title: str) -> bool:
+    names = shipped_names()
+    return names.meaning(title).thing in names.narrower(query) or names.same(query, title) >= SAME
+
+
+@pytest.mark.parametrize("query", ["Stuhl", "Stühle", "chair", "stoel"])
+def test_chairs_of_every_category_are_found_but_no_lookalikes(query: str) -> None:
+    chairs = ["Kinderstuhl aus Holz", "Gartenstuhl", "Hochstuhl", "Klappstuhl", "tuinstoel"]
+    others = ["Fahrstuhl", "Rollstuhl", "rolstoel", "Webstuhl", "Dachstuhl", "Stuhlkissen"]
+    assert [title for title in chairs + others if _finds(query, title)] == chairs
+
+
+@pytest.mark.parametrize(
+    ("query", "title", "is_found"),
+    [
+        ("Tisch", "Campingtisch", True),
+        ("Jacke", "Skijacke", True),
+        ("Helm", "Fahrradhelm", True),
+        ("Schrank", "Kinderschrank", True),
+        ("Schrank", "Kühlschrank", False),
+        ("Gartenstuhl", "Campingstuhl", False),
+    ],
+)
+def test_other_head_nouns(query: str, title: str, *, is_found: bool) -> None:
+    assert _finds(query, title) is is_found
+
+
+@pytest.mark.parametrize("title", ["Kinderstuhl aus Holz", "Kinderschrank"])
+def test_childrens_furniture_has_a_category(title: str) -> None:
+    assert shipped_names().meaning(title).category == "furniture"
