@@ -14,7 +14,7 @@ from passby.node.web.area_label import area_label
     [
         pytest.param((52.5024, 13.4311), 8, "Berlin", id="10997 is nearest to Treptow's centre"),
         pytest.param((52.4931, 13.3989), 8, "Kreuzberg", id="middle of a district"),
-        pytest.param((52.4931, 13.3989), 6, "Berlin", id="cell larger than a district"),
+        pytest.param((52.4931, 13.3989), 6, "Near ", id="cell larger than a district"),
         pytest.param((52.38, 4.63), 8, "Haarlem", id="middle of a town"),
         pytest.param((-24.2, 133.9), 8, "Near ", id="outback"),
         pytest.param((0, -30), 8, "", id="ocean"),

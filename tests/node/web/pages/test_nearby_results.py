@@ -20,7 +20,7 @@ def test_the_map_widens_to_fit_the_results_or_counts_those_outside(
     price = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     for name, south in (("Kinderstuhl aus Holz", 0), ("Gartenstuhl", 0.045), ("Rollstuhl", 0)):
         lot = {"side": "offer", "name": name, "unit": "H87", "amount": 1, "price": price}
-        lot |= {"lat": latitude - south, "lon": longitude}
+        lot |= {"lat": latitude - south, "lon": longitude, "radius_m": 10_000}
         bo.home.wait_for_offer(anna.home.post("/v1/lots", {"lots": [lot]})["results"][0]["id"])
     for query in ("Stuhl", "chair"):
         path = f"/near?q={query}&view=map"
