@@ -36,6 +36,7 @@ def tiles(street: list[LocalNode]) -> Iterator[LocalTiles]:
 def offer(street: list[LocalNode], name: str, at: tuple[float, float] = EAST) -> str:
     price = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     lot = {"side": "offer", "name": name, "unit": "H87", "amount": 1, "price": price}
+    lot["radius_m"] = 10_000  # reaches Anna from the edge of her map
     added = street[1].post("/v1/lots", {"lots": [{**lot, "lat": at[0], "lon": at[1]}]})
     lot_id: str = added["results"][0]["id"]
     street[0].wait_for_offer(lot_id)
