@@ -166,10 +166,13 @@ async def map_view(
     """
     places = (await visit.node.places.places())["places"]
     result_cells = [parse_cell(lot["cell"]) for lot in results]
-    fitting = _fitting_resolution(parse_cell(places[0]["cell"]), result_cells)
-    resolution = _resolution(visit.query.get("res", ""), cell, fitting)
-    overview = await visit.node.lots.on_map(res=resolution)
+    requested = visit.query.get("res", "")
+    initial = _resolution(requested, cell)
+    overview = await visit.node.lots.on_map(res=initial)
     home = parse_cell(overview["home"])
+    resolution = _resolution(requested, cell, _fitting_resolution(home, result_cells))
+    if resolution != initial:
+        overview = await visit.node.lots.on_map(res=resolution)
     cells = map_around(home, resolution)
     counts = overview["cells"] if lots is None else _count_by_cell(lots, resolution, cells)
     projection = _cached_projection(map_cell(home, resolution))

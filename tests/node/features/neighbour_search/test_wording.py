@@ -32,7 +32,7 @@ def test_neighbours_are_named_or_counted(names: list[str | None], expected: str)
 @pytest.mark.parametrize(
     ("fields", "stated", "not_stated"),
     [
-        ({"state": "offline"}, "Can’t reach", "nobody"),
+        ({"state": "offline"}, "Can’t search", "nobody"),
         ({"state": "searching", "cells_searched": 3, "cells_total": 7}, "3 of 7", "nobody"),
         ({"state": "waiting"}, "found nobody", "can find you"),
         ({"state": "waiting", "candidates": 2}, "2 possible neighbours", "nobody"),
