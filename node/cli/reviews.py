@@ -86,7 +86,7 @@ def _review_lines(review: ReviewJson) -> list[str]:
     if review["reply"]:
         details.append(_("Reply: {text}", text=clean(review["reply"]["text"])))
     if review["status"] == "untrusted":
-        details.append(_("Not counted: the reviewer isn’t in your close network."))
+        details.append(_("Not counted: you don’t know this reviewer well enough yet."))
     elif review["status"] == "unsettled":
         details.append(_("Not counted: the trade is disputed or not yet complete."))
     return ["  ".join(filter(None, heading)), *(f"  {line}" for line in details if line)]

@@ -153,7 +153,7 @@ def hands_of(trade: TradeJson, now_ms: int, zone: tzinfo) -> CustodyDiagram | No
             place = way["to"] if (way := hops[-1]["way"]) else None
         else:
             place = hops[0]["near"] if index == 0 else ""
-        return _("in {place}", place=place) if place else ""
+        return _("near {place}", place=place) if place else ""
 
     def role_text(index: int) -> str:
         if index == 0:

@@ -8,6 +8,7 @@ from typing import Any, Final
 from starlette.responses import Response
 
 from passby.geo.cells import cell_text, parent_at, parse_cell, resolution_of
+from passby.geo.places.reverse_geocode import place_containing
 from passby.node.api.listing_types import LotJson
 from passby.node.market.listing_edit_entries import changed_listing, paused_amount
 from passby.node.web.listing_form_fields import FormState, state_of, values_of
@@ -103,7 +104,7 @@ def _state_of_listing(visit: RequestContext, lot: LotJson) -> FormState:
     if lot["category"] != visit.node.lots.category(values["name"]):
         values["category"] = lot["category"]
     if not _is_at_home(visit, lot):
-        values["place"] = lot["near"]
+        values["place"] = place_containing(parse_cell(lot["cell"])) or lot["near"]
     if way := lot["way"]:
         values["destination"] = way["to"]
     return FormState(values)
