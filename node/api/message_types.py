@@ -52,6 +52,7 @@ class MessageContent(TypedDict, total=False):
         iban: The account into which the sender wants to be paid.
         lot: The id of the offer that a quote is for.
         amount, total_minor, currency: The quantity and total price of a bid or quote.
+        handover_until_ms: For a bid, the pickup time that the buyer asks for.
         valid_until_ms: When a quote expires.
         window: For a quote, the period in which the seller can meet, as `[from_ms, until_ms]`.
         at: For a quote, the location of the goods as `[latitude, longitude]` in microdegrees.
@@ -71,6 +72,7 @@ class MessageContent(TypedDict, total=False):
     amount: int
     total_minor: int
     currency: str
+    handover_until_ms: int
     valid_until_ms: int
     window: list[int]
     at: list[int]

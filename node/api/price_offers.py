@@ -23,7 +23,7 @@ from passby.node.parsing.display_formatting import money_with_sign
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import offer_of, owed_minor, readers_for
 from passby.node.trade.limits import QUOTE_FOR_S
-from passby.node.trade.price_offers import PriceOffer, price_offers
+from passby.node.trade.price_offers import PriceOffer, bid_pickup_ms, price_offers
 from passby.node.trade.recall_guard import ACKNOWLEDGEMENTS_MAX
 from passby.node.trade.shown_terms_check import DisplayedTerms
 from passby.protocol.direct_messages import MessageKind, MessageText
@@ -64,6 +64,7 @@ class PriceOffersApi(ApiComponent):
         trade: str | None = None,
         amount: int | None = None,
         text: str | None = None,
+        handover_until_ms: int | None = None,
     ) -> PriceOfferOutcome:
         """Offer a price for a listing, or another price for an unanswered request.
 
@@ -77,12 +78,15 @@ class PriceOffersApi(ApiComponent):
             trade: Instead of `lot`, the id of an unanswered request that you sent or received.
             amount: With `lot`, the quantity. The default is as much as one person may take.
             text: A message to the other person.
+            handover_until_ms: With `lot`, the pickup time for the resulting trade. A request that
+                you have already sent keeps its own time.
         """
         node = self._node
         if (lot is None) == (trade is None):
             raise UsageError(_("Give either a listing or a trade."))
         if trade is None:
-            return await self._bid(find_lot(node, lot or ""), amount, total_minor, text)
+            record = find_lot(node, lot or "")
+            return await self._bid(record, amount, total_minor, text, handover_until_ms)
         request = node.desk.trade(find_entry(node.chains, trade).entry.id)
         if not is_negotiable(node, request):
             raise RefusedError(_("The price of this trade can no longer be changed."))
@@ -153,11 +157,13 @@ class PriceOffersApi(ApiComponent):
             total_minor: Your price. A seller's must be higher, and a buyer's lower.
             text: A message to the other person.
         """
-        offer = self._received(id)
-        record = find_entry(self._node.chains, offer.lot.hex())
-        if offer.buyer == self._node.chains.author:
+        node, offer = self._node, self._received(id)
+        record = find_entry(node.chains, offer.lot.hex())
+        if offer.buyer == node.chains.author:
             self._check_below(total_minor, offer.price.total_minor, record)
-            return await self._bid(record, offer.price.amount, total_minor, text)
+            pickup_ms = bid_pickup_ms(node.chains, node.messenger, offer.message, node.clock())
+            note = text or offer.bid_text  # a new bid replaces the stored one, with its message
+            return await self._bid(record, offer.price.amount, total_minor, note, pickup_ms)
         if total_minor <= offer.price.total_minor:
             price = money_with_sign(offer.price.total_minor, offer.offer.price.currency)
             raise UsageError(_("Enter more than {price}, or accept the offer.", price=price))
@@ -192,7 +198,12 @@ class PriceOffersApi(ApiComponent):
             raise UsageError(_("Your offer must be less than {price}.", price=price))
 
     async def _bid(
-        self, lot: Record, amount: int | None, total_minor: int, text: str | None
+        self,
+        lot: Record,
+        amount: int | None,
+        total_minor: int,
+        text: str | None,
+        pickup_ms: int | None = None,
     ) -> PriceOfferOutcome:
         node, offer = self._node, offer_of(lot)
         stock = node.chains.reader.lot(lot.entry.id)
@@ -201,7 +212,13 @@ class PriceOffersApi(ApiComponent):
         if amount > 0 and (asking_minor := offer.price.total_minor(amount, node.clock())):
             self._check_below(total_minor, asking_minor, lot)
         await self._messages_api.bid(
-            BidBody(lot.entry.id.hex(), total_minor, amount=amount, text=text)
+            BidBody(
+                lot.entry.id.hex(),
+                total_minor,
+                amount=amount,
+                text=text,
+                handover_until_ms=pickup_ms,
+            )
         )
         return await self._outcome(lot.entry.id, node.chains.author)
 

@@ -395,6 +395,7 @@ class _TradeJsonBuilder:
             "committed": leg.commit is not None,
             "released": leg.release is not None,
             "handed_over": leg.handover is not None,
+            "handed_over_ms": leg.handover.at_ms if leg.handover else None,
             "returned": leg.returned is not None,
             "received": leg.goods_receipt is not None,
             "paid": leg.money_receipt is not None,

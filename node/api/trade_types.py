@@ -69,6 +69,7 @@ class LegJson(TypedDict):
         paid: True if the payee has confirmed the payment.
         goods_amount, goods_unit: The quantity to deliver. For a transport leg, that of the goods
             and not of the cargo space.
+        handed_over_ms: When the giver recorded the handover.
         handed_amount: The amount that the giver recorded at the handover.
         received_amount: The amount that the recipient confirmed.
         paid_minor: The sum that the payee confirmed.
@@ -103,6 +104,7 @@ class LegJson(TypedDict):
     committed: bool
     released: bool
     handed_over: bool
+    handed_over_ms: int | None
     returned: bool
     received: bool
     paid: bool

@@ -26,7 +26,12 @@ from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, offer_of, pending_proposals, terms_in
 from passby.node.trade.limits import ASKED_TOLD_MAX, PROPOSE_SKEW_MAX_S, QUOTE_FOR_S
-from passby.node.trade.proposal_checks import check_amount, is_restricted_for, reservations_of
+from passby.node.trade.proposal_checks import (
+    check_amount,
+    is_restricted_for,
+    latest_ms,
+    reservations_of,
+)
 from passby.protocol.direct_messages import MICRODEGREES, Bid, Message, MessageKind, Quote
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
@@ -161,6 +166,8 @@ class Quotes:
         total_minor: int | None,
         currency: str | None,
         text: str | None,
+        *,
+        handover_until_ms: int | None = None,
     ) -> Message:
         """Send the seller a non-binding bid that states what the user would pay for an offer.
 
@@ -170,10 +177,11 @@ class Quotes:
             total_minor: the bid for the whole amount in minor units, or None for the asking price.
             currency: if given, it must be the offer's currency.
             text: an optional note.
+            handover_until_ms: the pickup time to propose once a price is agreed.
 
         Raises:
             RefusedError: the offer is our own, unknown or sold out, or does not allow the amount.
-            UsageError: the currency is wrong, or the price is out of range.
+            UsageError: the currency is wrong, or the price or pickup time is out of range.
         """
         stock = self._chains.reader.lot(lot.entry.id)
         if stock is None or lot.entry.author == self._chains.author:
@@ -196,8 +204,12 @@ class Quotes:
             total_minor = offer.price.total_minor(bid_amount, self._clock())
         if not 0 <= total_minor <= AMOUNT_MAX:
             raise UsageError("This price is out of range.")
+        now_ms = self._clock()
+        if handover_until_ms is not None and not now_ms < handover_until_ms <= latest_ms(now_ms):
+            raise UsageError(_("Choose a pickup time within the next year."))
+        note = plain_text(text) if text else None
         body = Bid(
-            bid_amount, total_minor, offer.price.currency, plain_text(text) if text else None
+            bid_amount, total_minor, offer.price.currency, note, handover_until_ms=handover_until_ms
         )
         return self._messenger.send(lot.entry.author, MessageKind.BID, lot.entry.id, body)
 

@@ -16,7 +16,7 @@ from passby.node.web.chat import line_of
 from passby.node.web.handover_code import shown_code
 from passby.node.web.trade_addresses import addresses_of
 from passby.node.web.trade_schedule import pickup_deadline_ms
-from passby.node.web.trade_view import TradeView, awaits_pickup, trade_view
+from passby.node.web.trade_view import TradeView, awaits_pickup, price_minor, trade_view
 from passby.protocol.errors import Recall
 from passby.protocol.i18n import gettext as _
 
@@ -51,6 +51,7 @@ class PickupDetails(NamedTuple):
         facts: (label, value) pairs, such as the time and the address.
         code: the code to show, or None if the user has none.
         note: what the user has to know if the other party shows the code, or "".
+        code_action: the path of the form for the other party's code, or "".
     """
 
     id: str
@@ -63,6 +64,7 @@ class PickupDetails(NamedTuple):
     note: str
     recalls: tuple[Recall, ...]
     messages: list[SavedMessage]
+    code_action: str = ""
 
 
 def is_upcoming(trade: TradeJson, now_ms: int, zone: tzinfo) -> bool:
@@ -81,7 +83,8 @@ def pickup_details(trade: TradeJson, now_ms: int, zone: tzinfo) -> PickupDetails
     if not addresses and not is_return:
         addresses = [(_("Pickup address"), _("Not shared yet"))]
     has_quantity = leg["amount"] != 1 and leg["unit"]
-    deposit = leg["deposit_minor"]
+    deposit, minor = leg["deposit_minor"], price_minor(trade)
+    price = formatting.money(minor, leg["currency"] or "") if minor else ""
     facts = [
         (_("Return time") if is_return else _("Pickup time"), when),
         *addresses,
@@ -89,7 +92,7 @@ def pickup_details(trade: TradeJson, now_ms: int, zone: tzinfo) -> PickupDetails
             _("Quantity"),
             formatting.amount(leg["amount"], leg["unit"] or "") if has_quantity else "",
         ),
-        (_("To pay"), "" if view.has_paid else view.owes),
+        (_("To pay"), view.owes) if view.owes and not view.has_paid else (_("Price"), price),
         (_("Deposit"), formatting.money(deposit, leg["currency"] or "") if deposit else ""),
     ]
     code = _code(trade, view)
@@ -102,7 +105,9 @@ def pickup_details(trade: TradeJson, now_ms: int, zone: tzinfo) -> PickupDetails
         when=when,
         facts=[(label, value) for label, value in facts if value],
         code=code,
-        note=_("You'll need a connection to check {who}'s code.", who=view.other)
+        note=_(
+            "No signal? Note down {who}’s four words. They can be checked later.", who=view.other
+        )
         if is_checking
         else "",
         recalls=view.recalls,
@@ -111,6 +116,9 @@ def pickup_details(trade: TradeJson, now_ms: int, zone: tzinfo) -> PickupDetails
             for message in trade["talk"]
             if message["kind"] == "say" and message["text"] and message["state"] != "refused"
         ][-SAVED_MESSAGES_MAX:],
+        code_action=f"{view.path}/{'bring-back' if is_return else 'hand-over'}"
+        if is_checking
+        else "",
     )
 
 

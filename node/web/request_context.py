@@ -287,10 +287,27 @@ class RequestContext:
         return address
 
     async def tell_place(self) -> None:
-        """Save the form's `place` field as the user's pickup address, unless one is already set."""
-        typed = self.form.get("place", "").strip()
-        if typed and not self.own_place():
-            await self.call(self.node.own_home.change, key="place", value=typed)
+        """Save the form's `place` field as the user's pickup address.
+
+        The field replaces or clears an address only if the form showed it, in `shown_place`.
+
+        Raises:
+            UsageError: the address has changed since the form was rendered.
+        """
+        if "place" not in self.form:
+            return
+        typed, current = self.form["place"].strip(), self.own_place()
+        shown = self.form.get("shown_place")
+        # Text inputs drop line breaks.
+        typed_key, current_key = "".join(typed.split()), "".join(current.split())
+        if typed_key == current_key or (current and shown is None):
+            return
+        if current and "".join((shown or "").split()) != current_key:
+            raise UsageError(
+                _("Your pickup address is now “{address}”.", address=current),
+                _("Check the address and try again."),
+            )
+        await self.call(self.node.own_home.change, key="place", value=typed)
 
     def piece(self, template: str, **values: Any) -> Markup:
         return Markup(self._templates.get_template(f"{template}.html").render(**values))  # noqa: S704

@@ -92,7 +92,7 @@ def test_an_offer_is_countered_and_signed_at_the_agreed_price(
     listing = anna.publish(bo)
     bo.open(f"/thing/{listing}")
     bo.page.get_by_text("Make an offer", exact=True).click()
-    bo.page.get_by_label("Quantity for your offer").fill("1")
+    bo.page.get_by_label("Quantity").fill("1")
     bo.page.get_by_label("Your offer in total").fill("45")
     bo.press("Send offer")
     bo.sees("Your offer must be less than €45.")

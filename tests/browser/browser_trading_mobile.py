@@ -237,7 +237,7 @@ def test_tomatoes_a_kilo_a_person(both: list[Phone]) -> None:
     bo.sees("1 kg per person")
     _handed_over(anna, bo)
     anna.begin("Things")
-    anna.sees("4 kg of 5 kg left")
+    anna.sees("4 kg left")
     _found(bo, lot)
     _asked(anna, bo)
     anna.begin()

@@ -87,7 +87,6 @@ async def _render_inbox(visit: RequestContext, opened: ThreadJson | None) -> Res
         talk=[] if selected is None else await chat_of(visit, selected, trade),
         trade=view,
         price_offer="" if selected is None else terms_panels.for_thread(visit, selected),
-        asks_place=_awaits_answer(view) and not visit.own_place(),
     )
 
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from contextlib import suppress
 from typing import Any, Final
 
 from starlette.responses import Response
 
+from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.listing_types import EndedListing, LotJson
+from passby.node.api.trade_types import TradeJson
 from passby.node.web import formatting
 from passby.node.web.http_base import SHOWN_ENDED, SHOWN_OWN
 from passby.node.web.listing_form_preview import seen_by_others
@@ -64,8 +66,17 @@ async def _listings(visit: RequestContext, done: str) -> Response:
         pause_info["id"]: pause_info["paused_from_ms"] for pause_info in book["paused_ahead"]
     }
     ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
+    sales = visit.node.trading.trades(state="open", side="selling", limit=API_LIST_MAX)["trades"]
+    returned = _returned_goods(sales)
+    reserved = {
+        leg["first"]
+        for trade in sales
+        if trade["state"] in {"RESERVED", "CONFIRMED"}
+        for leg in trade["legs"]
+    }
     return await visit.page(
         "things",
+        returned=returned,
         up=[
             *(
                 _listing_row(visit, lot, paused_from_ms=paused_from_by_id.get(lot["id"]))
@@ -81,9 +92,8 @@ async def _listings(visit: RequestContext, done: str) -> Response:
             {
                 "id": ended_lot["id"],
                 "view": thing_view(seen_by_others(ended_lot["lot"], now_ms), now_ms, zone),
-                "why": _end_reason(ended_lot),
-                # A lent item is listed again when it is returned, so it must not be relisted by
-                # hand too.
+                "why": _end_reason(ended_lot, returned, reserved),
+                # A lent item is relisted through its trade, so that it is not counted twice.
                 "is_out": ended_lot["why"] == "gone" and bool(ended_lot["lot"].get("lent_s")),
             }
             for ended_lot in ended
@@ -129,9 +139,23 @@ def format_pause_start(visit: RequestContext, at_ms: int) -> str:
     return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone)
 
 
-def _end_reason(ended: EndedListing) -> str:
+def _returned_goods(sales: list[TradeJson]) -> dict[str, str]:
+    """Map the ID of each listing with returned goods to the path of the form that relists them."""
+    return {
+        trade["legs"][step["number"] - 1]["first"]: f"/trade/{trade['id']}/put-back"
+        for trade in sales
+        for step in trade["your_turn"]
+        if step["step"] == "adjust"
+    }
+
+
+def _end_reason(ended: EndedListing, returned: Container[str], reserved: Container[str]) -> str:
+    if ended["id"] in returned:
+        return _("Returned")
     if ended["why"] != "gone":
         return _("Expired") if ended["why"] == "over" else _("Deleted by you")
     if ended["lot"].get("side") == "request":
         return _("Found")
+    if ended["id"] in reserved:
+        return _("Reserved")
     return _("On loan") if ended["lot"].get("lent_s") else _("Sold or given away")

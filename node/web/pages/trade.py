@@ -85,10 +85,6 @@ async def trade(visit: RequestContext) -> Response:
         hands=custody,
         is_told_where=lacks_place and not is_at_own_address,
         tells_where=lacks_place and is_at_own_address and not visit.own_place(),
-        asks_place=view.turn is not None
-        and view.turn.kind == "answer"
-        and is_at_own_address
-        and not visit.own_place(),
         picker=time_picker(trade_json, visit.now_ms, visit.zone)
         if trade_json["can_ask_later"] and (view.is_out or view.awaits_pickup or view.over)
         else None,
@@ -136,7 +132,7 @@ async def step(visit: RequestContext) -> Response:
         body[key] = _parse_int(body[key])
     if api_step == "accept":
         body["acknowledged_recalls"] = acknowledged_in(visit)
-    if api_step in {"accept", "place"}:
+    if api_step in {"accept", "queue", "place"}:
         await visit.tell_place()
     if api_step == "place":
         return visit.redirect(f"/trade/{trade_id}")
@@ -145,6 +141,8 @@ async def step(visit: RequestContext) -> Response:
     else:
         updated = await visit.do(visit.node.trading.step, trade_id, api_step, **body)
         trade_id = updated["id"]  # accepting at a lower price creates a new trade
+    if visit.form.get("back") == "/things":
+        return visit.redirect("/things")
     return visit.redirect(f"/trade/{trade_id}{_ANCHORS.get(api_step, '')}")
 
 

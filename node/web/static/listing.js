@@ -9,7 +9,7 @@
     if (!total) return;
     const mine = ++turn;
     const fields = new FormData(total.closest("form"));
-    for (const name of ["once", "text"]) fields.delete(name);
+    for (const name of ["once", "text", "price"]) fields.delete(name);
     let text = "";
     try {
       const answer = await fetch(`${total.closest("form").dataset.total}?${new URLSearchParams(fields)}`);
@@ -30,6 +30,18 @@
   addEventListener("pageshow", () => {
     if (document.querySelector("#ask :is(#amount, [name=come])")) showTotal();
   });
+}
+
+{
+  // The request form sends an offer if it has a price, so a hidden price must be empty.
+  const fold = document.querySelector("#ask #make-offer");
+  const price = fold?.querySelector("[name=price]");
+  const follow = () => {
+    price.required = fold.open;
+    if (!fold.open) price.value = "";
+  };
+  fold?.addEventListener("toggle", follow);
+  if (fold) follow();
 }
 
 {

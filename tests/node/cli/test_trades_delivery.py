@@ -64,7 +64,7 @@ def test_goods_go_by_way_of_a_carrier_and_back_when_nobody_is_home(
     # Bo is not at home: it goes back, and Anna puts it on offer again.
     told = until(lambda: anna.says(capsys, "trade", "show", trade[:8])["return_code"])
     assert "return code" in anna.shows(capsys, "trade", "show", trade[:8])
-    assert "Don't hand anything back" in cyd.refuses(capsys, 4, "return", trade[:8], "--code", code)
+    assert "return code again" in cyd.refuses(capsys, 4, "return", trade[:8], "--code", code)
     assert cyd.says(capsys, "return", trade[:8], "--code", *told.split())["state"] == "RETURNED"
     until(lambda: anna.says(capsys, "trade", "show", trade[:8])["state"] == "RETURNED")
     back = anna.says(capsys, "putback", trade[:8])

@@ -59,19 +59,19 @@ def test_a_tap_counts_what_is_left_and_tells_a_doctored_ledger(
     trade = bo.post(f"{path}/ask", amount="200").goes_to
     anna.home.wait_for_trade(trade.rpartition("/")[2])
     anna.post(f"{trade}/yes")
-    wait_for("the amount", lambda: "746 ml of 946 ml left" in bo.read(path))
+    wait_for("the amount", lambda: "746 ml left" in bo.read(path))
     assert "Reserved" not in bo.read(path)
     for browser in both:
         counted = browser.read(path, count="again")
         assert "Listed" in counted
         assert "200 ml Available 746 ml Verified just now from 2 signatures." in counted
     bo = _doctor(bo, _say_900)
-    wait_for("the false sum", lambda: "900 ml of 946 ml left" in bo.read(path))
+    wait_for("the false sum", lambda: "900 ml left" in bo.read(path))
     counted = bo.read(path, count="again")
     assert "This page showed 900 ml, which doesn’t match Anna’s signed records" in counted
     assert "Available 746 ml Verified just now" in counted
     bo = _repair(bo)
-    wait_for("the repaired sum", lambda: "746 ml of 946 ml left" in bo.read(path))
+    wait_for("the repaired sum", lambda: "746 ml left" in bo.read(path))
     counted = bo.read(path, count="again")
     assert "This page showed" not in counted
     assert "Available 746 ml Verified just now" in counted

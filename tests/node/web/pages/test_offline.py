@@ -45,7 +45,7 @@ def test_a_loan_is_saved_from_its_acceptance_until_its_return(
     assert re.findall(r">\d\. (\w+)<", page) == code.split()
     assert re.search("Deposit.*€20", page, re.DOTALL)
     assert re.search(r"today|tomorrow", page) is None
-    assert "need a connection to check Bo" in _copy(lender)["trades"][trade]
+    assert "Save code" in _copy(lender)["trades"][trade]
 
     anna.post(f"/v1/trades/{trade}/handover", {"code": code})
     bo.wait_for_state(trade, "IN_CUSTODY")

@@ -49,7 +49,8 @@ def test_the_first_yes_tells_door_and_hour(both: tuple[Browser, Browser]) -> Non
     assert "Pickup: tomorrow at 18:00" in bo.read(trade)
     assert "Your address: Elderstraat 14" in anna.read(trade)
     other = _asked(anna, bo, listed(anna, name="Sledge"))
-    assert 'name="place"' not in anna.get("/").page + anna.get(other).page
+    for page in ("/", other):
+        assert re.search(r'name="place"[^>]* value="Elderstraat 14', anna.get(page).page)
 
 
 def test_a_yes_without_a_place_is_asked_for_it_until_it_is_told(
@@ -90,7 +91,7 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
     assert anna.home.get(f"/v1/lots/{lot}")["remaining"] == 1
     assert "Bo owes you €3" in anna.read("/")
     assert anna.post(f"{trade}/paid").status == 303
-    assert "Jigsaw for Bo" not in anna.read("/")
+    assert "For Bo: Jigsaw" not in anna.read("/")
     assert "The item has been returned." in anna.read(trade)
     for one, other in ((anna, "Bo"), (bo, "Anna")):
         wait_for("the stars", lambda one=one, other=other: f"with {other}?" in one.read(trade))  # type: ignore[misc]
