@@ -214,7 +214,8 @@ class Quote(msgspec.Struct, frozen=True, omit_defaults=True):
 class Bid(msgspec.Struct, frozen=True, omit_defaults=True):
     """The total price that a buyer would pay for an amount of an offer.
 
-    The seller can respond with a `Quote`.
+    The seller can respond with a `Quote`. `handover_until_ms` is the pickup time that the buyer
+    will propose once a price is agreed.
     """
 
     amount: Amount
@@ -222,6 +223,7 @@ class Bid(msgspec.Struct, frozen=True, omit_defaults=True):
     currency: Currency
     text: Text | None = None
     reply_key: Hash | None = None
+    handover_until_ms: Millis | None = None
 
 
 class Seek(msgspec.Struct, frozen=True, omit_defaults=True):

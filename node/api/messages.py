@@ -92,6 +92,7 @@ class BidBody(msgspec.Struct, forbid_unknown_fields=True):
         text: A message to the seller.
         seen: The terms of the offer that you showed to the user, at its asking price. The request
             fails with status 412 if they have become worse, or if the bid exceeds a lowered price.
+        handover_until_ms: The pickup time for the trade that results from this bid.
     """
 
     lot: str
@@ -100,6 +101,7 @@ class BidBody(msgspec.Struct, forbid_unknown_fields=True):
     amount: int | None = None
     text: str | None = None
     seen: SeenLots = []
+    handover_until_ms: int | None = None
 
 
 class MessagesApi(ApiComponent):
@@ -284,7 +286,12 @@ class MessagesApi(ApiComponent):
         await self._node.desk.recalls.look_up([lot.entry.id])
         self._check_bid(lot, body)
         message = self._node.quotes.bid(
-            lot, body.amount, body.total_minor, body.currency, body.text
+            lot,
+            body.amount,
+            body.total_minor,
+            body.currency,
+            body.text,
+            handover_until_ms=body.handover_until_ms,
         )
         await self._node.messenger.save()
         return self._message_with_lot_json(StoredMessage(message, "waiting"))

@@ -64,6 +64,7 @@ def price_offer_json(node: Participant, offer: PriceOffer) -> PriceOfferJson:
         "lent_s": listing.lent_s,
         "deposit_minor": listing.deposit_minor if listing.lent_s else None,
         "text": price.text,
+        "handover_until_ms": offer.handover_until_ms,
         "valid_until_ms": price.valid_until_ms if isinstance(price, Quote) else None,
         "trade": offer.request.id.hex() if offer.request else None,
         "changes": _changes_since_request(node, offer) if offer.buyer == me else [],

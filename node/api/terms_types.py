@@ -25,6 +25,8 @@ class PriceOfferJson(TypedDict):
         asking_minor: What the quantity costs at the listed price.
         lent_s, deposit_minor: For a loan, its duration and its deposit.
         text: The sender's message.
+        handover_until_ms: The pickup time that the buyer asked for with their offer. The trade gets
+            this time, unless it has passed.
         valid_until_ms: When a seller's price expires. Null for a buyer's offer.
         trade: The id of the buyer's unanswered request that a trade at this price would replace.
         changes: For a buyer, a sentence about each term that has become worse since that request.
@@ -50,6 +52,7 @@ class PriceOfferJson(TypedDict):
     lent_s: int | None
     deposit_minor: int | None
     text: str | None
+    handover_until_ms: int | None
     valid_until_ms: int | None
     trade: str | None
     changes: list[str]

@@ -46,6 +46,7 @@ from passby.node.trade.directions import directions_links
 from passby.node.trade.issues import IssueAction, IssueProblem, IssueRemedy
 from passby.node.trade.limits import RESPOND_WITHIN_S
 from passby.node.trade.outstanding_payments import refunds_of
+from passby.node.trade.price_offers import bid_pickup_ms
 from passby.node.trade.recall_guard import ACKNOWLEDGEMENTS_MAX
 from passby.node.trade.shown_terms_check import (
     DisplayedTerms,
@@ -288,6 +289,10 @@ class TradesApi(ApiComponent):
         until_ms = body.handover_until_ms
         if replaced is not None and until_ms is None:
             until_ms = replaced.legs[0].handover_until_ms  # keep the requested pickup time
+        elif body.quote and until_ms is None:
+            node = self._node
+            quote = node.messenger.find(body.quote)
+            until_ms = bid_pickup_ms(node.chains, node.messenger, quote, node.clock())
         trade = await self._node.desk.propose(
             wanted.lot,
             wanted.amount,

@@ -39,6 +39,9 @@ class PriceOffer(NamedTuple):
         buyer, seller: the parties' device keys.
         state: see `PriceOfferJson.state`.
         request: the buyer's unanswered proposal for the same quantity, if any.
+        handover_until_ms: the pickup time in the buyer's newest bid. None if there is a `request`,
+            whose own time applies.
+        bid_text: the message in the buyer's newest bid.
     """
 
     message: Message
@@ -49,6 +52,8 @@ class PriceOffer(NamedTuple):
     seller: bytes
     state: PriceOfferState
     request: Trade | None
+    handover_until_ms: int | None = None
+    bid_text: str | None = None
 
 
 def price_offers(
@@ -121,7 +126,21 @@ def _current(
         state = "declined"
     elif is_quote:
         state = "accepted" if _is_acceptance(chains, history, request) else "countered"
-    return PriceOffer(message, price, lot, offer, buyer, record.entry.author, state, request)
+    bids = [stored.message.body for stored in history if isinstance(stored.message.body, Bid)]
+    pickup_ms = bids[-1].handover_until_ms if bids and request is None else None
+    seller, text = record.entry.author, bids[-1].text if bids else None
+    return PriceOffer(message, price, lot, offer, buyer, seller, state, request, pickup_ms, text)
+
+
+def bid_pickup_ms(chains: Chains, messenger: Messenger, quote: Message, now_ms: int) -> int | None:
+    """Return the pickup time of the bid that `quote` answers, or None if it has none or is past."""
+    if not isinstance(quote.body, Quote):
+        return None
+    offers = price_offers(chains, messenger, now_ms, first_id(chains, quote.body.lot))
+    at_ms = next(
+        (offer.handover_until_ms for offer in offers if offer.message.id == quote.id), None
+    )
+    return at_ms if at_ms and at_ms > now_ms else None
 
 
 def _trades_of(

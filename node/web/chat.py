@@ -136,6 +136,11 @@ def line_of(said: MessageJson, other: str, name: str) -> str:
     return ". ".join(part for part in _split(said, other, name) if part)
 
 
+def written_text(message: MessageJson) -> str:
+    """Return the text that the sender typed, without any sentence that their app generated."""
+    return _split(message, "", "")[1]
+
+
 def preview_of(message: MessageJson, other: str, name: str) -> str:
     """Return the inbox's preview of a message. It leaves out addresses and bank details."""
     if message["kind"] == "place":

@@ -115,10 +115,12 @@ def _per_unit_label(code: str) -> str:
 
 def _place_note(visit: RequestContext, text: str, listing: FormListing) -> str:
     """Return a sentence that says who will see the text in the place field."""
+    address = visit.own_place()
     if listing.area:
-        return _("Your listing will show this area: {place}", place=listing.area)
+        shown = _("Your listing will show this area: {place}", place=listing.area)
+        return f"{shown}. {_saved_address_note(address)}" if address else shown
     area = place_near(visit.node.participant.market.home)
-    if listing.address and visit.own_place():
+    if listing.address and address:
         return _(
             "This replaces the pickup address for all your listings. It’s only shared once you"
             " accept a request. Your listing shows the area: {place}",
@@ -126,11 +128,22 @@ def _place_note(visit: RequestContext, text: str, listing: FormListing) -> str:
         )
     if text and "place" not in listing.faults:
         return _(
-            "Your address is only shared once you accept a request. Your listing shows the area:"
-            " {place}",
+            "This is the pickup address for all your listings. It’s only shared once you accept a"
+            " request. Your listing shows the area: {place}",
             place=area,
         )
-    return _("Enter your street and number, or a town or postcode. Your address stays private.")
+    if address:
+        return _saved_address_note(address)
+    return _(
+        "Enter your street and number, or a town or postcode. A street address applies to all your"
+        " listings and is only shared once you accept a request."
+    )
+
+
+def _saved_address_note(address: str) -> str:
+    return _(
+        "Buyers you accept get the pickup address for all your listings: {address}", address=address
+    )
 
 
 def _options(visit: RequestContext, values: Mapping[str, str]) -> dict[str, Mapping[str, Any]]:

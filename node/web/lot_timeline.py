@@ -12,6 +12,7 @@ from passby.node.api.trade_types import LegJson, TradeJson
 from passby.node.parsing.display_formatting import integer
 from passby.node.web import formatting
 from passby.node.web.request_context import RequestContext
+from passby.node.web.trade_view import discount_minor
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 from passby.protocol.units import Unit
@@ -163,6 +164,10 @@ class _TradeLeg(NamedTuple):
     leg: LegJson
 
 
+def _handover_ms(trade_leg: _TradeLeg) -> int:
+    return trade_leg.leg["handed_over_ms"] or trade_leg.trade["at_ms"]
+
+
 def _legs_in_states(
     trades: Sequence[TradeJson], lot: str, states: frozenset[str]
 ) -> list[_TradeLeg]:
@@ -222,7 +227,7 @@ def stages_of(
     zone: tzinfo,
 ) -> Iterator[Stage]:
     """Yield the timeline of the user's offer: publication, the latest handovers, and its end."""
-    handed_over = _legs_in_states(trades, lot["id"], _HANDED_OVER_STATES)
+    handed_over = sorted(_legs_in_states(trades, lot["id"], _HANDED_OVER_STATES), key=_handover_ms)
     promised = sum(
         trade_leg.leg["amount"]
         for trade_leg in _legs_in_states(trades, lot["id"], _RESERVED_STATES)
@@ -248,7 +253,7 @@ def stages_of(
     yield stage(_("Listed"), listed_ms, formatting.amount(total, lot["unit"]), stock)
     for trade, leg in handed_over[-_HANDOVERS_SHOWN:]:
         name = trade["taker_name"] or _("a neighbour")
-        minor = leg["total_minor"] or 0
+        minor = max(0, (leg["total_minor"] or 0) - discount_minor(trade))
         amount_text = "" if leg["amount"] == 1 else formatting.amount(leg["amount"], lot["unit"])
         price_text = formatting.money(minor, leg["currency"] or "") if minor else _("Free")
         if not is_lent:
@@ -256,7 +261,14 @@ def stages_of(
         title = _("Lent to {who}", who=name) if is_lent else _("Picked up by {who}", who=name)
         detail = formatting.joined(amount_text, price_text)
         path = f"/trade/{trade['id']}"
-        yield stage(title, trade["at_ms"], detail, stock, author=trade["taker"], path=path)
+        yield stage(
+            title,
+            _handover_ms(_TradeLeg(trade, leg)),
+            detail,
+            stock,
+            author=trade["taker"],
+            path=path,
+        )
     end = formatting.until(lot["until_ms"], now_ms, zone)
     if lot["until_ms"] > now_ms:
         yield stage(_("Available"), now_ms, end, left, is_ahead=True)._replace(when="")

@@ -178,13 +178,8 @@ def left_of(lot: LotJson) -> Left | None:
     left, listed, is_counted = lot["remaining"], lot["listed"] or 0, lot["unit"] == Unit.PIECE.value
     if is_counted and max(left, listed) == 1:
         return None
-    amount_text = formatting.amount(left, lot["unit"])
-    if left >= listed:
-        return Left(_("{amount} left", amount=amount_text), (True,) * left if _is_few(lot) else ())
-    text = _(
-        "{amount} of {whole} left", amount=amount_text, whole=formatting.amount(listed, lot["unit"])
-    )
-    return Left(text, tuple(index < left for index in range(listed)) if _is_few(lot) else ())
+    drawn = tuple(index < left for index in range(max(left, listed))) if _is_few(lot) else ()
+    return Left(_("{amount} left", amount=formatting.amount(left, lot["unit"])), drawn)
 
 
 def _is_few(lot: LotJson) -> bool:

@@ -18,6 +18,7 @@ from passby.node.parsing.region import currency_sign
 from passby.node.trade.terms_text import problem_text
 from passby.node.web import formatting
 from passby.node.web.request_context import RequestContext
+from passby.node.web.trade_schedule import deadline_text
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer
 
@@ -43,7 +44,6 @@ class _OfferCard(NamedTuple):
     terms: str
     hint: str
     sign: str
-    asks_place: bool
     shows_recalls: bool
 
 
@@ -98,31 +98,44 @@ def for_trade(visit: RequestContext, trade: TradeJson) -> TradePanels:
 
 
 def for_listing(visit: RequestContext, lot: LotJson) -> Markup:
-    """Render the offers on a listing, and for a buyer the form to make one."""
+    """Render the price offers on a listing."""
     if lot["side"] != "offer" or not visit.may("POST", "/price-offers"):
         return Markup()
     offers = visit.node.price_offers.offers(lot["id"])["offers"]
     is_own = lot["own"] or lot["other_device"]
     if is_own:
         offers = [offer for offer in offers if offer["state"] != "declined"]
-    is_available = lot["remaining"] > 0 and lot["until_ms"] > visit.now_ms
-    is_awaiting_user = any(offer["your_turn"] for offer in offers)
-    has_choice = lot["remaining"] > lot["minimum"]
-    usual_amount = min(
-        filter(None, (lot["remaining"], lot["per_person"], lot["per_day"])), default=0
-    )
     return visit.piece(
         "terms_listing",
         visit=visit,
         back=f"/thing/{lot['id']}",
         # A buyer's listing page already starts with the recalls.
         offers=[_offer_card(visit, offer, shows_recalls=is_own) for offer in offers],
-        lot=lot
-        if is_available and lot["total_minor"] and not (is_own or is_awaiting_user)
-        else None,
-        amount=formatting.typed_amount(usual_amount, lot["unit"]) if has_choice else "",
+    )
+
+
+def offer_fields(visit: RequestContext, lot: LotJson) -> Markup:
+    """Render "Make an offer" for the request form, which supplies the quantity, time and note."""
+    if not (lot["total_minor"] and visit.may("POST", "/price-offers")) or lot["other_device"]:
+        return Markup()
+    offers = visit.node.price_offers.offers(lot["id"])["offers"]
+    if any(offer["your_turn"] for offer in offers):
+        return Markup()
+    return visit.piece(
+        "offer_fields",
+        is_repeat=bool(offers),
+        has_quantity=lot["remaining"] > lot["minimum"],
         sign=currency_sign(lot["currency"]),
     )
+
+
+def pickup_line(visit: RequestContext, at_ms: int | None) -> str:
+    """Describe the pickup time that came with a price offer, or return "" if there is none."""
+    if not at_ms:
+        return ""
+    if at_ms <= visit.now_ms:
+        return _("The requested pickup time has passed")
+    return _("Pickup: {when}", when=deadline_text(at_ms, visit.now_ms, visit.zone))
 
 
 def for_thread(visit: RequestContext, thread: ThreadJson) -> Markup:
@@ -133,9 +146,6 @@ def for_thread(visit: RequestContext, thread: ThreadJson) -> Markup:
         visit=visit,
         back=f"/messages/{thread['id']}",
         offers=[_offer_card(visit, offer) for offer in offers],
-        lot=None,
-        amount="",
-        sign="",
     )
 
 
@@ -183,6 +193,7 @@ def _offer_card(
         _("{money} deposit", money=formatting.money(offer["deposit_minor"], currency))
         if offer["deposit_minor"]
         else "",
+        pickup_line(visit, offer["handover_until_ms"]),
     ]
     return _OfferCard(
         offer,
@@ -191,7 +202,6 @@ def _offer_card(
         " · ".join(filter(None, terms)),
         _offer_hint(visit, offer, who),
         currency_sign(currency),
-        offer["selling"] and offer["your_turn"] and not visit.own_place(),
         shows_recalls,
     )
 

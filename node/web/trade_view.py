@@ -272,6 +272,7 @@ class TradeView(NamedTuple):
         suggested_day: a new time that the user has suggested and others have yet to accept, or "".
         suggested_by: the name of the party who suggested `asks_day`.
         payment_note: whether `owes` is paid or when it is due, or "" if it is on hold.
+        shares_address: whether accepting the trade shares the user's pickup address.
     """
 
     id: str
@@ -310,6 +311,7 @@ class TradeView(NamedTuple):
     suggested_day: str = ""
     suggested_by: str = ""
     payment_note: str = ""
+    shares_address: bool = False
 
 
 def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
@@ -374,6 +376,7 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
         recalls=tuple(trade.get("recalls", ())),
         needs_acknowledgement=trade.get("needs_acknowledgement", False),
         asks_day=new_time if suggestion and not suggestion["said"] else "",
+        shares_address=trade["role"] != "carrier",
         payment_note=_payment_note(trade, now_ms),
         suggested_by=(suggestion["name"] if suggestion else None) or other,
         suggested_day=new_time if suggestion and suggestion["said"] else "",
@@ -477,10 +480,10 @@ def _carried_title(trade: TradeJson, name: str) -> str:
     """Return the title of a trade with a carrier, given the listing's `name`."""
     parties = parties_of(trade)
     if trade["role"] == "taker":
-        return _("{thing} from {who}", thing=name, who=parties[0].name)
+        return _("From {who}: {thing}", thing=name, who=parties[0].name)
     if trade["state"] == "PROPOSED" and trade["role"] == "carrier":
         return _("{who} asked you to deliver “{thing}”", who=parties[-1].name, thing=name)
-    return _("{thing} for {who}", thing=name, who=parties[-1].name)
+    return _("For {who}: {thing}", thing=name, who=parties[-1].name)
 
 
 def _is_short_delivery(leg: LegJson) -> bool:
@@ -513,8 +516,8 @@ def _title(trade: TradeJson, name: str, other: str, *, is_giver: bool) -> str:
             return _("{who} wants to borrow “{thing}”", who=other, thing=name)
         return _("{who} requested “{thing}”", who=other, thing=name)
     if is_giver:
-        return _("{thing} for {who}", thing=name, who=other)
-    return _("{thing} from {who}", thing=name, who=other)
+        return _("For {who}: {thing}", thing=name, who=other)
+    return _("From {who}: {thing}", thing=name, who=other)
 
 
 def pickup_text(trade: TradeJson, now_ms: int, zone: tzinfo) -> str:
@@ -524,14 +527,22 @@ def pickup_text(trade: TradeJson, now_ms: int, zone: tzinfo) -> str:
     return formatting.about(trade["pickup_ms"], now_ms, zone)
 
 
+def discount_minor(trade: TradeJson) -> int:
+    """Return the discount that the parties agreed on after an issue, or 0."""
+    issue = trade["issue"]
+    is_agreed = issue is not None and (issue["state"], issue["remedy"]) == ("agreed", "discount")
+    return issue["discount_minor"] if issue and is_agreed else 0
+
+
+def price_minor(trade: TradeJson) -> int:
+    """Return the price that the user pays or is paid, after any agreed discount."""
+    is_giver = trade["role"] in {"lister", "carrier"}
+    minor = sum(leg["total_minor"] or 0 for leg in trade["legs"] if leg["own"] == is_giver)
+    return minor if trade["role"] == "carrier" else max(0, minor - discount_minor(trade))
+
+
 def _terms_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> str:
-    minor = sum(
-        trade_leg["total_minor"] or 0 for trade_leg in trade["legs"] if not trade_leg["own"]
-    )
-    if trade["role"] in {"lister", "carrier"}:
-        minor = sum(
-            trade_leg["total_minor"] or 0 for trade_leg in trade["legs"] if trade_leg["own"]
-        )
+    minor = price_minor(trade)
     amount_text = (
         ""
         if leg["amount"] == 1 or not leg["unit"]

@@ -42,6 +42,7 @@ from passby.node.web.lot_view import (
 )
 from passby.node.web.map import listing_map
 from passby.node.web.pages import own_lot
+from passby.node.web.pages.terms import typed_price
 from passby.node.web.recall_confirmation import acknowledged_in, confirms_recalls
 from passby.node.web.reputation_view import connection, rating_line
 from passby.node.web.request_context import Path, RequestContext
@@ -96,7 +97,10 @@ def _listing_path(visit: RequestContext) -> str:
 
 @confirms_recalls(_listing_path)
 async def ask(visit: RequestContext) -> Response:
-    """Propose a trade at the current price, or bid the price for a chosen later pickup time."""
+    """Propose a trade at the current price, or send the user's price offer.
+
+    For a falling price and a later pickup time, this bids the price at that time.
+    """
     lot = visit.node.lots.lot(visit.part("id"))
     amount, snapshot = _validated_amount(visit.form, lot), lot_in(visit.form)
     typed = str(amount) if "customary" in visit.form else _typed_amount(visit.form)
@@ -104,6 +108,17 @@ async def ask(visit: RequestContext) -> Response:
     text = visit.form.get("text", "").strip() or None
     pickup = visit.form.get("come", "")
     pickup_ms = int(pickup) if re.fullmatch(r"[0-9]{1,15}", pickup) else 0
+    # Pressing Enter in the price field submits the form without the offer button's name.
+    if "offer" in visit.form or visit.form.get("price", "").strip():
+        await visit.do(
+            visit.node.price_offers.make,
+            total_minor=typed_price(visit.form.get("price", ""), lot["currency"]),
+            lot=lot["id"],
+            amount=amount,
+            text=text,
+            handover_until_ms=pickup_ms if pickup_ms > visit.now_ms else _chosen_pickup_ms(visit),
+        )
+        return visit.redirect(f"/thing/{lot['id']}#offers")
     if (
         pickup_ms > visit.now_ms
     ):  # a time that was in the future when the page loaded may have passed
@@ -328,6 +343,7 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         today=f"{datetime.fromtimestamp(visit.now_ms / 1000, visit.zone):%Y-%m-%d}",
         is_reserved=lot["reserved"] > 0,
         price_offers=terms_panels.for_listing(visit, lot) if is_buying else "",
+        offer_fields=terms_panels.offer_fields(visit, lot) if is_buying else "",
         quotes=[
             {
                 **own_lot.named_price(quote, lot["unit"]),
@@ -351,7 +367,6 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         beside=await _same_cell_listings(visit, lot),
         seen="" if view.is_wanted else shown_lot(lot, visit.now_ms),
         answers=answers,
-        asks_place=bool(answers) and not visit.own_place(),
         is_fitting=bool(lot["fits_yours"]) and is_buying and visit.is_owner,
         said=visit.query.get("said", ""),
     )

@@ -9,6 +9,7 @@ from typing import Final
 from starlette.responses import JSONResponse, Response
 
 from passby.node.messages.send_once import sending_once
+from passby.node.web.handover_code import words_in
 from passby.node.web.request_context import (
     Path,
     RequestContext,
@@ -27,7 +28,8 @@ async def _send(visit: RequestContext) -> Response:
     """Send a queued message, unless a message with its ID has been sent already.
 
     The form has the fields `id`, `text`, `session` (the session that wrote the message) and `to`
-    (the path of the chat form). The response is one of:
+    (the path of the chat form). If `to` is a trade's handover or return form, `text` is the code.
+    The response is one of:
 
     - 200 with `{"chat": PATH}`: the message is on disk, and the browser can forget it.
     - 422 with `{"error": TEXT}`: the message was refused.
@@ -55,6 +57,9 @@ async def _deliver(visit: RequestContext, form_path: str, text: str) -> str:
         case ["", "trade", trade_id, "say"]:
             trade = await visit.call(visit.node.trading.step, trade_id, "say", text=text)
             return f"/trade/{trade['id']}"
+        case ["", "trade", trade_id, "hand-over" | "bring-back" as action]:
+            step = "handover" if action == "hand-over" else "return"
+            return await _submit_code(visit, trade_id, step, text)
         case ["", "messages", thread_id]:
             thread = await visit.call(visit.node.threads.say, thread_id, text=text)
         case ["", "thing", lot_id, "question"]:
@@ -62,6 +67,27 @@ async def _deliver(visit: RequestContext, form_path: str, text: str) -> str:
         case _:
             raise _malformed()
     return f"/messages/{thread['id']}"
+
+
+async def _submit_code(visit: RequestContext, trade_id: str, step: str, typed: str) -> str:
+    """Submit a pickup or return code, and return the path of the trade's page.
+
+    Succeeds without doing anything if the step is already recorded, as it is on a retry.
+    """
+    trade = await visit.node.trading.agreed_trade(trade_id)
+    try:
+        code = words_in(typed, trade["id"])
+        await visit.call(visit.node.trading.step, trade["id"], step, code=code)
+    except LocalError:
+        legs = (await visit.node.trading.agreed_trade(trade_id))["legs"]
+        is_recorded = (
+            [leg["handed_over"] for leg in legs if leg["own"]]
+            if step == "handover"
+            else [leg["returned"] for leg in legs if leg["lent_s"]]
+        )
+        if not (is_recorded and all(is_recorded)):
+            raise
+    return f"/trade/{trade['id']}"
 
 
 def _malformed() -> UsageError:

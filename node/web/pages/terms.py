@@ -55,9 +55,9 @@ async def _report_issue(visit: RequestContext) -> Response:
         key: form[key] for key in ("problem", "remedy", "text") if form.get(key)
     }
     if body.get("problem") == "less" and form.get("received", "").strip():
-        body["amount"] = _quantity(form["received"], leg["unit"] or "")
+        body["amount"] = _quantity(form["received"], leg["unit"] or "", leg["amount"])
     if body.get("remedy") == "discount" and form.get("discount", "").strip():
-        body["amount_minor"] = _money(form["discount"], leg["currency"] or "")
+        body["amount_minor"] = typed_price(form["discount"], leg["currency"] or "")
     await visit.do(visit.node.trading.step, trade["id"], "issue", **body)
     return visit.redirect(f"/trade/{trade['id']}")
 
@@ -106,8 +106,9 @@ async def _make_offer(visit: RequestContext) -> Response:
         lot = await visit.call(visit.node.lots.lot, form.get("lot") or "-")
         body, currency = {"lot": lot["id"]}, lot["currency"]
         if form.get("quantity", "").strip():
-            body["amount"] = _quantity(form["quantity"], lot["unit"])
-    total_minor = _money(form.get("price", ""), currency)
+            body["amount"] = _quantity(form["quantity"], lot["unit"], lot["remaining"])
+    total_minor = typed_price(form.get("price", ""), currency)
+    await visit.tell_place()
     outcome = await visit.do(visit.node.price_offers.make, total_minor=total_minor, **body)
     return _go_on(visit, outcome)
 
@@ -131,7 +132,8 @@ async def _decline_offer(visit: RequestContext) -> Response:
 async def _counter_offer(visit: RequestContext) -> Response:
     offer = _offer(visit)
     # Without the offer, the API either repeats its earlier response or explains the refusal.
-    total_minor = _money(visit.form.get("price", ""), offer["currency"]) if offer else 0
+    total_minor = typed_price(visit.form.get("price", ""), offer["currency"]) if offer else 0
+    await visit.tell_place()
     outcome = await visit.do(
         visit.node.price_offers.counter, visit.part("id"), total_minor=total_minor
     )
@@ -161,7 +163,7 @@ def _number(visit: RequestContext, field: str) -> int | None:
     return int(typed) if _WHOLE_NUMBER.fullmatch(typed) else None
 
 
-def _money(typed: str, currency: str) -> int:
+def typed_price(typed: str, currency: str) -> int:
     """Parse a sum in `currency` into minor units, raising `UsageError` for any other text."""
     if not typed.strip():
         raise UsageError(_("Enter a price."))
@@ -173,11 +175,17 @@ def _money(typed: str, currency: str) -> int:
     return minor
 
 
-def _quantity(typed: str, unit: str) -> int:
-    """Parse a quantity into the base unit `unit`. Only pieces and seats may be a bare number."""
+def _quantity(typed: str, unit: str, whole: int) -> int:
+    """Parse a quantity into the base unit `unit`.
+
+    A bare number is in the unit in which the quantity `whole` is displayed: "2" of 5 kg is 2 kg.
+    """
     typed = typed.strip()
     if _WHOLE_NUMBER.fullmatch(typed) and (unit in (Unit.PIECE, Unit.SEAT) or not int(typed)):
         return int(typed)
+    symbol = re.search(r"[^\W\d][^\d]*", formatting.typed_amount(whole, unit))
+    if symbol and re.fullmatch(r"[0-9.,]+", typed):
+        typed = f"{typed} {symbol[0].strip()}"
     return value_in(parse_amount(typed), Unit(unit))
 
 

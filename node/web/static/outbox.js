@@ -4,6 +4,9 @@
 // confirms it, and the node ignores an ID that it has already sent. Any tab may therefore send any
 // message any number of times, and tabs need no lock. Each message has its own `localStorage` key,
 // which also works over plain HTTP and leaves nothing for two tabs to overwrite.
+//
+// A pickup or return code that is entered offline is queued in the same way. Its entry stays, with
+// the outcome, until the user closes it.
 "use strict";
 
 (() => {
@@ -15,6 +18,9 @@
   const AGAIN_MS = 3000;
   const QUIET_MS = 700; // A message that is confirmed this quickly never appears as pending.
   const CHAT_FORM = /^\/(?:trade\/[0-9a-f]+\/say|messages\/[0-9a-f]+|thing\/[0-9a-f]+\/question)$/;
+  const CODE_FORM = /^\/trade\/[0-9a-f]+\/(?:hand-over|bring-back)$/;
+  const isCode = ({ to }) => CODE_FORM.test(to);
+  const isOffline = () => passbySession.isSavedPage || !navigator.onLine || document.querySelector(".offline-notice");
   const parts = document.getElementById("outbox-parts").content;
   const part = (name) => parts.querySelector(`[data-part=${name}]`).cloneNode(true);
   const targetOf = (form) => form.getAttribute("action") ?? "";
@@ -36,9 +42,17 @@
   let lists = [];
   let rendered = "";
 
+  function partName(message) {
+    if (message.error !== undefined) return isCode(message) ? "code-failed" : "failed";
+    if (isCode(message)) return message.isAccepted ? "code-accepted" : "code-waiting";
+    return isWaiting ? "waiting" : "sending";
+  }
+
   function bubble(message) {
-    const item = part(message.error === undefined ? (isWaiting ? "waiting" : "sending") : "failed");
-    item.querySelector("[data-text]").textContent = message.text;
+    const item = part(partName(message));
+    item.querySelector("[data-text]")?.append(message.text);
+    const link = item.querySelector("[data-name]");
+    if (link) Object.assign(link, { textContent: message.name, href: message.to.replace(/\/[^/]+$/, "") });
     item.querySelector("[data-error]")?.append(message.error);
     item.querySelector("[data-does=retry]")?.addEventListener("click", () => {
       if (isQueued(message)) store({ ...message, error: undefined });
@@ -61,8 +75,8 @@
     for (const list of lists) list.remove();
     const byForm = new Map();
     for (const message of messages) {
-      const form = formOf(message);
-      if (!byForm.has(form)) byForm.set(form, part(form ? "list" : "card"));
+      const form = isCode(message) ? null : formOf(message); // `undefined` for other chats
+      if (!byForm.has(form)) byForm.set(form, part(form ? "list" : isCode(message) ? "codes" : "card"));
       byForm.get(form).querySelector("ol").append(bubble(message));
     }
     for (const [form, list] of byForm) {
@@ -73,7 +87,8 @@
   }
 
   function confirmed(message, chat) {
-    remove(message);
+    if (!isCode(message)) remove(message);
+    else if (isQueued(message)) store({ ...message, text: "", isAccepted: true });
     render();
     document.dispatchEvent(new Event("passby:sent"));
     // A listing's page does not show the chat, so continue there.
@@ -107,7 +122,7 @@
     clearTimeout(timer);
     let next;
     // Stop at the first message that has to wait, so that messages arrive in order.
-    while (!passbySession.isOver() && (next = queue().find(({ error }) => error === undefined))) {
+    while (!passbySession.isOver() && (next = queue().find(({ error, isAccepted }) => error === undefined && !isAccepted))) {
       isWaiting = !await send(next);
       if (isWaiting || isQueued(next)) quiet.clear();
       render();
@@ -122,8 +137,12 @@
   // Capture the event, because other scripts would treat it as a page navigation.
   document.addEventListener("submit", (event) => {
     const form = event.target;
-    const field = form.elements.text ?? form.elements.question;
-    if (form.method !== "post" || !CHAT_FORM.test(targetOf(form)) || !field?.value) return;
+    const to = targetOf(form);
+    const savesCode = isCode({ to }) && isOffline();
+    const field = savesCode ? form.elements.code : form.elements.text ?? form.elements.question;
+    if (form.method !== "post" || !(savesCode || CHAT_FORM.test(to)) || !field?.value) return;
+    if (savesCode) queue().filter((earlier) => earlier.to === to).forEach(remove);
+    const name = savesCode ? document.querySelector("h1").textContent : undefined;
     const waiting = queue();
     const random = crypto.getRandomValues(new Uint8Array(16));
     const id = [...random].map((byte) => byte.toString(16).padStart(2, "0")).join("");
@@ -131,7 +150,7 @@
     event.stopPropagation();
     try {
       if (waiting.length >= QUEUE_MAX) throw new RangeError("The outbox is full");
-      store({ id, session, to: targetOf(form), text: field.value, order: (waiting.at(-1)?.order ?? 0) + 1 });
+      store({ id, session, to, name, text: field.value, order: (waiting.at(-1)?.order ?? 0) + 1 });
     } catch {
       field.setCustomValidity(part("full").textContent);
       field.reportValidity();
@@ -139,8 +158,9 @@
       return;
     }
     field.value = "";
-    field.focus();
-    if (!isWaiting) quiet.add(id);
+    if (savesCode) scrollTo(0, 0); // The saved code appears at the top of the page.
+    else field.focus();
+    if (!isWaiting && !savesCode) quiet.add(id);
     setTimeout(() => quiet.delete(id) && render(), QUIET_MS);
     flush();
   }, true);

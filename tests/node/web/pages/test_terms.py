@@ -38,7 +38,7 @@ def test_accepting_an_offer_saves_the_pickup_address(both: tuple[Browser, Browse
     lot = listed(anna, name="Toaster", price=PRICE)
     path = seen(bo, lot)
     bo.post("/price-offers", lot=lot, price="7")
-    wait_for("the offer", lambda: "Pickup address Accept €7" in anna.read(path))
+    wait_for("the offer", lambda: "upcoming pickups. Accept €7" in anna.read(path))
     (action,) = re.findall(r'action="(/price-offers/\w+/accept)"', anna.get(path).page)
     assert anna.post(action, place="Dam 1", back=path).status == 303
     settings = {row["key"]: row["value"] for row in anna.home.get("/v1/settings")["settings"]}
