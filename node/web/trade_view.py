@@ -537,7 +537,6 @@ def price_minor(trade: TradeJson) -> int:
 
 def _terms_text(trade: TradeJson, leg: LegJson, now_ms: int, zone: tzinfo) -> str:
     minor = price_minor(trade)
-    minor -= discount_minor(trade)
     amount_text = (
         ""
         if leg["amount"] == 1 or not leg["unit"]
