@@ -43,7 +43,7 @@ SECTIONS: Final = {
     "Marketplace": {
         "listing": "List, edit, pause, remove, import and export your listings",
         "trade": "Track, negotiate, pay for, cancel and rate trades",
-        "message": "Read and send messages",
+        "message": "Ask about a listing, and read and send messages",
         "alert": "Get notified when something you want is listed",
         "item": "Track what you own: history, warranties, sensors, refills",
         "route": "Save your commute and find wanted items along it",
@@ -52,7 +52,7 @@ SECTIONS: Final = {
     },
     "Network and trust": {
         "neighbour": "List, follow, vouch for and block neighbours",
-        "community": "Run or use a community node: relay, mailbox, witness, host",
+        "community": "Turn a relay and mailbox for your area on or off, or use one",
         "audit": "Verify a ledger or proof: no tampering, nothing sold twice",
         "ledger": "Inspect, export and prune the ledger, and create proofs",
     },
@@ -197,6 +197,7 @@ _GUESSES: Final = {
     "item gave": "thing gave",
     "alert delete": "wish drop",
     "trade accept": "accept",
+    "trade export": "export sales",
     "trade handover": "handover",
     "trade receive": "receive",
     "message show": "messages",
