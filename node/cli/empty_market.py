@@ -55,7 +55,7 @@ def next_steps(
     if state == "offline" or search["situation"] in {"disconnected", "stalled"}:
         steps.append(_("Check your connection: {command}", command=session.line("doctor")))
     if state != "off":
-        steps.append(_("Leave passby running. Neighbours can find you only while it’s on."))
+        steps.append(_("Leave passby running. Neighbours can only find you while it’s on."))
     if state == "off" and search["can_discover"]:
         turn_on = session.line("config set public_discovery true")
         steps.append(_("Turn on public discovery: {command}", command=turn_on))

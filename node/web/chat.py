@@ -207,9 +207,9 @@ def _offer_line(message: MessageJson, who: str | None, name: str) -> str:
         return _("{who} sent you an offer: {offer}", who=who, offer=offer)
     if not price:
         return (
-            _("{who} asked to have it for free", who=who)
+            _("{who} asked for the item for free", who=who)
             if who
-            else _("You asked to have it for free")
+            else _("You asked for the item for free")
         )
     if who is None:
         return _("You offered {price}", price=price)
@@ -293,10 +293,12 @@ def _step_line(trade: TradeJson, entry: TradeEntry, who: str | None) -> str:
                 _("{who} declined the request", who=who) if who else _("You declined the request")
             )
         case "cancel" | "release" if is_seller_cancelling or entry["type"] == "cancel":
-            return _("{who} cancelled", who=who) if who else _("You cancelled")
+            return _("{who} cancelled the trade", who=who) if who else _("You cancelled the trade")
         case "handover" if any(leg["handed_over"] for leg in legs):
-            return _("{who} handed it over", who=who) if who else _("You handed it over")
+            return (
+                _("{who} handed over the item", who=who) if who else _("You handed over the item")
+            )
         case "handover":
-            return _("{who} returned it", who=who) if who else _("You returned it")
+            return _("{who} returned the item", who=who) if who else _("You returned the item")
         case _:
             return ""

@@ -72,7 +72,7 @@ def owing(debts: Sequence[Mapping[str, Any]]) -> str:
     is_paid = all(debt["said_paid_ms"] for debt in debts)
     if debts[0]["to_you"]:
         if is_paid:
-            return _("{who} says that {money} is paid", who=people, money=owed)
+            return _("{who} marked {money} as paid", who=people, money=owed)
         return _("{who} owes you {money}", who=people, money=owed)
     if is_paid:
         return _("You have paid {who} {money}", who=people, money=owed)

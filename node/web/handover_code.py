@@ -74,7 +74,7 @@ def words_in(entered: str, trade_id: str) -> str:
             )
         return scanned[2].strip().lower()
     if not entered.strip():
-        raise UsageError(_("Scan the QR code or enter the four words."))
+        raise UsageError(_("Scan the QR code or enter the four-word code."))
     return re.sub(r"\d+", " ", entered)
 
 
@@ -96,5 +96,5 @@ async def read_photo(photo: bytes) -> str:
             return text
     raise UsageError(
         _("We couldn’t find the code in this photo."),
-        _("Take a closer photo, or enter the four words instead."),
+        _("Take a closer photo, or enter the four-word code instead."),
     )

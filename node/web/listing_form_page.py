@@ -142,7 +142,9 @@ def _place_note(visit: RequestContext, text: str, listing: FormListing) -> str:
 
 def _saved_address_note(address: str) -> str:
     return _(
-        "Buyers you accept get the pickup address for all your listings: {address}", address=address
+        "When you accept a request, we share your pickup address."
+        " It’s the same for all your listings: {address}",
+        address=address,
     )
 
 

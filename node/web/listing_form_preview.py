@@ -120,7 +120,7 @@ def _apply_limits(lot: ListingDraft, fields: Mapping[str, str]) -> dict[str, Pro
             lot["per_person"] = parsed.value if parsed.unit.value == lot["unit"] else None
         if not lot["per_person"]:
             total = formatting.amount(lot["amount"], lot["unit"])
-            message = _("Enter a limit in the same unit as the quantity ({whole}).", whole=total)
+            message = _("The limit must use the same unit as the quantity ({whole}).", whole=total)
             errors["share"] = {"message": message, "hint": ""}
     if lot.get("lent_s") and (days := fields.get("days", "").strip()):
         if re.fullmatch("[1-9][0-9]{0,2}", days):

@@ -236,7 +236,7 @@ class _Reader:
         elif self._values["per"] == "other":
             per_amount = self.field("per_quantity", self._amount, _("Enter a quantity."))
         elif self._values["per"] != "all":
-            self.refuse("price", _("Choose what the price is for."))
+            self.refuse("price", _("Choose the quantity this price applies to."))
         price = {"minor": money[0], "per_amount": per_amount or amount, "currency": money[1]}
         if self._code in CUSTOMARY_CODES:
             price["sold_in"] = self._code
@@ -251,7 +251,7 @@ class _Reader:
         if not (self._values["pickup_from"] or self._values["pickup_until"]):
             return None
         from_ms = self.field("pickup_from", self._moment) or self._visit.now_ms
-        until_ms = self.field("pickup_until", self._future, _("Choose when pickup ends."))
+        until_ms = self.field("pickup_until", self._future, _("Choose the latest pickup time."))
         if until_ms is None:
             return None
         if until_ms < from_ms:
@@ -268,7 +268,7 @@ class _Reader:
         if self._values["loan_unit"] == "window" and window:
             lent_s = max(1, (window["until_ms"] - window["from_ms"]) // 1000)
         elif self._values["loan_unit"] not in LOAN_UNIT_S:
-            self.refuse("loan", _("Choose how long it can be borrowed."))
+            self.refuse("loan", _("Choose a loan period."))
         elif re.fullmatch("[1-9][0-9]{0,2}", self._values["loan"]):
             lent_s = int(self._values["loan"]) * LOAN_UNIT_S[self._values["loan_unit"]]
         else:
@@ -282,7 +282,7 @@ class _Reader:
         until_ms = self.field("until", lambda day: self._future(f"{day}T{time}"), missing)
         ends = (lot.get("best_before_ms"), (lot["window"] or {}).get("until_ms"))
         if until_ms and any(end and end < until_ms for end in ends):
-            message = _("A listing can’t stay up after its pickup time or best-before date.")
+            message = _("A listing can’t end later than its pickup time or best-before date.")
             self.refuse("until", message)
         return until_ms
 

@@ -120,7 +120,7 @@ async def _parse_form(visit: RequestContext, typed: Mapping[str, str]) -> tuple[
                 faults={**preview.faults, "gtin": shown_error(error) | {"hint": ""}}
             )
     if chosen == "give" and await _text_has_price(visit, typed):
-        message = _("Your text has a price. Remove it, or choose “Sell”.")
+        message = _("You’ve included a price. Remove it, or choose “Sell”.")
         preview = preview._replace(
             faults={**preview.faults, "what": {"message": message, "hint": ""}}
         )

@@ -67,7 +67,7 @@ async def tally_of(visit: RequestContext, lot: LotJson) -> Tally | None:
     discrepancy = ""
     if recount["left"] != recount["stored"] or recount["left"] != lot["remaining"]:
         discrepancy = _(
-            "This page showed {amount}, which doesn’t match {who}’s signed records. The data on"
+            "The quantity shown ({amount}) doesn’t match {who}’s signed records. The data on"
             " this device has been altered.",
             amount=formatting.amount(lot["remaining"], unit),
             who=name,

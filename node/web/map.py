@@ -359,9 +359,9 @@ def _background(
 
 
 _SCALE_NOTES: Final = {
-    8: lambda: _("Each area is about a 10-minute walk across."),
-    7: lambda: _("Each area is about a 30-minute walk across."),
-    6: lambda: _("Each area is about a 30-minute bike ride across."),
+    8: lambda: _("Each area takes about 10 minutes to cross on foot."),
+    7: lambda: _("Each area takes about 30 minutes to cross on foot."),
+    6: lambda: _("Each area takes about 30 minutes to cross by bike."),
 }
 
 

@@ -105,9 +105,7 @@ def pickup_details(trade: TradeJson, now_ms: int, zone: tzinfo) -> PickupDetails
         when=when,
         facts=[(label, value) for label, value in facts if value],
         code=code,
-        note=_(
-            "No signal? Note down {who}’s four words. They can be checked later.", who=view.other
-        )
+        note=_("No signal? Write down {who}’s code so it can be checked later.", who=view.other)
         if is_checking
         else "",
         recalls=view.recalls,

@@ -385,7 +385,7 @@ def without_ids(error: LocalError, ids: Collection[str]) -> LocalError:
     prefixes = [id_match[1] for path_id in ids if (id_match := _ID.fullmatch(path_id))]
     if not any(prefix in error.message for prefix in prefixes):
         return error
-    hint = _("It may have changed since you opened this page.")
+    hint = _("Something may have changed since you opened this page.")
     return LocalError(_("This is no longer available."), hint, error.exit_code)
 
 

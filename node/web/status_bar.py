@@ -63,7 +63,7 @@ def state_in(status: StatusJson) -> State | None:
         return State(
             "clock-alert",
             _("This computer's clock is wrong."),
-            _("Neighbours can't accept your requests until it's fixed."),
+            _("Neighbours can't accept your requests until this is fixed."),
             _("Details"),
         )
     # Having no peers is normal for a new user, whom the empty state tells how to find some.

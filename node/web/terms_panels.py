@@ -231,7 +231,7 @@ def _offer_hint(visit: RequestContext, offer: PriceOfferJson, who: str) -> str:
         return _("The request is still open at its original price.") if offer["trade"] else ""
     if offer["by_you"]:
         if offer["state"] == "accepted":
-            return _("It isn’t reserved until {who} confirms.", who=who)
+            return _("The item isn’t reserved until {who} confirms.", who=who)
         return _("Waiting for {who} to reply.", who=who)
     if offer["valid_until_ms"] is None:
         return _("The price in your listing stays the same.")

@@ -652,7 +652,7 @@ def _actions(trade: TradeJson, other: str, *, now_ms: int, zone: tzinfo) -> Iter
     elif "return" in steps:
         back_ms = leg["back_by_ms"] or steps["return"]["by_ms"]
         deadline = return_time_text(back_ms, now_ms, zone) if back_ms else ""
-        heading = _("Returning it? Scan {who}’s return code", who=other)
+        heading = _("Returning the item? Scan {who}’s return code", who=other)
         yield Turn("return", heading, deadline, is_late=bool(back_ms and back_ms < now_ms))
     if "adjust" in steps:
         yield Turn("put-back", _("Ready to list it again?"), "")
@@ -661,7 +661,7 @@ def _actions(trade: TradeJson, other: str, *, now_ms: int, zone: tzinfo) -> Iter
         question = _("Has {who} paid you?", who=trade["taker_name"] or other)
         yield Turn("paid", formatting.owing(owed) if owed else question, "")
     if is_giver and trade["return_code"]:
-        yield Turn("return-words", _("Getting it back? Show your return code"), "")
+        yield Turn("return-words", _("Getting the item back? Show your return code"), "")
 
 
 def _answer_turn(trade: TradeJson, step: OwnStep, now_ms: int, zone: tzinfo) -> Turn:
@@ -702,7 +702,7 @@ def _waiting_text(trade: TradeJson, other: str) -> str:
             case "confirm" | "commit":
                 return _("This trade will be confirmed as soon as {who} is online.", who=who)
             case "handover":
-                return _("Waiting for {who} to hand it over.", who=who)
+                return _("Waiting for {who} to hand over the item.", who=who)
             case "receipt" if _is_short_delivery(trade["legs"][0]):
                 return _("Waiting for {who} to respond.", who=who)
             case "receipt" if not is_payee:

@@ -45,7 +45,7 @@ def test_setup_needs_an_answer_and_settings_can_change_it(browser: Browser, tmp_
         page.get_by_role("link", name="Profile", exact=True).click()
         page.get_by_role("link", name="Settings").click()
         page.locator("summary", has_text="Public discovery").click()
-        expect(page.get_by_text("While this is on, anyone can see")).to_be_visible()
+        expect(page.get_by_text("While public discovery is on, anyone can see")).to_be_visible()
         is_sound(page, "discovery-settings")
         page.get_by_role("button", name="Turn off public discovery").click()
         expect(page.get_by_role("button", name="Turn on public discovery")).to_be_visible()

@@ -142,7 +142,7 @@ def _save_the_commute(dana: Phone, hugo: Phone) -> None:
 
 def _list_half_of_the_bottle(sam: Phone) -> None:
     sam.page.get_by_label("Half: 473 ml").check(force=True)
-    sam.write("Fits", "Volvo V70")
+    sam.write("Compatible with", "Volvo V70")
     sam.write("cost new", "24 euro")
     sam.press("button", "Sell")
     sam.sees("Check the price")
@@ -175,7 +175,7 @@ def _notify_the_driver_once(dana: Phone) -> None:
     wait_for("a heading", drive_on)
     expect(dana.page.locator(".road-offer", has_text=FLUID)).to_contain_text("min detour")
     dana.press("button", "Stop sharing")
-    dana.sees("Watching your routes for")
+    dana.sees("Alerts for your routes")
     assert len(first) == 1
     assert [notice["id"] for notice in notifications(dana.node, FLUID)] == [first[0]["id"]]
 
@@ -194,7 +194,7 @@ def _pick_up(dana: Phone, sam: Phone) -> None:
 
     code = dana.page.locator("#slip")
     expect(code).to_contain_text(re.compile(r"\w+ \w+ \w+ \w+"))
-    sam.write(re.compile("four words"), " ".join(code.inner_text().split()))
+    sam.write(re.compile("four-word code"), " ".join(code.inner_text().split()))
     sam.press("button", "Confirm handover")
     dana.press("button", "Everything is OK")
     sam.sees("Confirm payment")

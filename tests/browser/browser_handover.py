@@ -115,7 +115,7 @@ def test_a_door_phone_reads_a_photo_of_the_code_while_the_buyer_is_offline(
         anna.get_by_label("Take a photo of the QR code").set_input_files(tmp_path / "title.jpg")
         expect(anna.get_by_role("alert")).to_contain_text("couldn’t find the code")
         anna.get_by_label("Take a photo of the QR code").set_input_files(tmp_path / "code.jpg")
-        expect(anna.get_by_text("You handed it over")).to_be_visible()
+        expect(anna.get_by_text("You handed over the item")).to_be_visible()
     street[1].wait_for_state(trade, "IN_CUSTODY")
     logs = [node.home.log_path.read_text() for node in street]
     assert not re.search(r"\W{1,3}".join(words[:2]), " ".join([*urls, *logs]), re.IGNORECASE)

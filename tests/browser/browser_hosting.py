@@ -67,7 +67,7 @@ def _new_phone(browser: Browser) -> Iterator[Page]:
 def _turn_hosting_on(page: Page, home: str, authority: Pebble) -> None:
     page.goto(f"{home}/invite")
     expect(page.get_by_text("Phones can't open it.")).to_be_visible()
-    expect(page.get_by_role("img", name="QR code of the invite")).to_be_hidden()
+    expect(page.get_by_role("img", name="QR code for the invite")).to_be_hidden()
     is_sound(page, "invite-without-hosting")
 
     page.goto(f"{home}/node")
@@ -89,14 +89,14 @@ def _turn_hosting_on(page: Page, home: str, authority: Pebble) -> None:
     page.get_by_label("Domain name").fill(DOMAIN)
     page.get_by_role("button", name="Save changes").click()
     expect(page.get_by_role("heading", name="Guest hosting is on")).to_be_visible()
-    expect(page.get_by_text("It renews automatically.")).to_be_visible()
+    expect(page.get_by_text("The certificate renews automatically.")).to_be_visible()
     is_sound(page, "hosting-ready")
 
 
 def _scan_invite(page: Page) -> str:
     page.get_by_role("link", name="Invite a neighbour").click()
     is_sound(page, "invite")
-    picture = page.get_by_role("img", name="QR code of the invite").screenshot()
+    picture = page.get_by_role("img", name="QR code for the invite").screenshot()
     (code,) = zxingcpp.read_barcodes(Image.open(io.BytesIO(picture)))
     assert code.text in page.get_by_label("Or copy this message").input_value()
     return str(code.text)

@@ -38,7 +38,7 @@ def test_apples_are_listed_per_kg_requested_with_a_total_and_edited(
         anna.get_by_label("Quick fill").fill("10 kg apples, 5 euro for all")
         expect(anna.get_by_label("Quantity", exact=True)).to_have_value("10")
         expect(anna.get_by_label("Title")).to_have_value("Elstar apples")
-        expect(anna.get_by_label("For all")).to_be_checked()
+        expect(anna.get_by_label("For everything")).to_be_checked()
         anna.get_by_label("Price in €", exact=True).fill("2")
         anna.get_by_label("Per kg").check()
         anna.get_by_label("Pickup location").fill("Egelantiersgracht 12")

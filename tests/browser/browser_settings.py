@@ -101,7 +101,9 @@ def test_an_iban_reaches_who_owes_money_already(
         field, save = page.get_by_label("Your IBAN"), page.locator("#money button")
         field.fill("NL91 ABNA 0417 1643 01")
         save.click()
-        expect(page.get_by_role("alert")).to_contain_text("Check it against your bank card.")
+        expect(page.get_by_role("alert")).to_contain_text(
+            "Check the IBAN against your bank card or statement."
+        )
         expect(field).to_have_value("NL91 ABNA 0417 1643 01")
         is_sound(page, "wrong-iban")
         field.fill("nl91\N{NO-BREAK SPACE}abna 0417 1643 00")
@@ -153,7 +155,7 @@ def saved_copy(page: Page, folder: Path) -> Path:
         page.get_by_role("link", name="Back up now").click()
     download.value.save_as(folder / download.value.suggested_filename)
     expect(missing).to_be_hidden()
-    expect(page.locator("summary", has_text="Backups")).to_contain_text("Last:")
+    expect(page.locator("summary", has_text="Backups")).to_contain_text("Last backup:")
     return folder / download.value.suggested_filename
 
 

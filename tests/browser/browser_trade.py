@@ -74,7 +74,7 @@ def test_a_thing_is_offered_asked_for_handed_over_paid_and_rated(
 
         anna_home.wait_for_state(trade, "CONFIRMED")
         anna_page.reload()
-        anna.write(re.compile("four words"), " ".join(word[:4] for word in words))
+        anna.write(re.compile("four-word code"), " ".join(word[:4] for word in words))
         anna.press("button", "Confirm handover")
 
         bo_home.wait_for_state(trade, "IN_CUSTODY")

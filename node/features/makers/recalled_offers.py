@@ -72,7 +72,9 @@ def _ask_in_terminal(session: Session, lot: ListingJson) -> None:
     item = _recalled_item(session.call(MakersFeature.notices, "")["notices"], lot)
     if item is None:
         return
-    question = _("Is this your recalled {name}?", name=clean(item.name))
+    question = _(
+        "{name} has been recalled. Is this the item you’re listing?", name=clean(item.name)
+    )
     command = session.line(shlex.join(_offer_with_recall(item, lot)))
     hint = _("To offer it with the recall warning: {command}", command=command)
     if not session.can_ask:

@@ -176,7 +176,7 @@ def maker_refill(
         published,
         lambda: [
             clean(published["text"]),
-            _("Published. Anyone who adds this product with its code is notified."),
+            _("Published. Anyone who adds this product with its code will be notified."),
             audience_line,
             stock_line,
             _("Orders arrive through this listing: {command}", command=listing),

@@ -142,7 +142,11 @@ async def change(visit: RequestContext) -> Response:
         except LocalError as error:
             if error.exit_code != Exit.USAGE:  # a disk error, or an invalid config file
                 raise
-            hint = _("Check it against your bank card.") if key == "pay_to" else error.hint
+            hint = (
+                _("Check the IBAN against your bank card or statement.")
+                if key == "pay_to"
+                else error.hint
+            )
             raise UsageError(_invalid_setting_message(key, value), hint) from None
     section = next((_SECTIONS[key] for key in _SECTIONS if key in submitted), "settings")
     path = f"/node?done={section}#{section}"

@@ -189,7 +189,7 @@ async def shown(
     status = _status_text(lot, paused, now_ms, zone)
     if scheduled_pause and scheduled_pause["paused_from_ms"]:
         pause_start = format_pause_start(visit, scheduled_pause["paused_from_ms"])
-        status += " " + _("Will be paused from {moment}.", moment=pause_start)
+        status += " " + _("This listing will be paused from {moment}.", moment=pause_start)
     open_trades = [trade_view(trade, now_ms, zone) for trade in asking(trades, lot["id"])]
     turn = next(
         (proposal for proposal in open_trades if proposal.turn and proposal.turn.is_awaited), None
@@ -230,7 +230,7 @@ def _status_text(lot: LotJson, paused: OwnLotStatus | None, now_ms: int, zone: A
         until_ms = paused["paused_until_ms"]
         if until_ms:
             return _("Paused {until}.", until=formatting.until(until_ms, now_ms, zone))
-        return _("Paused. Nobody can request it until you resume it.")
+        return _("Paused. You won’t get requests until you resume this listing.")
     if lot["until_ms"] <= now_ms:
         return _("This listing has ended.")
     until = formatting.until(lot["until_ms"], now_ms, zone)

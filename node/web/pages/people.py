@@ -161,7 +161,7 @@ async def _entry_heading(subjects: SignedSubjects, entry: EntryJson) -> str:
         "confirm": _("Confirmed the request for {thing}", thing=listing_name),
         "commit": _("Confirmed the trade for {thing}", thing=listing_name),
         "handover": _("Handed over {thing}", thing=listing_name),
-        "release": _("Ended the reservation of {thing}", thing=listing_name),
+        "release": _("Ended the reservation for {thing}", thing=listing_name),
         "cancel": _("Cancelled the trade for {thing}", thing=listing_name),
         "flag": _("Reported {thing}", thing=listing_name),
     }

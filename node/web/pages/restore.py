@@ -125,7 +125,7 @@ async def take_over(visit: RequestContext) -> Response:
         if visit.form.get("entries") != str(remains["entries"]):
             raise RefusedError(
                 _("That device has new activity since you opened this page."),
-                _("Check it again before you remove the device."),
+                _("Review the activity before you remove the device."),
             )
         last = visit.node.entries.log(author=remains["device"], limit=1)["entries"]
         if not last:

@@ -486,7 +486,7 @@ def test_an_acknowledgement_survives_a_restart(scene: Scene) -> None:
 def test_a_plain_offer_asks_whether_it_is_the_recalled_item(scene: Scene) -> None:
     seller, app = scene.seller, scene.seller_app
     scene.cli(seller, f"close {scene.recalled_offer('plum jam')}")
-    question = "Is this your recalled plum jam?"
+    question = "plum jam has been recalled. Is this the item you’re listing?"
     assert offered_at_once(["sell jam for 2 euro", "--home", str(seller.home.path)]) is None
     shown = scene.cli(seller, "offer jam 2 euro", 2)
     assert question in shown

@@ -81,7 +81,7 @@ def test_a_price_in_the_description_is_never_published_as_free(
     published = anna.post("/offer", what="Wiper blades new 8 euro", **default)
     assert start_price(anna, published.goes_to) == 800
     refused = anna.post("/offer", what="Wiper blades, 8 euro", way="give", guess="sell")
-    assert (refused.status, "Your text has a price." in words(refused)) == (422, True)
+    assert (refused.status, "You’ve included a price." in words(refused)) == (422, True)
 
 
 def test_the_price_scales_with_a_remainder_and_a_corrected_amount(

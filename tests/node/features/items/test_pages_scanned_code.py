@@ -154,7 +154,7 @@ def test_a_sheet_has_the_code_and_its_form_says_what_others_see(
     done = anna.post(path, host="ada.example", give_back="Call me", **{"show-give_back": "1"})
     again = anna.get(done.goes_to)
     assert qr_code.drawn(f"https://ada.example/life/{thing}").path in again.page
-    assert "works anywhere this web address" in words(again)
+    assert "works from anywhere with access to this web address" in words(again)
     assert "Call me" in words(scanned(origin, f"/life/{thing}"))
     assert anna.home.get(f"/v1/things/{thing}")["notes"]["scan_shows"] == ["give_back"]
 

@@ -88,6 +88,6 @@ async def test_positions_need_https_and_are_rate_limited(driver, seller):
     assert (await driver.get("/v1/position"))["position"] is None
     status, html = await phone.request("GET", "/road", {"cookie": phone.cookie})
     assert status == 200
-    assert "only over HTTPS" in html
+    assert "needs a secure (HTTPS) connection" in html
     assert "passby config set page_link" in html
     assert "road.js" not in html

@@ -137,7 +137,7 @@ def test_an_own_thing_is_changed_paused_ended_and_offered_again(
     assert "done=longer" in anna.post(f"{path}/longer").goes_to
     assert "This is how others see your listing." in anna.read(path, **{"as": "stranger"})
     anna.post(f"{path}/pause")
-    assert "Paused. Nobody can request it" in anna.read(path)
+    assert "Paused. You won’t get requests" in anna.read(path)
     anna.post(f"{path}/resume")
     for _ in range(2):
         assert anna.post(f"{path}/end", once="1").goes_to == "/things?done=ended"

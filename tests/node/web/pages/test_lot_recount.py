@@ -68,12 +68,12 @@ def test_a_tap_counts_what_is_left_and_tells_a_doctored_ledger(
     bo = _doctor(bo, _say_900)
     wait_for("the false sum", lambda: "900 ml left" in bo.read(path))
     counted = bo.read(path, count="again")
-    assert "This page showed 900 ml, which doesn’t match Anna’s signed records" in counted
+    assert "The quantity shown (900 ml) doesn’t match Anna’s signed records" in counted
     assert "Available 746 ml Verified just now" in counted
     bo = _repair(bo)
     wait_for("the repaired sum", lambda: "746 ml left" in bo.read(path))
     counted = bo.read(path, count="again")
-    assert "This page showed" not in counted
+    assert "The quantity shown" not in counted
     assert "Available 746 ml Verified just now" in counted
     bo = _doctor(bo, _forge_900)
     counted = bo.read(path, count="again")

@@ -122,7 +122,7 @@ def test_the_fields_carry_everything_that_a_sentence_says(
         ({"unit": "?"}, "Choose a unit."),
         ({"way": "lend", "loan": "0"}, "Enter a number from 1 to 999."),
         ({"until": "2001-01-01"}, "in the future"),
-        ({"pickup_from": f"{SOON}T18:00"}, "Choose when pickup ends."),
+        ({"pickup_from": f"{SOON}T18:00"}, "Choose the latest pickup time."),
         ({"final_price": "1"}, "Choose a date and time."),
         ({"place": "Xqzzyville"}, "We couldn’t find this place."),
     ],

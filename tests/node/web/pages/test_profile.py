@@ -34,7 +34,7 @@ def test_a_guest_who_joins_later_sees_the_review_that_is_not_counted(
     page = words(carla.get(f"/person/{author}"))
     assert "1 review" in page
     assert "★☆☆☆☆ Apples" in page
-    assert "Not counted in the rating you see, because you don’t know this reviewer" in page
+    assert "Not counted in the rating you see, because this reviewer isn’t closely" in page
     assert "Other people may see a different rating." in page
     assert "No reviews" not in page
     known = ada.node("Carla").call("GET", f"/v1/reputation?author={author}")

@@ -83,7 +83,7 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
     assert f"/things/{lot}/again" not in anna.get("/things").page
     wait_for("the money", lambda: "Bo owes you €3" in anna.read(trade))
     assert "You owe Anna €3" in bo.read("/")
-    assert "Returning it?" in bo.read(trade)
+    assert "Returning the item?" in bo.read(trade)
     words = re.findall(r"<b>(\w+)</b>", anna.get(f"{trade}/return-words").page)
     assert bo.post(f"{trade}/bring-back", code=" ".join(words)).status == 303
     wait_for("the return", lambda: "Ready to list it again?" in anna.read("/"))
@@ -125,7 +125,7 @@ def test_a_late_loan_is_the_turn_of_who_has_it(both: tuple[Browser, Browser]) ->
     _handed_over(anna, bo, trade)
     for one in both:
         wait_for("its time", lambda one=one: "overdue since" in one.read("/"))  # type: ignore[misc]
-    assert "Returning it? Scan Anna’s return code" in bo.read("/")
+    assert "Returning the item? Scan Anna’s return code" in bo.read("/")
 
 
 def test_another_day_is_chosen_before_the_yes(both: tuple[Browser, Browser]) -> None:
@@ -238,7 +238,7 @@ def test_a_phone_for_the_door_pays_and_is_asked_for_no_yes(both: tuple[Browser, 
     assert anna.post(f"{trade}/pay").status == 409
     assert his.post(f"{trade}/pay").status == 303
     assert "You owe Anna €18.50" not in bo.read("/") + bo.read("/money")
-    wait_for("his word", lambda: "Bo says that €18.50 is paid" in anna.read("/money"))
+    wait_for("his word", lambda: "Bo marked €18.50 as paid" in anna.read("/money"))
     assert anna.home.get(f"/v1/trades/{trade[7:]}")["state"] != "SETTLED"
     assert anna.post(f"{trade}/paid").status == 303
     assert "Cuckoo clock €18.50 from Bo" in anna.read("/money")
