@@ -66,12 +66,12 @@ _PLANNING: Final = words("""
 """)
 _MESSAGE_VERBS: Final = words("tell say write message ask sag sage schreib frag zeg vraag")
 COMMAND_WORDS: Final = words("""
-    agree answer approve ask audit bench bid book borrow cancel change close connect deal decline
-    delay deliver device doctor donate edit erase exchange find follow garage give health history
-    host invite join later learn leave lend list message modify move name need news offer open pause
-    place position proof quote rate recall receive recycle refuse reject remind remove repair repeat
-    report return ride route rule say scan search sell share start street swap thing trade trip
-    trust undo update upgrade version want wish witness write
+    agree answer approve ask audit bench bid board book borrow cancel change close connect deal
+    decline delay deliver device doctor donate edit erase exchange find follow garage give health
+    history host invite join later learn leave lend list message modify move name need news offer
+    open pause place position proof quote rate recall receive recycle refuse reject remind remove
+    repair repeat report return ride route rule say scan search sell share start street swap thing
+    trade trip trust undo update upgrade version want wish witness write
 """)
 """The list words that are also a command or an alias of one."""
 

@@ -327,7 +327,7 @@ async def test_a_holder_that_hands_over_rubbish_without_end_is_left(lane: Street
     hal.network.handle(MAIL_PROTOCOL, flood)
     await ann.start()
     await ann.join(hal)
-    await eventually(lambda: "no mail" in ann.participant.mailbox_client.fetched.said)
+    await eventually(lambda: "invalid messages" in ann.participant.mailbox_client.fetched.said)
     assert handed <= MAIL_BOX_MAX + 1
     assert list(ann.participant.messenger._store) == []
 

@@ -331,7 +331,7 @@ async def test_nothing_is_appended_while_a_neighbour_names_newer_own_entries(
             await stream.send_all(head)
             link = anna.participant.replication._links[by_hand.peer_id]
             await eventually(lambda: link.session.named_seq(anna.author) == 9)
-            with pytest.raises(RestoredError, match="a neighbour holds 9"):
+            with pytest.raises(RestoredError, match="a neighbour has entry 9"):
                 await anna.list(name="Not now")
             assert seq(anna) == 3
             # It has none of them, whatever it is asked for.

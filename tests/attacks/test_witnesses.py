@@ -330,7 +330,7 @@ async def test_in_an_eclipse_paying_in_advance_ends_in_no_quorum(lane: Street) -
     await ben.sees(trade, TradeState.CONFIRMED)
     maker(lane).world.partition([["carl"]])
     lane.pass_time(10 * MINUTE_MS, ann, ben, carl)
-    with pytest.raises(NoQuorumError, match=r"No quorum: 0 of 1 .* lacking: carl") as refused:
+    with pytest.raises(NoQuorumError, match=r"No quorum: 0 of 1 .* missing: carl") as refused:
         await WitnessesApi(ben.participant).check(trade)
     assert refused.value.exit_code == Exit.NO_QUORUM == 3
 

@@ -378,7 +378,7 @@ def test_a_seal_that_the_host_holds_back_is_obeyed_once_a_neighbour_is_shown_it(
         page.route("**/node/devices/seal", lambda route: route.abort())
         go(page, "/node/leave")
         page.get_by_label("Your recovery phrase").fill(" ".join(words))
-        page.get_by_role("button", name="Block device").click()
+        page.get_by_role("button", name="Remove access").click()
         shown = page.get_by_label("Link", exact=True)
         expect(shown).to_have_value(re.compile("^passby://seal/.+"))
         link = shown.input_value()

@@ -115,7 +115,7 @@ def _offered(giver: Phone, words: str) -> str:
 def _found(taker: Phone, lot: str) -> None:
     """Open a thing from the list of what is near."""
     taker.home.wait_for_offer(lot)
-    taker.begin("Near you")
+    taker.begin("Search")
     taker.page.locator(f'a[href="/thing/{lot}"]').first.click()
 
 
@@ -236,7 +236,7 @@ def test_tomatoes_a_kilo_a_person(both: list[Phone]) -> None:
     _found(bo, lot)
     bo.sees("1 kg per person")
     _handed_over(anna, bo)
-    anna.begin("Things")
+    anna.begin("Profile", "My listings")
     anna.sees("4 kg left")
     _found(bo, lot)
     _asked(anna, bo)

@@ -36,5 +36,6 @@ def test_the_reference_describes_every_trade_step() -> None:
     (step,) = (
         parameter for parameter in operation["parameters"] if parameter.get("name") == "step"
     )
-    described = re.findall(r"(?m)^- `(\w+)`:", operation["description"])
+    headings = re.findall(r"(?m)^- (`[\w`, -]+`):", operation["description"])
+    described = re.findall(r"[\w-]+", " ".join(headings))
     assert sorted(described) == sorted(step["schema"]["enum"])

@@ -1,9 +1,10 @@
-"""Fuzz targets for input from strangers: identify, DHT responses and community links."""
+"""Fuzz targets for input from strangers: identify, DHT responses, community links and boards."""
 
 from __future__ import annotations
 
 from tests.fuzz.target import Target
 
+from passby.node.features.public_offers.board_protocol import parse_consent
 from passby.node.net_libp2p.identify import PeerInfo, decode_info, encode_info
 from passby.node.net_libp2p.kad_messages import (
     Message,
@@ -57,5 +58,12 @@ TARGETS = [
         ("protocol.community_link.parse",),
         refusal=UsageError,
         text=True,
+    ),
+    Target(
+        "board-consent",
+        parse_consent,
+        None,
+        (bytes(range(64)),),
+        ("node.features.public_offers.board_protocol.parse_consent",),
     ),
 ]

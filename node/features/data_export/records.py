@@ -19,7 +19,7 @@ from passby.ledger.open_lots import cell_until, said_in
 from passby.node.api.lots import shown_window
 from passby.node.api.service import Service
 from passby.node.api.trade_json import own_trades, shown_trade
-from passby.node.home.config import KEYS
+from passby.node.home.config import KEYS, TILE_SERVER
 from passby.node.home.data_directory import Home
 from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
 from passby.node.parsing.json_value import Json, to_jsonable
@@ -85,7 +85,7 @@ class ExportRecords:
             value = msgspec.to_builtins(getattr(config, key))
             if isinstance(value, list):
                 value = [element for element in value if not element.startswith(_INVITE_PREFIX)]
-            if key in _SECRET_SETTINGS and value:
+            if key in _SECRET_SETTINGS and value and value != TILE_SERVER:
                 value = "left out, since it is secret"
             yield "settings", {"name": key, "value": value, "meaning": meaning}
         for path in (self._home.rules_path, self._home.policy_path):

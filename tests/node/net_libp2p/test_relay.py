@@ -269,7 +269,7 @@ async def test_a_stranger_who_shakes_no_hands_through_a_relay_trips_over_no_bug(
 async def test_whom_one_has_blocked_does_not_come_in_through_a_relay() -> None:
     async with relayed() as (_relay, hidden, other):
         hidden.gate.blocked.add(Block("peer", other.peer_id, 1))
-        with pytest.raises(LocalError, match="does not answer"):
+        with pytest.raises(LocalError, match="could not reach the peer"):
             await other.connect(hidden.addresses()[0])
         assert other.peer_id not in hidden.peers()
 

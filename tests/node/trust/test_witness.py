@@ -180,7 +180,7 @@ async def test_before_paying_in_advance_old_cosignatures_do_not_count(lane: Stre
     assert (await witnesses.check(trade)).state is TradeState.CONFIRMED
     lane.pass_time(10 * MINUTE_MS, ann, ben, carl)
     await carl.stop()
-    with pytest.raises(NoQuorumError, match="0 of 1 witnesses have cosigned; lacking: carl"):
+    with pytest.raises(NoQuorumError, match="0 of 1 witnesses have cosigned; missing: carl"):
         await witnesses.check(trade)
     await carl.start()
     await carl.join(ann, ben)

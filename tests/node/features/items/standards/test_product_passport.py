@@ -184,7 +184,7 @@ def test_json_has_one_form(value: Any, text: str) -> None:
         (float("nan"), "JavaScript"),
         (2**53 + 1, "JavaScript"),
         ("\ud800", "surrogates"),
-        ({1: 2}, "no text"),
+        ({1: 2}, "not a string"),
         (b"x", "bytes"),
     ],
 )
