@@ -260,12 +260,12 @@ def _chosen_pickup_ms(visit: RequestContext) -> int | None:
 async def _total(visit: RequestContext) -> Response:
     """Return the text for the request button, given the request form's fields in the query.
 
-    The text is empty if the quantity is invalid.
+    The text is empty if the quantity is invalid or the listing has ended.
     """
-    lot = visit.node.lots.lot(visit.part("id"))
     try:
+        lot = visit.node.lots.lot(visit.part("id"))
         amount, snapshot = _validated_amount(visit.query, lot), lot_in(visit.query)
-    except UsageError:
+    except (UsageError, RefusedError):
         return PlainTextResponse("")
     come = visit.query.get("come", "")
     at_ms = max(int(come) if re.fullmatch(r"[0-9]{1,15}", come) else 0, visit.now_ms)
