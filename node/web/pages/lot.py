@@ -50,7 +50,7 @@ from passby.node.web.stale_pages import lot_in, shown_lot
 from passby.node.web.trade_view import trade_view
 from passby.node.web.witness_indicator import WitnessIndicator, witness_indicator
 from passby.protocol.customary_units import CUSTOMARY_CODES, nearest, size_of
-from passby.protocol.errors import Exit, LocalError, UsageError
+from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 
