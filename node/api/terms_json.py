@@ -19,6 +19,7 @@ from passby.node.storage.trade_queries import priced_in, terms_in
 from passby.node.trade.deposits import Deposit
 from passby.node.trade.follow_ups import Collection
 from passby.node.trade.issues import Issue, IssueAction
+from passby.node.trade.outstanding_payments import refunds_of
 from passby.node.trade.price_offers import PriceOffer, price_offers
 from passby.node.trade.replaced_trades import is_negotiated, replaced_by, replacement_of
 from passby.node.trade.shown_terms_check import offer_changes
@@ -27,6 +28,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.payloads import Offer
 from passby.protocol.trade import Trade, TradeState
+from passby.protocol.trade_model import is_closed_by_giver
 
 ISSUE_STEPS: Final[dict[IssueAction, str]] = {
     "accept": "accept-issue",
@@ -121,6 +123,8 @@ def negotiated_terms(
         "status_note": None,
         "needs_reply": False,
     }
+    if offer is None and (price := _accepted_quote_price(node, trade)):
+        fields["price_note"] = _("You accepted at {price}", price=price)
     fields["status_note"] = _status_note(fields, trade)
     fields["needs_reply"] = _needs_reply(fields, trade, party)
     return fields
@@ -130,6 +134,25 @@ def _offer_for(node: Participant, trade: Trade) -> PriceOffer | None:
     listing = first_id(node.chains, trade.legs[0].lot)
     offers = price_offers(node.chains, node.messenger, node.clock(), listing)
     return next((offer for offer in offers if offer.request and offer.request.id == trade.id), None)
+
+
+def _accepted_quote_price(node: Participant, trade: Trade) -> str | None:
+    """Return the price of the user's pending request, if the seller has quoted exactly that."""
+    leg = trade.legs[0]
+    is_pending = trade.state is TradeState.PROPOSED and len(trade.legs) == 1
+    if not is_pending or trade.taker != node.chains.author:
+        return None
+    terms = priced_in(terms_in(node.chains, trade), leg)
+    if terms is None:
+        return None
+    is_quoted = any(
+        isinstance(quote := message.body, Quote)
+        and message.author == leg.lister
+        and message.about != trade.id
+        and (quote.lot, quote.amount, quote.total_minor) == (leg.lot, leg.amount, terms.total_minor)
+        for message in node.quotes.open()
+    )
+    return money_with_sign(terms.total_minor, terms.currency) if is_quoted else None
 
 
 def _other_name(node: Participant, trade: Trade, party: bytes, number: int = 1) -> str:
@@ -293,8 +316,9 @@ def _issue_json(node: Participant, trade: Trade, issue: Issue, party: bytes) -> 
         "words": "",
     }
     who, is_buyer = _other_name(node, trade, party), party == trade.taker
+    refunded_minor = refunds_of(node.messenger, trade).get(trade.legs[0].lister or b"", 0)
     fields["words"] = (
-        _agreement_words(fields, trade, who, is_buyer=is_buyer)
+        _agreement_words(fields, trade, who, refunded_minor, is_buyer=is_buyer)
         if issue.state == "agreed"
         else _issue_words(fields, who, is_buyer=is_buyer)
     )
@@ -324,7 +348,9 @@ def _issue_words(issue: IssueJson, who: str, *, is_buyer: bool) -> str:
             return _("This issue is closed. The original price applies.")
 
 
-def _agreement_words(issue: IssueJson, trade: Trade, who: str, *, is_buyer: bool) -> str:
+def _agreement_words(
+    issue: IssueJson, trade: Trade, who: str, refunded_minor: int, *, is_buyer: bool
+) -> str:
     currency = issue["currency"]
     if issue["remedy"] == "discount":
         outcome = _(
@@ -341,7 +367,10 @@ def _agreement_words(issue: IssueJson, trade: Trade, who: str, *, is_buyer: bool
     if issue["unconfirmed_minor"]:
         return f"{outcome} {_unconfirmed_words(issue, trade, who, is_buyer=is_buyer)}"
     if not issue["refund_minor"]:
-        return outcome
+        if not refunded_minor:
+            return outcome
+        refunded = _("{money} refunded.", money=money_with_sign(refunded_minor, currency))
+        return refunded if trade.legs[0].returned is not None else f"{outcome} {refunded}"
     money = money_with_sign(issue["refund_minor"], currency)
     refund = (
         _("{who} owes you a refund of {money}.", who=who, money=money)
@@ -377,7 +406,9 @@ def _collection_json(
 ) -> CollectionJson:
     who = _other_name(node, trade, party)
     is_own = (collection.by == "recipient") == (party == trade.taker)
-    if not is_own:
+    if collection.by == "recipient" and is_closed_by_giver(trade.legs[0]):
+        words = _("You’ve both marked this as collected.")
+    elif not is_own:
         words = _("{who} marked this as collected.", who=who)
     else:
         words = _("You marked this as collected. {who} hasn’t confirmed it.", who=who)

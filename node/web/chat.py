@@ -80,6 +80,8 @@ async def chat_of(
     """Return a conversation's lines with their times, merged with the steps of its trade."""
     lines = await talk_of(visit, thread)
     if trade is not None:
+        if trade["state"] == "PROPOSED" and trade["price_note"]:  # the quote is already accepted
+            lines = [line._replace(quote="") for line in lines]
         lines = [*_trade_lines(trade, {message["id"] for message in thread["messages"]}), *lines]
     lines.sort(key=lambda line: (line.is_note, line.at_ms))
     return list(_with_times(visit, lines))

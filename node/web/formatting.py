@@ -134,14 +134,16 @@ def price_tag(lot: LotJson, now_ms: int) -> str:
 
 def _with_priced_amount(price: str, lot: LotJson) -> str:
     per_amount, unit = lot["price"]["per_amount"], lot["unit"]
+    # A paused, reserved or sold offer has no remaining stock.
+    stock = lot["remaining"] or lot.get("listed") or per_amount
     if unit in {Unit.PIECE.value, Unit.SEAT.value} and per_amount == 1:
-        return price if lot["remaining"] == 1 else _("{price} each", price=price)
+        return price if stock == 1 else _("{price} each", price=price)
     priced = amount(per_amount, unit)
     if unit in set(Unit) - {Unit.PIECE}:
         sold_in = lot["price"].get("sold_in")
         priced = formats.priced_amount(TypedAmount(per_amount, Unit(unit)), sold_in)
     count, _space, symbol = priced.partition(" ")
-    if count == "1" and symbol and lot["remaining"] != per_amount:
+    if count == "1" and symbol and stock != per_amount:
         return f"{price} / {symbol}"
     return _("{price} for {amount}", price=price, amount=priced)
 

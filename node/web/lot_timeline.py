@@ -107,7 +107,9 @@ def _failure_message(fault: str, name: str) -> str:
         case "missing":
             return _("The quantity can’t be verified because some records are missing.")
         case "false":
-            return _("{who}’s records don’t add up. Don’t rely on this quantity.", who=name)
+            return _(
+                "{who}’s stock history doesn’t add up, so the quantity may be wrong.", who=name
+            )
         case _:
             return _(
                 "Check failed: the data on this device doesn’t match {who}’s signed records.",

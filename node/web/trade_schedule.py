@@ -103,7 +103,7 @@ def suggested_ms(
         raise UsageError(_("That time has already passed."), _("Choose a later time."))
     if at_ms < (trade["legs"][0]["back_by_ms"] or 0):
         raise UsageError(
-            _("Choose a time after the current due date."),
+            _("Choose a later return date and time."),
             _("To return it earlier, just send a message."),
         )
     return at_ms

@@ -697,6 +697,8 @@ def _waiting_text(trade: TradeJson, other: str) -> str:
         who = step["name"] or other
         is_payee = step["party"] == trade["legs"][step["number"] - 1]["lister"]
         match step["step"]:
+            case "reserve" if trade["price_note"]:  # the buyer has accepted the seller's quote
+                return _("Confirming…")
             case "reserve":
                 return _("Waiting for {who} to accept or decline.", who=who)
             case "confirm" | "commit":

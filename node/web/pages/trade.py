@@ -63,6 +63,7 @@ async def trade(visit: RequestContext) -> Response:
         rating for rating in trade_json["ratings"] if rating["author"] not in view.other_keys
     ]
     own_review = own_ratings[0] if own_ratings else trade_json["kept_rating"]
+    issue = trade_json["issue"]
     custody = hands_of(trade_json, visit.now_ms, visit.zone)
     # A handover needs an address. A carrier needs the addresses of both the seller and the buyer.
     lacks_place = (
@@ -82,6 +83,9 @@ async def trade(visit: RequestContext) -> Response:
         directions=(view.awaits_pickup and trade_json["directions"]) or {},
         panels=terms_panels.for_trade(visit, trade_json),
         can_report_issue=trade_json["can_report_issue"],
+        # The issue's panel reports such a return itself.
+        has_agreed_return=issue is not None
+        and (issue["state"], issue["remedy"]) == ("agreed", "return"),
         hands=custody,
         is_told_where=lacks_place and not is_at_own_address,
         tells_where=lacks_place and is_at_own_address and not visit.own_place(),
@@ -97,6 +101,7 @@ async def trade(visit: RequestContext) -> Response:
         brought=await visit.render_slot("trade-end", trade=trade_json),
         can_rate=own_review is None and _can_review(trade_json, view),
         mine=own_review,
+        is_complete=trade_json["fulfilled"],
         is_published=bool(own_ratings),
         theirs=[rating for rating in trade_json["ratings"] if rating["author"] in view.other_keys],
     )

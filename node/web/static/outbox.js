@@ -21,7 +21,12 @@
   const CHAT_FORM = /^\/(?:trade\/[0-9a-f]+\/say|messages\/[0-9a-f]+|thing\/[0-9a-f]+\/question)$/;
   const CODE_FORM = /^\/trade\/[0-9a-f]+\/(?:hand-over|bring-back)$/;
   const isCode = ({ to }) => CODE_FORM.test(to);
-  const isOffline = () => passbySession.isSavedPage || !navigator.onLine || document.querySelector(".offline-notice");
+  // `navigator.onLine` can be false while the node is reachable, so only a change to it counts.
+  let hasLostSignal = false;
+  addEventListener("offline", () => { hasLostSignal = true; });
+  addEventListener("online", () => { hasLostSignal = false; });
+  document.addEventListener("passby:online", () => { hasLostSignal = false; });
+  const isOffline = () => passbySession.isSavedPage || hasLostSignal || document.querySelector(".offline-notice");
   const parts = document.getElementById("outbox-parts").content;
   const part = (name) => parts.querySelector(`[data-part=${name}]`).cloneNode(true);
   const targetOf = (form) => form.getAttribute("action") ?? "";
@@ -47,7 +52,8 @@
 
   function partName(message) {
     if (message.error !== undefined) return isCode(message) ? "code-failed" : "failed";
-    if (isCode(message)) return message.isAccepted ? "code-accepted" : "code-waiting";
+    if (message.isAccepted) return message.to.endsWith("/bring-back") ? "return-accepted" : "code-accepted";
+    if (isCode(message)) return "code-waiting";
     if (!isWaiting) return "sending";
     return isAnswered ? "retrying" : "waiting";
   }
@@ -95,6 +101,7 @@
     else if (isQueued(message)) store({ ...message, text: "", isAccepted: true });
     render();
     document.dispatchEvent(new Event("passby:sent"));
+    if (isCode(message) && formOf(message)) location.replace(chat); // The page still asks for the code.
     // A listing's page does not show the chat, so continue there.
     const form = message.to.startsWith("/thing/") && formOf(message);
     if (form && !form.elements.question.value && !queue().length) location.assign(chat);

@@ -41,7 +41,10 @@ async def test_the_recipient_can_confirm_the_givers_mark(pair: Pair) -> None:
     trade = await pair.agreed(await pair.listed(0))
     await pair.anna.step(trade, "collected")
     assert (await pair.ben.sees(trade, lambda shown: shown["collected"]))["needs_reply"]
-    await pair.ben.step(trade, "collected")
+    collected = (await pair.ben.step(trade, "collected"))["collected"]
+    assert collected is not None
+    assert collected["words"] == "You’ve both marked this as collected."
+    await pair.ben.sees_state(trade, "SETTLED")
     assert (await pair.anna.sees_state(trade, "SETTLED"))["collected"] is None
 
 

@@ -67,7 +67,9 @@ async def test_a_discount_after_the_payment_becomes_a_refund(pair: Pair) -> None
     await _sees_issue(ben, trade, "agreed")
     assert ben.debts(trade) == anna.debts(trade) == [(900, True, True)]
     await anna.step(trade, "refund", amount_minor=900, text="Here you are")
-    await ben.sees(trade, lambda shown: not shown["debts"])
+    issue = (await ben.sees(trade, lambda shown: not shown["debts"]))["issue"]
+    assert issue is not None
+    assert issue["words"].endswith(". €9 refunded.")
     assert anna.open_trades() == ben.open_trades() == []
 
 
@@ -98,6 +100,11 @@ async def test_an_accepted_return_refunds_the_payment(pair: Pair) -> None:
     assert [(step["step"], step["awaited"]) for step in steps] == [("return", True)]
     await pair.give_back(trade)
     assert anna.debts(trade) == ben.debts(trade) == [(4000, True, True)]
+    await anna.step(trade, "refund", amount_minor=4000, text="Here you are")
+    for trader in (anna, ben):
+        issue = (await trader.sees(trade, lambda shown: not shown["debts"]))["issue"]
+        assert issue is not None
+        assert issue["words"] == "€40 refunded."
 
 
 async def test_a_declined_issue_can_be_disputed_and_closes_when_nobody_writes(pair: Pair) -> None:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from datetime import UTC
 
 import pytest
 from tests.node.trade.two_traders import Pair, two_traders
 
 from passby.node.api.messages import QuoteBody
+from passby.node.web.trade_view import trade_view
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 
 
@@ -51,6 +53,9 @@ async def test_a_counter_offer_becomes_the_signed_price(pair: Pair) -> None:
     counter = await ben.sees_offer("countered", 4000)
     trade = (await ben.offers.accept(counter["id"]))["trade"]
     assert trade is not None
+    pending = ben.trades.trade(trade)
+    assert (pending["state"], pending["price_note"]) == ("PROPOSED", "You accepted at €40")
+    assert trade_view(pending, ben.node.clock(), UTC).waits == "Confirming…"
     with pytest.raises(RefusedError, match="answered"):
         await ben.offers.accept(counter["id"])
     for trader in (anna, ben):

@@ -33,6 +33,13 @@ def test_price_tag(
     assert formatting.price_tag(cast("LotJson", lot), 0) == tag
 
 
+@pytest.mark.parametrize(("listed", "tag"), [(1, "€20"), (3, "€20 each")])
+def test_the_price_tag_is_unchanged_when_no_stock_is_available(listed: int, tag: str) -> None:
+    price = {"minor": 2000, "per_amount": 1, "currency": "EUR"}
+    lot = {"price": price, "remaining": 0, "listed": listed, "unit": "H87"}
+    assert formatting.price_tag(cast("LotJson", lot), 0) == tag
+
+
 def test_a_summary_names_pieces() -> None:
     parts = formatting.quantity(6, "H87"), "", formatting.money(180, "EUR")
     assert formatting.joined(*parts) == "6 pieces · €1.80"

@@ -57,7 +57,7 @@ def test_an_invalid_or_past_time_is_refused(day: str, hour: str) -> None:
 def test_a_loan_cannot_be_shortened_because_the_due_date_would_not_change() -> None:
     loan = _trade(back_by_ms=_ms("2030-04-05 12:00"))
     assert time_picker(loan, NOW_MS, ZONE).first_date == "2030-04-05"
-    with pytest.raises(UsageError, match="after the current due date"):
+    with pytest.raises(UsageError, match="later return date"):
         suggested_ms({"date": "2030-04-05", "time": "11:00"}, loan, NOW_MS, ZONE)
 
 

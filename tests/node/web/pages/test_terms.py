@@ -33,6 +33,15 @@ def test_a_quoted_loan_is_accepted_with_the_deposit_that_was_shown(
     assert bo.home.get(trade.replace("/trade/", "/v1/trades/"))["legs"][0]["deposit_minor"] == 2000
 
 
+def test_a_paused_single_item_keeps_its_price_tag(both: tuple[Browser, Browser]) -> None:
+    anna, __ = both
+    lot = listed(anna, name="Microwave", price=PRICE, amount=1)
+    anna.home.post(f"/v1/lots/{lot}/pause", {})
+    page = anna.read(f"/thing/{lot}")
+    assert "€9" in page
+    assert "€9 each" not in page
+
+
 def test_accepting_an_offer_saves_the_pickup_address(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     lot = listed(anna, name="Toaster", price=PRICE)
