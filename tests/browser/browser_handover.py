@@ -127,7 +127,9 @@ def test_a_door_phone_reads_a_photo_of_the_code_while_the_buyer_is_offline(
     ben.get_by_label("4 stars").check(force=True)
     ben.get_by_label("Write a review").fill("Solid bench.")
     _assert_accessible(ben)
+    expect(ben.get_by_text("will be published once the trade is complete")).to_be_visible()
     ben.get_by_role("button", name="Submit review").click()
+    expect(ben.get_by_role("button", name="Submit review")).to_have_count(0)
     expect(ben.get_by_text("will be published once the trade is complete")).to_be_visible()
     for step in ("<receive", "paid"):
         do(street[0], street[1], trade, step)
