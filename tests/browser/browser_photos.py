@@ -71,7 +71,7 @@ def test_a_thing_at_home_is_named_also_where_the_browser_makes_no_photo_small(
         form = f"{page.url}at-home/add"
         for _ in range(2):
             page.goto(form)
-            page.locator("summary", has_text="A photo").first.click()
+            page.locator("summary", has_text="Photos").first.click()
             page.get_by_label("Add photos").set_input_files(tmp_path / "red.jpg")
             expect(page.locator(".fine")).to_contain_text("Frying pan", timeout=NAMED_WITHIN_MS)
             expect(page.get_by_role("button", name="Frying pan", pressed=True)).to_be_visible()

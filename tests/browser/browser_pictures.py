@@ -69,11 +69,6 @@ def test_readme_screenshots(browser: Browser, tmp_path: Path, images: Path) -> N
             capture(page, images / "home.png")
             page.goto(f"{page.url}thing/{listings[-1]}")
             capture(page, images / "listing.png")
-            button = page.get_by_role("button", name="Send request").bounding_box()
-            tabs = page.locator(".places").bounding_box()
-            assert button
-            assert tabs
-            assert button["y"] + button["height"] < tabs["y"]
 
 
 @contextmanager
@@ -146,6 +141,11 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         click(bo, "Cast-iron frying pan")
         expect(bo.get_by_role("button", name="Send request")).to_be_visible()
         capture(bo, images / "request.png")
+        button = bo.get_by_role("button", name="Send request").bounding_box()
+        tabs = bo.locator(".places").bounding_box()
+        assert button
+        assert tabs
+        assert button["y"] + button["height"] < tabs["y"]
 
         bo.get_by_text("Make an offer", exact=True).click()
         bo.get_by_label("Your total offer").fill("8")

@@ -133,4 +133,4 @@ def test_labels_are_found_wherever_commands_stand() -> None:
 def test_public_discovery_has_one_german_term() -> None:
     for entry in GERMAN.read_text(encoding="utf-8").replace('"\n"', "").split("\n\n"):
         english, _, german = entry.lower().partition("msgid")[2].partition("msgstr")
-        assert "public discovery" not in english or "auffindbarkeit" in german, entry
+        assert "public discovery" not in english or "online-suche" in german, entry
