@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 from tests.node.trade.recalled_goods import RECALL, Goods, offer_goods, plain_offer
-from tests.node.web.browsers import Browser, words
+from tests.node.web.browsers import Browser, listed, words
 from tests.node.web.conftest import both as both  # noqa: PLC0414 - a fixture
 
 from passby.node.cli import run
@@ -244,6 +244,18 @@ def _quote_in_messages(scene: Scene) -> Attempt:
     lot, quote = scene.recalled_offer(), scene.quote()
     (thread,) = scene.buyer.get("/v1/threads", text=lot)["threads"]
     page = f"/messages/{thread['id']}"
+    return scene.form(scene.buyer_app, page, f"/price-offers/{quote}/accept", back=page)
+
+
+def _quote_for_a_wanted_listing(scene: Scene) -> Attempt:
+    """This quote is not part of a negotiation, so its button is in the chat itself."""
+    lot = scene.recalled_offer("quinces")
+    request = listed(scene.buyer_app, side="request", name="quinces")
+    wait_for("the request", lambda: request in str(scene.seller.get("/v1/book", side="request")))
+    scene.seller.post("/v1/quotes", {"about": request, "lot": lot, "total_minor": 400})
+    quote = scene.received_quote()
+    (thread,) = scene.buyer.get("/v1/threads", text=request)["threads"]
+    page = f"/messages/{thread['id']}"
     return scene.form(scene.buyer_app, page, f"/thing/{lot}/take", quote=quote)
 
 
@@ -427,6 +439,7 @@ WAYS: Final[dict[str, Callable[[Scene], Attempt]]] = {
     "accept a swap": _accept_swap,
     "listing page": _listing_page,
     "quote in messages": _quote_in_messages,
+    "quote for a wanted listing": _quote_for_a_wanted_listing,
     "accept in the app": _accept_page,
     "accept rule": _accept_rule,
     "waiting list": _waiting_list,

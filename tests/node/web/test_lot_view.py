@@ -68,7 +68,7 @@ def test_with_us_units_the_amount_is_asked_for_in_pounds(both: tuple[Browser, Br
     assert 'max="100" step="any" value="1"' in bo.get(hay).page
     for typed in ("100.5", "", "1e1"):
         assert bo.post(f"{hay}/ask", customary="LBR", amount=typed).status == 422
-    assert "10 lb, $20" in bo.read(bo.post(f"{hay}/ask", customary="LBR", amount="10").goes_to)
+    assert "10 lb · $20" in bo.read(bo.post(f"{hay}/ask", customary="LBR", amount="10").goes_to)
 
     plums = seen(bo, listed(anna, name="plums", unit="GRM", amount=5000))
     trade = bo.post(f"{plums}/ask", customary="LBR", amount="11.02").goes_to.rpartition("/")[2]

@@ -279,7 +279,7 @@ def test_a_street_is_served_by_a_button(anna: LocalNode, owner: tuple[str, str])
     assert anna.get("/v1/street")["on"]
     refused = ask(origin, "/street/take-down", {"lot": "00"}, Cookie=cookie)
     assert refused.status == 422
-    assert "its owner is told" in refused.page
+    assert "Enter a reason. It will be sent to the seller." in refused.page
     assert ask(origin, "/street/serve", {"on": "no"}, Cookie=cookie).goes_to == "/street"
     assert not anna.get("/v1/street")["on"]
 

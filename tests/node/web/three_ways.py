@@ -48,30 +48,33 @@ class Program:
 
 
 class Page:
-    """Sends the form of a page back, with all that the page has put into it."""
+    """Submits the first form whose action matches the pattern `form`, as the page filled it in."""
 
     def __init__(self, who: Browser, path: str, form: str) -> None:
         self._who, self._form = who, form
         self._page = who.get(path).page
 
+    def _find_form(self) -> re.Match[str]:
+        form = re.search(f'<form[^>]*action="({self._form})".*?</form>', self._page, re.DOTALL)
+        assert form, f"The page has no form for {self._form}"
+        return form
+
     def fields(self) -> dict[str, str]:
         """Return the fields of the form as they stand there; of an amount, the most."""
-        (form,) = re.findall(f'<form[^>]*action="{self._form}".*?</form>', self._page, re.DOTALL)[
-            :1
-        ]
-        found = {}
-        for tag in re.findall(r"<(?:input|button)[^>]*>", form):
+        form, found = self._find_form()[0], {}
+        pressed = re.findall(r"<button[^>]*>", form)[:1]  # a browser submits no other button
+        for tag in re.findall(r"<input[^>]*>", form) + pressed:
             said = {name: html.unescape(text) for name, text in re.findall(r'(\w+)="([^"]*)"', tag)}
             if "name" in said and said.get("type") != "radio":
                 found.setdefault(said["name"], said.get("max") or said.get("value", ""))
         return found
 
     def yes(self) -> str:
-        answer = self._who.post(self._form, **self.fields())
+        answer = self._who.post(self._find_form()[1], **self.fields())
         if answer.status == 303:
             return ""
         self._page = answer.page
-        (told,) = re.findall(r'role="alert"[^>]*>.*?<strong>(.*?)</strong>', answer.page, re.DOTALL)
+        (told,) = re.findall(r'refused" role="alert".*?<strong>(.*?)</strong>', answer.page)
         return html.unescape(told)
 
     def __enter__(self) -> Page:
@@ -93,7 +96,11 @@ class Terminal:
         self._ours, theirs = pty.openpty()
         self._done = subprocess.Popen(self._command, stdin=theirs, stdout=theirs, stderr=theirs)
         os.close(theirs)
-        self.shown = self._read()
+        try:
+            self.shown = self._read()
+        except BaseException:
+            self.__exit__()
+            raise
 
     def _read(self) -> str:
         """Return what it shows up to the next question, or up to its end."""

@@ -100,18 +100,33 @@ async def test_a_smaller_amount_than_the_driver_saw_is_refused(driver, seller):
     assert (await driver.post(f"/v1/pickups/{lot}/request", amount=300))["trade"]
 
 
-@pytest.mark.parametrize("is_cancelled", [False, True])
+@pytest.mark.parametrize(("amount", "is_cancelled"), [(473, True), (300, False)])
 @story
-async def test_an_accepted_bid_is_not_proposed_after_another_request(driver, seller, is_cancelled):
+async def test_an_accepted_bid_is_not_proposed_after_another_request(
+    driver, seller, amount, is_cancelled
+):
     lot = await offered(driver, seller, price=FALLING, amount=2000)
     await driver.post(f"/v1/pickups/{lot}/request")
-    direct = await driver.post("/v1/trades", lot=lot, amount=473)
+    direct = await driver.post("/v1/trades", lot=lot, amount=amount)
     if is_cancelled:
         await driver.post(f"/v1/trades/{direct['id']}/cancel")
     await trio.sleep(5)
     await seller.post("/v1/quotes", about=lot, lot=lot, total_minor=236, amount=473)
     await trio.sleep(60)
     assert [trade["id"] for trade in await trades(driver)] == [direct["id"]]
+
+
+@story
+async def test_an_accepted_bid_replaces_a_dearer_request_for_the_same_amount(driver, seller):
+    lot = await offered(driver, seller, price=FALLING, amount=2000)
+    await driver.post(f"/v1/pickups/{lot}/request")
+    direct = await driver.post("/v1/trades", lot=lot, amount=473)
+    await trio.sleep(5)
+    await seller.post("/v1/quotes", about=lot, lot=lot, total_minor=236, amount=473)
+    await trio.sleep(60)
+    new, old = await trades(driver)
+    assert (old["id"], old["state"], old["replaced_by"]) == (direct["id"], "WITHDRAWN", new["id"])
+    assert (new["state"], new["legs"][0]["total_minor"]) == ("CONFIRMED", 236)
 
 
 @pytest.mark.parametrize("is_late", [False, True])

@@ -192,7 +192,7 @@ def test_the_map_leads_to_what_lies_there(both: tuple[LocalNode, LocalNode]) -> 
     wait_for("all", lambda: len(bo.get("/v1/book")["lots"]) == 3)
     page = Browser(bo)
     search = page.get("/near").decode()
-    (link,) = re.findall(r'href="([^"]+)" aria-label="2 items near school"', search)
+    (link,) = re.findall(r'href="([^"]+)"[^>]* aria-label="2 items near school"', search)
     listed = page.get(link).decode()
     assert "Football" in listed
     assert "Eggs" not in listed

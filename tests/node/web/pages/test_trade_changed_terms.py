@@ -142,7 +142,7 @@ class Haggling(Asking):
             body = {"about": lot, "lot": lot, "total_minor": 3000}
             return Program(self.anna, "/v1/quotes", body, said)
         if way == "page":
-            return Page(self.anna, thing, f"{thing}/agree")
+            return Page(self.anna, thing, r"/price-offers/\w+/accept")
         return Terminal(self.anna, f"accept {self.lot['name']}")
 
     def change(self, value: str) -> None:

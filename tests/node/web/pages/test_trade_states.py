@@ -85,22 +85,22 @@ TRUE: Final = {
     "Lampe": ("Cancelled", "cancelled", "cancelled"),
     "Besen": ("Declined", "declined", "declined"),
     "Eimer": ("Cancelled", "request-cancelled", "request-cancelled"),
-    "Uhr": ("Request expired", "expired", "expired"),
+    "Wecker": ("Request expired", "expired", "expired"),
 }
 """For each item: the trade's status, and all that the seller's and the buyer's page may say."""
 
 
 @pytest.fixture(scope="module")
 def trades(both: tuple[Browser, Browser]) -> dict[str, str]:
-    """Return the ID of the trade for each item in `TRUE`, once both nodes know all its steps."""
+    """Return the ID of the trade for each story, and of an expired request for "Wecker"."""
     anna, bo = (browser.home for browser in both)
     anna.post("/v1/settings", {"key": "place", "value": "Elderstraat 14"})
-    (clock,) = listed(anna, lot("Uhr"))
+    (clock,) = listed(anna, lot("Wecker"))
     bo.wait_for_offer(clock)
     expiring = bo.post("/v1/trades", {"lot": clock, "respond_within_s": 1})["id"]
     ids = dict(zip((story.name for story in STORIES), trade(anna, bo), strict=True))
     anna.wait_for_state(expiring, "LAPSED")
-    return ids | {"Uhr": expiring}
+    return ids | {"Wecker": expiring}
 
 
 def _claims(browser: Browser, trade_id: str) -> set[str]:
@@ -125,12 +125,21 @@ def test_the_page_says_what_is_true_and_nothing_else(
     status, *expected = TRUE[item]
     for browser, claims in zip(both, expected, strict=True):
         _assert_claims(browser, trades[item], claims)
-        (row,) = re.findall(rf'href="/trade/{trades[item]}".*?</li>', _rows(browser), re.DOTALL)
+        rows = _all_rows(browser)
+        (row,) = re.findall(rf'href="/trade/{trades[item]}".*?</li>', rows, re.DOTALL)
         assert status in row
 
 
 def _rows(browser: Browser, **query: str) -> str:
     return browser.get("/trades", **query).page
+
+
+def _all_rows(browser: Browser) -> str:
+    """Return every page of "My trades"."""
+    pages = [_rows(browser)]
+    while 'rel="next"' in pages[-1]:
+        pages.append(_rows(browser, page=str(len(pages) + 1)))
+    return "".join(pages)
 
 
 def test_every_trade_has_a_conversation_with_a_message_box(
@@ -187,16 +196,16 @@ def test_my_trades_are_filtered_and_paged(
     def ids(browser: Browser, **query: str) -> list[str]:
         return re.findall(r'href="/trade/(\w+)"', _rows(browser, **query))
 
-    finished = {trades[item] for item in ("Teller", "Koffer", "Lampe", "Besen", "Eimer", "Uhr")}
+    items = ("Teller", "Krug", "Koffer", "Lampe", "Besen", "Eimer", "Wecker")
+    finished = {trades[item] for item in items}
     wait_for("the last steps", lambda: set(ids(anna, state="finished")) == finished)
     assert set(ids(anna, state="open", side="selling")) == set(trades.values()) - finished
     assert ids(anna, side="buying") == ids(bo, side="selling") == []
-    assert "Older trades" not in bo.read("/trades")
-    for spoon in listed(anna.home, *(lot(f"Löffel {number}") for number in range(6))):
-        bo.home.wait_for_offer(spoon)
-        bo.home.post("/v1/trades", {"lot": spoon})
+    assert "Older trades" not in bo.read("/trades", state="finished")
+    assert "Older trades" in bo.read("/trades")
     first, second = ids(bo, side="buying"), ids(bo, side="buying", page="2")
-    assert (len(first), second) == (20, [trades["Uhr"]])
+    assert (len(first), second[-1]) == (20, trades["Wecker"])
+    assert sorted(first + second) == sorted(trades.values())
     assert 'href="/trades?side=buying&amp;page=2"' in _rows(bo, side="buying")
     assert bo.get("/trades", page="9").goes_to == "/trades"
     assert ids(bo, page="-1", side="x", state="y") == first
@@ -225,7 +234,7 @@ def test_a_request_that_is_accepted_at_a_lower_price_leads_to_the_new_trade(
     assert anna.post(accept).status == 303
     second = wait_for("the new trade", lambda: bo.get(f"/trade/{first}").goes_to)
     wait_for("the acceptance", lambda: "Anna accepted at €1" in bo.read(second))
-    assert first not in _rows(bo)
+    assert first not in _all_rows(bo)
 
 
 def test_an_issue_holds_the_payment_and_an_accepted_return_has_a_code(
@@ -237,7 +246,8 @@ def test_an_issue_holds_the_payment_and_an_accepted_return_has_a_code(
     bo.home.post(f"/v1/trades/{trade_id}/issue", {"problem": "damaged", "remedy": "return"})
     for browser in both:
         _assert_claims(browser, trade_id, "progress issue review")
-    assert "Issue reported · Your turn" in anna.read("/trades")
+    (row,) = re.findall(rf'href="/trade/{trade_id}".*?</li>', _rows(anna), re.DOTALL)
+    assert "Issue reported · Your turn" in " ".join(re.sub(r"<[^>]+>", " ", row).split())
     do(anna.home, bo.home, trade_id, "accept-issue")
     _assert_claims(anna, trade_id, "progress return-code review")
     _assert_claims(bo, trade_id, "progress address return review")
