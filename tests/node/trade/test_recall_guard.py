@@ -254,7 +254,7 @@ def _quote_for_a_wanted_listing(scene: Scene) -> Attempt:
     wait_for("the request", lambda: request in str(scene.seller.get("/v1/book", side="request")))
     scene.seller.post("/v1/quotes", {"about": request, "lot": lot, "total_minor": 400})
     quote = scene.received_quote()
-    (thread,) = scene.buyer.get("/v1/threads", text=request)["threads"]
+    (thread,) = scene.buyer.get("/v1/threads", text="quinces")["threads"]
     page = f"/messages/{thread['id']}"
     return scene.form(scene.buyer_app, page, f"/thing/{lot}/take", quote=quote)
 

@@ -125,7 +125,8 @@ async def test_an_accepted_bid_replaces_a_dearer_request_for_the_same_amount(dri
     await seller.post("/v1/quotes", about=lot, lot=lot, total_minor=236, amount=473)
     await trio.sleep(60)
     new, old = await trades(driver)
-    assert (old["id"], old["state"], old["replaced_by"]) == (direct["id"], "WITHDRAWN", new["id"])
+    assert (old["id"], old["state"]) == (direct["id"], "CANCELLED")
+    assert old["replaced_by"]["id"] == new["id"]
     assert (new["state"], new["legs"][0]["total_minor"]) == ("CONFIRMED", 236)
 
 
