@@ -208,6 +208,8 @@ _REGIONS_NESTED_MAX: Final = 3
 """Maximum number of regions after a place name: a county, a state and a country."""
 _SAME_PLACE_KM: Final = 4
 """Distance within which two results count as one place, such as a town and its centre."""
+_DISTRICT_KM: Final = 15
+"""Distance from a town's centre within which a smaller place may be one of its districts."""
 _POPULATION_OFFSET: Final = 1_000
 """Population added to every place for ranking, because the smallest places have no figure."""
 _DISTANCE_OFFSET_KM: Final = 5
@@ -398,7 +400,23 @@ def find_place(text: str, home: Point | None) -> Place:
         )
     if (place := around.clear_choice(places)) is not None:
         return place
+    if places[0].note and (error := unknown_district_error(text, _choices(places, around))):
+        raise error
     raise AmbiguousPlaceError(_("Which {name} do you mean?", name=text), _choices(places, around))
+
+
+def unknown_district_error(text: str, towns: Sequence[PlaceChoice]) -> AmbiguousPlaceError | None:
+    """Return the error for a `text` of which only the town was found, offering `towns` instead.
+
+    Returns None if `text` has a postcode, which is more precise than a district.
+    """
+    if is_postcode(text) or code_and_rest(text):
+        return None
+    message = _(
+        "Couldn't find the district in “{name}”. Enter your postcode, or choose a town centre.",
+        name=text,
+    )
+    return AmbiguousPlaceError(message, towns)
 
 
 def search_places(text: str, home: Point | None, most: int = PLACES_FOUND_MAX) -> list[Place]:
@@ -441,7 +459,7 @@ def _search_qualified(text: str, around: _Origin) -> tuple[list[Place], _Origin]
         if candidates := _find_by_name(name, origin):
             return candidates, origin
     for name, origin in (*readings, (text, around)):
-        if result := _find_near_town(name, origin):
+        if result := _find_district(name, origin) or _find_near_town(name, origin):
             return result
     for name, origin in _region_readings(text, around, regions_resembling, only_last=True):
         if candidates := _find_by_name(name, origin):
@@ -483,6 +501,40 @@ def _region_readings(
                 yield from _region_readings(name, origin, regions_called)
 
 
+def _find_district(text: str, around: _Origin) -> tuple[list[Place], _Origin] | None:
+    """Resolve a town and its district in either order, such as "Manchester, Chorlton", or None."""
+    for split in islice(re.finditer(r"\s*,\s*" if "," in text else r"[ -]+", text), _WORDS_MAX):
+        first, second = text[: split.start()], text[split.end() :]
+        if min(len(fold(first)), len(fold(second))) <= _SHORT_LETTERS:
+            continue
+        for town_name, district in ((first, second), (second, first)):
+            if _DIRECTION.fullmatch(fold(district)):
+                continue
+            towns = _find_in_tables(town_name, around.tables() if around.within else [table(WORLD)])
+            for town in around.likeliest(towns)[:_CHOICES_MAX]:
+                near = _Origin(town.at, 5, around.within)
+                if places := near.likeliest(_districts_called(district, town)):
+                    return places, near
+    return None
+
+
+def _districts_called(text: str, town: Place) -> list[Place]:
+    """Return the districts of `town` named `text`, or else those whose name starts with it."""
+    if town.people < _REFERENCE_POPULATION_MIN:
+        return []
+    tables, prefix = [table(town.country)], f"{fold(text)} "
+    partial = _find_in_tables(text, tables, within=True)
+    longer = [place for place in partial if fold(place.name).startswith(prefix)]
+    for places in (_find_in_tables(text, tables), longer):
+        if districts := [
+            place
+            for place in places
+            if place.people < town.people and apart_km(place.at, town.at) <= _DISTRICT_KM
+        ]:
+            return districts
+    return []
+
+
 def _find_near_town(text: str, around: _Origin) -> tuple[list[Place], _Origin] | None:
     """Resolve text such as "Neustadt near Kassel" or "Richmond, London", or return None."""
     for split in reversed([*_QUALIFIER_SEPARATOR.finditer(text)][-_REGIONS_NESTED_MAX:]):
@@ -500,6 +552,10 @@ def _find_near_town(text: str, around: _Origin) -> tuple[list[Place], _Origin] |
                 name, near
             )
             if nearby := [place for place in places if near.is_closer_than(place, reach_km)]:
+                # Nobody locates a city by a village: this is an unknown district with a namesake.
+                is_village = centre.people < _TOWN_POPULATION_MIN and not is_postcode(qualifier)
+                if "," in split[0] and is_village and nearby[0].people >= _REFERENCE_POPULATION_MIN:
+                    nearby = [nearby[0]._replace(note=_ignored_words_note(name, qualifier))]
                 return nearby, near
     return None
 
@@ -581,7 +637,7 @@ def _find_by_some_words(text: str, around: _Origin) -> list[Place]:
             rest = " ".join((*words[:start], *words[start + size :]))
             if country := country_called(rest):
                 return around.likeliest(_find_in_tables(name, [table(country)]))
-            note = _("Using {place}. Could not understand “{rest}”.", place=name, rest=rest)
+            note = _ignored_words_note(name, rest)
             towns = (
                 town for town in _find_by_name(name, around) if town.people >= _TOWN_POPULATION_MIN
             )
@@ -589,6 +645,10 @@ def _find_by_some_words(text: str, around: _Origin) -> list[Place]:
         if places:
             return around.likeliest(places)
     return []
+
+
+def _ignored_words_note(name: str, rest: str) -> str:
+    return _("Using {place}. Could not understand “{rest}”.", place=name, rest=rest)
 
 
 # --- Lookup by name ----------------------------------------------------------------------

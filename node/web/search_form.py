@@ -11,11 +11,15 @@ from starlette.datastructures import QueryParams
 
 from passby.geo.lexicon.classify import listed_categories
 from passby.node.market.search_refinement import Deal, SortOrder
+from passby.node.parsing.display_formatting import long_distance
 from passby.node.parsing.prices import decimals_of
+from passby.node.parsing.region import current_region
 from passby.protocol.i18n import gettext as _
 
 DISTANCES_M: Final = (1_000, 2_000, 5_000, 10_000, 25_000)
 """The choices of the distance filter."""
+_MILE_DISTANCES_M: Final = (1_609, 3_219, 8_047, 16_093, 40_234)
+"""The choices where distances are in miles: 1, 2, 5, 10 and 25."""
 PAGES_MAX: Final = 10
 """Maximum number of result pages. Each page fetches all the results before it too."""
 
@@ -61,7 +65,7 @@ class SearchForm(NamedTuple):
             categories=tuple(category for category in listed_categories() if category in named),
             min_price=query.get("min", "").strip(),
             max_price=query.get("max", "").strip(),
-            within_m=next((m for m in DISTANCES_M if str(m) == query.get("within")), None),
+            within_m=chosen_distance_m(query.get("within")),
             sort=next((order for order in get_args(SortOrder) if order == query.get("sort")), None),
             cell=query.get("cell") or None,
             is_map=query.get("view") == "map",
@@ -128,6 +132,17 @@ class SearchForm(NamedTuple):
             "view": "map" if self.is_map else None,
         } | changes
         return urlencode({name: value for name, value in fields.items() if value}, doseq=True)
+
+
+def chosen_distance_m(value: str | None) -> int | None:
+    """Return the distance that a menu's value stands for, or None if it is not an option."""
+    return next((m for m in (*DISTANCES_M, *_MILE_DISTANCES_M) if str(m) == value), None)
+
+
+def distance_options(chosen_m: int | None) -> list[int]:
+    """Return the options of a distance menu in metres, including `chosen_m`. No two read alike."""
+    usual = _MILE_DISTANCES_M if current_region().uses_miles else DISTANCES_M
+    return sorted({long_distance(m): m for m in (*usual, chosen_m) if m}.values())
 
 
 def sort_labels(*, has_text: bool) -> dict[SortOrder, str]:

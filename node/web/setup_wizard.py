@@ -26,7 +26,14 @@ from starlette.responses import HTMLResponse, PlainTextResponse, RedirectRespons
 from starlette.routing import Mount, Route
 from starlette.types import ASGIApp
 
-from passby.geo.places.geocode import AmbiguousPlaceError
+from passby.geo.limits import DEFAULT_RADIUS_M
+from passby.geo.places.geocode import (
+    AmbiguousPlaceError,
+    PlaceChoice,
+    find_place,
+    unknown_district_error,
+)
+from passby.geo.places.regions import full_name
 from passby.geo.places.reverse_geocode import Point
 from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
@@ -239,6 +246,8 @@ class SetupWizard:
         chosen = form.get("at") if form.get("asked") == place else None
         try:
             location = OwnPlaces(None, None, _time_zone_location()).find(chosen or place)
+            if location.note:
+                _refuse_unknown_district(place)
         except UsageError as error:
             raise _UnclearPlaceError(place, error) from None
         invite = Invite.link_in(form.get("invite", ""))
@@ -273,6 +282,7 @@ class SetupWizard:
             200 if error is None else status_of(error),
             words=root_words(self._entropy).split(),
             typed=form,
+            radius_m=self._preset_settings.get("radius_m", DEFAULT_RADIUS_M),
             asks_discovery=self._asks_discovery,
             is_place_unclear=isinstance(error, _UnclearPlaceError),
             choices=[(choice.label, choice.place) for choice in choices],
@@ -299,6 +309,13 @@ def _avatar_row(home: Home) -> Response:
 
 def _time_zone_location() -> Point | None:
     return around_zone(zone_name(local_zone()))
+
+
+def _refuse_unknown_district(text: str) -> None:
+    """Raise `AmbiguousPlaceError` if only the town was found, as its centre may be miles away."""
+    town = find_place(text, _time_zone_location())
+    if error := unknown_district_error(text, [PlaceChoice(town, town.name, full_name(town))]):
+        raise error
 
 
 class _UnclearPlaceError(UsageError):

@@ -8,6 +8,7 @@ from typing import Final
 from markupsafe import Markup
 from starlette.responses import Response
 
+from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.parsing.listing_types import ListingDraft
 from passby.node.web.home_page_rows import HomeRow, HomeStep
@@ -52,9 +53,11 @@ async def _searches_slot(visit: RequestContext) -> Markup:
     now_ms, zone = visit.now_ms, visit.zone
     return visit.piece(
         "wishes",
+        default_radius_m=DEFAULT_RADIUS_M,
         wishes=[
             {
                 "id": wish["id"],
+                "radius_m": wish["lot"].get("radius_m"),
                 "view": thing_view(seen_by_others(wish["lot"], now_ms), now_ms, zone),
                 "found": [thing_view(match["offer"], now_ms, zone) for match in wish["matches"]],
             }

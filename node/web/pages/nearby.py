@@ -8,12 +8,14 @@ from typing import Final
 
 from starlette.responses import Response
 
+from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.node.api.common_types import Problem
 from passby.node.api.listing_types import LotJson
 from passby.node.home.named_places import LANDMARK_NAME_MAX
 from passby.node.market.search_refinement import Refinement
 from passby.node.parsing.journey_phrases import take_on_the_way
 from passby.node.parsing.region import currency_sign
+from passby.node.web.further_away import ANY_DISTANCE_M, FEW_NEARBY, further_away
 from passby.node.web.http_base import SHOWN_NEAR
 from passby.node.web.listing_form_preview import FormPreview, preview_form
 from passby.node.web.lot_view import ListingCard, with_stars
@@ -21,10 +23,11 @@ from passby.node.web.map import every_patch, map_view
 from passby.node.web.picker_values import date_value, last_day_value
 from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.search_form import (
-    DISTANCES_M,
     PAGES_MAX,
     SearchForm,
     category_labels,
+    chosen_distance_m,
+    distance_options,
     sort_labels,
 )
 from passby.protocol.i18n import gettext as _
@@ -56,10 +59,19 @@ async def look_for(visit: RequestContext) -> Response:
         preview = preview._replace(faults={"what": error})
     if lot is None or preview.faults:
         return await _render_request_form(visit, fields, preview, status=422)
+    radius_m = chosen_distance_m(fields.get("within")) or _default_radius_m(visit, preview)
+    if radius_m != DEFAULT_RADIUS_M or lot.get("radius_m") is not None:
+        lot["radius_m"] = radius_m
     if fields.get("who") == "me":
         (next_path,) = await visit.collect_slot("look_alone", lot=lot)
         return visit.redirect(next_path)
     return visit.redirect(f"/thing/{await visit.put_up(lot)}?done=asked")
+
+
+def _default_radius_m(visit: RequestContext, preview: FormPreview) -> int:
+    """Return the request's distance limit if none is chosen: the text's, or else the user's."""
+    parsed_m = preview.lot.get("radius_m") if preview.lot else None
+    return visit.node.radius_m if parsed_m is None else parsed_m
 
 
 async def _render_request_form(
@@ -71,16 +83,20 @@ async def _render_request_form(
     if error := preview.faults.get("until"):  # its hint is about dates in words
         preview = preview._replace(faults={**preview.faults, "until": error | {"hint": ""}})
     is_on_the_way = preview.lot is not None and take_on_the_way(fields["what"])[1]
+    within_m = chosen_distance_m(fields.get("within"))
     return await visit.page(
         "look",
         status,
         typed=fields,
         read=preview,
+        within_m=within_m,
+        radius_m=_default_radius_m(visit, preview),
+        distances=distance_options(within_m),
         today=date_value(visit.now_ms, visit.zone),
         end_date=_end_date(visit, fields, preview),
         alone=await visit.render_slot("look", typed=fields),
         routes=await visit.render_slot("look-on-the-way") if is_on_the_way else "",
-        close=await _matching_offers(visit, preview),
+        close=await _matching_offers(visit, preview, within_m),
     )
 
 
@@ -92,12 +108,14 @@ def _end_date(visit: RequestContext, fields: Mapping[str, str], preview: FormPre
     return typed
 
 
-async def _matching_offers(visit: RequestContext, preview: FormPreview) -> list[ListingCard]:
+async def _matching_offers(
+    visit: RequestContext, preview: FormPreview, within_m: int | None
+) -> list[ListingCard]:
     """Return a few of the neighbours' offers that match the request being drafted."""
     if preview.lot is None:
         return []
     book = await visit.node.lots.book(
-        side="offer", own=False, text=preview.lot["name"], limit=SHOWN_CLOSE
+        side="offer", own=False, text=preview.lot["name"], radius_m=within_m, limit=SHOWN_CLOSE
     )
     return await with_stars(visit, book["lots"])
 
@@ -111,6 +129,14 @@ async def near(visit: RequestContext) -> Response:
     """Render the search page: the listings that match the search words, filters and map cell."""
     search = SearchForm.read(visit.request.query_params)
     lots, corrected = await _search(visit, search)
+    further: list[LotJson] = []
+    if len(lots) < FEW_NEARBY and search.page == 1 and not (search.within_m or search.cell):
+        everywhere, reading = await _search(
+            visit, search._replace(within_m=ANY_DISTANCE_M), is_counted=False
+        )
+        further = further_away(everywhere, lots, SHOWN_NEAR)
+        if further and not lots:
+            corrected = reading
     first, end = (search.page - 1) * SHOWN_NEAR, search.page * SHOWN_NEAR
     cards = await with_stars(visit, lots[first:end])
     is_narrowed = search.is_filtered or search.cell is not None
@@ -121,18 +147,22 @@ async def near(visit: RequestContext) -> Response:
         "near",
         search=search,
         things=cards,
+        further=await with_stars(visit, further),
+        radius_m=visit.node.radius_m,
         count=min(len(lots), end),
         has_more=len(lots) > end,
         is_last_page=search.page == PAGES_MAX,
         corrected=corrected,
         sorts=sort_labels(has_text=bool(search.text)),
         categories=category_labels(),
-        distances=DISTANCES_M,
+        distances=distance_options(search.within_m),
         currency=currency_sign(visit.currency),
         beside=await visit.render_slot("near") if is_front_page else "",
         ways_to_find=await visit.render_slot("find"),
         below=await visit.render_slot("near-end"),
-        why_empty="" if lots else await visit.render_slot("empty-market", is_filtered=is_narrowed),
+        why_empty=""
+        if lots or further
+        else await visit.render_slot("empty-market", is_filtered=is_narrowed),
         asked=map_query and f"{map_query}&",
         area_asked=area_query and f"{area_query}&",
         map=await map_view(
@@ -141,10 +171,13 @@ async def near(visit: RequestContext) -> Response:
     )
 
 
-async def _search(visit: RequestContext, search: SearchForm) -> tuple[list[LotJson], str]:
+async def _search(
+    visit: RequestContext, search: SearchForm, *, is_counted: bool = True
+) -> tuple[list[LotJson], str]:
     """Return the results up to the requested page, and more if there are any.
 
     The second value is the corrected search text if the results are for that, or else "".
+    `is_counted` says whether the search goes into the node's search statistics.
     """
     lowest, highest = search.price_range(visit.currency)
     limit, ends_today = search.page * SHOWN_NEAR + 1, "today" in search.only
@@ -154,7 +187,7 @@ async def _search(visit: RequestContext, search: SearchForm) -> tuple[list[LotJs
             side=side,
             own=False,
             text=search.text or None,
-            looks=not index and search.page == 1,
+            looks=is_counted and not index and search.page == 1,
             category=category,
             cell=search.cell,
             radius_m=search.within_m,

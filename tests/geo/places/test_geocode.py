@@ -232,3 +232,22 @@ def test_a_query_resolves_or_offers_choices_that_resolve(
 )
 def test_a_point_has_the_country_of_the_nearest_place(at: Point, country: str) -> None:
     assert country_at(at) == country
+
+
+@pytest.mark.parametrize("home", [None, (51.5, -0.12)])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Manchester, Chorlton",
+        "Chorlton, Manchester",
+        "manchester chorlton",
+        "Chorlton, Manchester, UK",
+    ],
+)
+def test_a_district_is_found_by_its_town_and_short_name(text: str, home: Point | None) -> None:
+    assert find_place(text, home).name == "Chorlton cum Hardy"
+
+
+def test_an_unknown_district_is_reported_with_the_choice_of_towns() -> None:
+    with pytest.raises(AmbiguousPlaceError, match=r"find the district.*postcode"):
+        find_place("Springfield, Xqzzyton", None)

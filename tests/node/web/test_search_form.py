@@ -6,7 +6,10 @@ import pytest
 from starlette.datastructures import QueryParams
 
 from passby.geo.lexicon.classify import listed_categories
-from passby.node.web.search_form import SearchForm, category_labels
+from passby.node.parsing.display_formatting import long_distance
+from passby.node.parsing.region import current_region
+from passby.node.web.search_form import SearchForm, category_labels, distance_options
+from passby.protocol.i18n import use_formats
 
 
 def form(query: str) -> SearchForm:
@@ -40,3 +43,13 @@ def test_a_price_that_is_no_number_is_reported_and_ignored(typed: str) -> None:
     search = form(f"max={typed}")
     assert search.has_bad_price
     assert search.price_range("EUR") == (None, None)
+
+
+@pytest.mark.parametrize(("country", "unit"), [("GB", "mi"), ("US", "mi"), ("DE", "km")])
+@pytest.mark.parametrize("chosen_m", [None, 2_000])
+def test_no_two_distances_read_alike(country: str, unit: str, chosen_m: int | None) -> None:
+    measure = {"GB": "imperial", "US": "us"}.get(country)
+    with use_formats(current_region()._replace(country=country, measure=measure)):
+        options = distance_options(chosen_m)
+        assert [long_distance(m) for m in options] == [f"{n} {unit}" for n in (1, 2, 5, 10, 25)]
+    assert [form(f"within={m}").within_m for m in options] == options

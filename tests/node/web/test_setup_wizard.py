@@ -158,6 +158,11 @@ def test_who_has_a_link_moves_in_beside_a_neighbour(home: Path, tmp_path: Path) 
             origin, cookie = entered(found[0])
             form = {"name": "Karl", "place": "04100", "written": "on"}
             form["invite"] = f"Come and see:\n{anna.get('/v1/invite')['link']}\nAnna"
+            district = ask(origin, "/", form | {"place": "Leipzig Plagwitz"}, Cookie=cookie)
+            assert district.status == 422
+            assert "Enter your postcode, or choose a town centre." in district.page
+            assert re.search(r'name="at" value="[^"]+">Leipzig', district.page)
+            assert "count as near you." in district.page
             unclear = ask(origin, "/", form, Cookie=cookie)
             assert unclear.status == 422
             choices = re.findall(r'name="at" value="([^"]+)">([^<]+)<', unclear.page)
