@@ -400,12 +400,23 @@ def find_place(text: str, home: Point | None) -> Place:
         )
     if (place := around.clear_choice(places)) is not None:
         return place
-    if places[0].note and (error := unknown_district_error(text, _choices(places, around))):
+    if places[0].note and (error := _unknown_district_error(text, _choices(places, around))):
         raise error
     raise AmbiguousPlaceError(_("Which {name} do you mean?", name=text), _choices(places, around))
 
 
-def unknown_district_error(text: str, towns: Sequence[PlaceChoice]) -> AmbiguousPlaceError | None:
+def refuse_unknown_district(text: str, home: Point | None) -> None:
+    """Raise `AmbiguousPlaceError` if `find_place` finds the town in `text`, but not the district.
+
+    Use this for a home location, because the town's centre may be miles from it.
+    """
+    town = find_place(text, home)
+    choice = PlaceChoice(town, town.name, full_name(town))
+    if town.note and (error := _unknown_district_error(text, [choice])):
+        raise error
+
+
+def _unknown_district_error(text: str, towns: Sequence[PlaceChoice]) -> AmbiguousPlaceError | None:
     """Return the error for a `text` of which only the town was found, offering `towns` instead.
 
     Returns None if `text` has a postcode, which is more precise than a district.

@@ -27,13 +27,7 @@ from starlette.routing import Mount, Route
 from starlette.types import ASGIApp
 
 from passby.geo.limits import DEFAULT_RADIUS_M
-from passby.geo.places.geocode import (
-    AmbiguousPlaceError,
-    PlaceChoice,
-    find_place,
-    unknown_district_error,
-)
-from passby.geo.places.regions import full_name
+from passby.geo.places.geocode import AmbiguousPlaceError, refuse_unknown_district
 from passby.geo.places.reverse_geocode import Point
 from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
@@ -247,7 +241,7 @@ class SetupWizard:
         try:
             location = OwnPlaces(None, None, _time_zone_location()).find(chosen or place)
             if location.note:
-                _refuse_unknown_district(place)
+                refuse_unknown_district(place, _time_zone_location())
         except UsageError as error:
             raise _UnclearPlaceError(place, error) from None
         invite = Invite.link_in(form.get("invite", ""))
@@ -309,13 +303,6 @@ def _avatar_row(home: Home) -> Response:
 
 def _time_zone_location() -> Point | None:
     return around_zone(zone_name(local_zone()))
-
-
-def _refuse_unknown_district(text: str) -> None:
-    """Raise `AmbiguousPlaceError` if only the town was found, as its centre may be miles away."""
-    town = find_place(text, _time_zone_location())
-    if error := unknown_district_error(text, [PlaceChoice(town, town.name, full_name(town))]):
-        raise error
 
 
 class _UnclearPlaceError(UsageError):

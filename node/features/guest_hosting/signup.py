@@ -31,6 +31,7 @@ from starlette.routing import Route
 from starlette.types import Scope
 
 from passby.geo.cells import PUBLISHED_RESOLUTION, cell_text, centre_of, parse_cell, resolution_of
+from passby.geo.places.geocode import refuse_unknown_district
 from passby.ledger.open_lots import said_in
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
@@ -176,6 +177,9 @@ class SignupPage:
         cell = self._operator().config().cell
         if body.place.strip():
             place = await trio.to_thread.run_sync(self._place_resolver().find, body.place)
+            if place.note:
+                around = centre_of(parse_cell(cell))
+                await trio.to_thread.run_sync(refuse_unknown_district, body.place, around)
             cell = home_cell(place.cell)
         fields: dict[str, object] = {
             "name": body.name.strip(),
