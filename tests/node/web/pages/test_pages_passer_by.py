@@ -89,7 +89,7 @@ def test_a_profile_lists_distant_listings(both: tuple[Browser, Browser]) -> None
     bo.post("/routes", **{"from": "Amsterdam", "to": "Utrecht", "at": "7:30", "day-0": "on"})
     wait_for("the listing", lambda: "Canoe" in bo.read(profile))
     assert "Canoe" in Browser(bo.home, "look").read(profile)
-    assert "Canoe" not in bo.read("/near")
+    assert "Canoe" not in bo.read("/near").partition("Further away")[0]
     assert "either side of a straight line" in bo.read("/routes")
 
 
