@@ -175,6 +175,11 @@ class RequestContext:
         return self._whole_node.settings.currency
 
     @property
+    def radius_m(self) -> int:
+        """The distance within which listings count as near the user."""
+        return self._whole_node.radius_m
+
+    @property
     def is_owner(self) -> bool:
         """Whether this session has full access."""
         return self.holder.scope == "whole"

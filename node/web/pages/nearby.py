@@ -71,7 +71,7 @@ async def look_for(visit: RequestContext) -> Response:
 def _default_radius_m(visit: RequestContext, preview: FormPreview) -> int:
     """Return the request's distance limit if none is chosen: the text's, or else the user's."""
     parsed_m = preview.lot.get("radius_m") if preview.lot else None
-    return visit.node.radius_m if parsed_m is None else parsed_m
+    return visit.radius_m if parsed_m is None else parsed_m
 
 
 async def _render_request_form(
@@ -148,7 +148,7 @@ async def near(visit: RequestContext) -> Response:
         search=search,
         things=cards,
         further=await with_stars(visit, further),
-        radius_m=visit.node.radius_m,
+        radius_m=visit.radius_m,
         count=min(len(lots), end),
         has_more=len(lots) > end,
         is_last_page=search.page == PAGES_MAX,
