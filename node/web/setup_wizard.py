@@ -26,7 +26,8 @@ from starlette.responses import HTMLResponse, PlainTextResponse, RedirectRespons
 from starlette.routing import Mount, Route
 from starlette.types import ASGIApp
 
-from passby.geo.places.geocode import AmbiguousPlaceError
+from passby.geo.limits import DEFAULT_RADIUS_M
+from passby.geo.places.geocode import AmbiguousPlaceError, refuse_unknown_district
 from passby.geo.places.reverse_geocode import Point
 from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
@@ -239,6 +240,8 @@ class SetupWizard:
         chosen = form.get("at") if form.get("asked") == place else None
         try:
             location = OwnPlaces(None, None, _time_zone_location()).find(chosen or place)
+            if location.note:
+                refuse_unknown_district(place, _time_zone_location())
         except UsageError as error:
             raise _UnclearPlaceError(place, error) from None
         invite = Invite.link_in(form.get("invite", ""))
@@ -273,6 +276,7 @@ class SetupWizard:
             200 if error is None else status_of(error),
             words=root_words(self._entropy).split(),
             typed=form,
+            radius_m=self._preset_settings.get("radius_m", DEFAULT_RADIUS_M),
             asks_discovery=self._asks_discovery,
             is_place_unclear=isinstance(error, _UnclearPlaceError),
             choices=[(choice.label, choice.place) for choice in choices],
