@@ -148,7 +148,7 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         assert button["y"] + button["height"] < tabs["y"]
 
         bo.get_by_text("Make an offer", exact=True).click()
-        bo.get_by_label("Your total offer").fill("8")
+        bo.get_by_label("Your offer").fill("8")
         click(bo, "Send offer")
         expect(anna.get_by_role("button", name="Accept €8")).to_be_visible()
         capture(anna, images / "price-offer.png", anna.locator("h1"))

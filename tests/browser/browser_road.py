@@ -44,7 +44,7 @@ def test_the_page_follows_the_driver_without_interaction(
         expect(card).to_contain_text("Brake fluid DOT 5.1")
 
         context.set_offline(True)
-        expect(page.get_by_text("You're offline")).to_be_visible()
+        expect(page.get_by_text("You're offline. Still trying")).to_be_visible()
         expect(card).to_be_visible()
         context.set_offline(False)
         context.set_geolocation(None)

@@ -76,7 +76,7 @@ def ask_first_question(page: Page, link: str, ada: LocalNode, thing: str) -> Non
     page.get_by_role("button", name="Create account").click()
     page.get_by_label("Message Ada").click()
     page.keyboard.type(QUESTION)
-    page.get_by_role("button", name="Send").click()
+    page.get_by_role("button", name="Send message").click()
     expect(page.get_by_text(QUESTION).last).to_be_visible()
     wait_for("the question", lambda: QUESTION in str(ada.get("/v1/threads")))
 
