@@ -146,7 +146,7 @@ def _list_half_of_the_bottle(sam: Phone) -> None:
     sam.write("cost new", "24 euro")
     sam.press("button", "Sell")
     sam.sees("Check the price")
-    sam.sees(re.compile(r"Suggested price: €\s6"))
+    sam.sees(re.compile(r"Suggested price: €6"))
     assert sam.node.get("/v1/book", own=1)["lots"] == []
     sam.press("button", "Sell")
     sam.sees("Your listing is live.")
@@ -182,13 +182,13 @@ def _notify_the_driver_once(dana: Phone) -> None:
 
 def _pick_up(dana: Phone, sam: Phone) -> None:
     dana.go_home()
-    dana.press("button", re.compile(r"Request for €\s6"))
-    dana.sees("Waiting for Sam to accept")
+    dana.press("button", re.compile(r"Request for €6"))
+    dana.sees("Waiting for Sam to accept or decline")
     directions = dana.page.get_by_role("link", name="Directions in")
     expect(directions).to_have_count(0)
 
     sam.follow("View request")
-    sam.write("Where do they come to?", ADDRESS)
+    sam.write("Pickup address", ADDRESS)
     sam.press("button", "Accept")
     expect(directions).to_have_attribute("href", re.compile("^https://.*Norbruislaan"))
 
@@ -204,6 +204,7 @@ def _pick_up(dana: Phone, sam: Phone) -> None:
     history = dana.page.get_by_role("list", name="History")
     for event in ("Added to inventory", "Opened", "Changed owner"):
         expect(history).to_contain_text(event)
+    dana.unfold("Verification details")
     dana.sees("maker, Volt")
 
 
@@ -227,5 +228,5 @@ def _subscribe_to_refills(dana: Phone, volt: Phone, hugo: Phone) -> None:
     dana.press("button", "Save mileage")
     dana.sees("Refill due")
     expect(dana.page.get_by_role("button", name="Order from")).to_have_text(
-        [re.compile(r"Order from Hugo for €\s3"), re.compile(r"Order from Volt for €\s19.90")]
+        [re.compile(r"Order from Hugo for €3"), re.compile(r"Order from Volt for €19.90")]
     )

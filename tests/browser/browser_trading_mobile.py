@@ -121,7 +121,7 @@ def _found(taker: Phone, lot: str) -> None:
 
 def _asked(giver: Phone, taker: Phone) -> str:
     """Ask for the thing that is open; return the trade once its giver knows of it."""
-    taker.page.locator("#ask .main").click()
+    taker.page.locator("#ask .act .main").click()
     taker.sees("to accept or decline")
     trade = taker.page.url.rpartition("/")[2]
     giver.home.wait_for_trade(trade)
@@ -213,7 +213,7 @@ def test_the_colour_of_the_curtains(both: list[Phone]) -> None:
     anna, bo = both
     _found(bo, _offered(anna, "Curtains for 8 euro"))
     bo.write("Message Anna", "Which colour are they?")
-    bo.tap("Send")
+    bo.tap("Send message")
     anna.begin("Inbox")
     anna.sees("Which colour are they?")
     anna.page.set_viewport_size({"width": 1280, "height": 900})
@@ -234,7 +234,7 @@ def test_tomatoes_a_kilo_a_person(both: list[Phone]) -> None:
     anna, bo = both
     lot = _offered(anna, "5 kg tomatoes, free, a kilo a person")
     _found(bo, lot)
-    bo.sees("1 kg per person")
+    bo.sees("Max. 1 kg per person")
     _handed_over(anna, bo)
     anna.begin("Profile", "My listings")
     anna.sees("4 kg left")
@@ -268,10 +268,19 @@ def test_who_is_bo(both: list[Phone]) -> None:
     anna.begin()
     anna.sees("Bo: “I will bring the jar back.”", "Please reply by tomorrow")
     record = anna.page.locator(".turn .who .soft").inner_text()
-    assert "Bo" in record
+    # The number of trades depends on which tests ran before this one.
+    summary = re.fullmatch(
+        r"Bo (?:has completed (\d+) trades? and has no reviews|hasn’t completed any trades) yet\.",
+        record,
+    )
+    assert summary, record
     anna.is_faultless()
     anna.page.get_by_role("link", name="Bo", exact=True).click()
-    anna.sees("Why you can trust Bo", record)
+    expect(anna.page.locator(".profile-head")).to_contain_text(re.compile(r"Bo\s*No reviews yet"))
+    trades = summary[1]
+    expect(anna.page.locator(".profile-facts li")).to_contain_text(
+        [f"{trades} completed trade", "with you"] if trades else ["Trusted by you"]
+    )
 
 
 def test_tbale_to_table(both: list[Phone]) -> None:
@@ -317,11 +326,11 @@ def test_who_owes_what(both: list[Phone]) -> None:
     bo.sees("You owe Anna €4")
     _sold(bo, anna, "Road atlas for 2.50 euro")
     anna.sees("You owe Bo €2.50", "Pay in cash")
-    anna.begin("who owes whom")
+    anna.begin("Profile", "Money")
     anna.sees("You owe €2.50 and you’re owed €4", "Bread tin", "Road atlas")
     anna.is_faultless()
     anna.tap("You owe Bo", "Mark as paid")
-    bo.begin("who owes whom", "Anna marked €2.50 as paid", "Confirm payment")
+    bo.begin("Profile", "Money", "Anna marked €2.50 as paid", "Confirm payment")
     bo.tap("View payments", "You owe Anna", "I paid in cash")
     anna.tap("View payments", "Bo marked €4 as paid")
     anna.sees("Bo marked this as paid in cash")
@@ -335,7 +344,7 @@ def test_earned_this_month(both: list[Phone]) -> None:
     _sold(anna, bo, "Garden hose for 7 euro")
     anna.tap("Confirm payment")
     anna.sees("How did it go with Bo?")
-    anna.begin("what you earned")
+    anna.begin("Profile", "Money")
     month = anna.page.get_by_role("region", name="This month")
     expect(month).to_contain_text(re.compile(rf"earned\s*€{before + 7}(?![.,])"))
     anna.sees(f"€{before + 7} earned", "Garden hose", "€7 from Bo")
