@@ -12,6 +12,7 @@ from typing import Final, Literal, NamedTuple
 
 from passby.node.api.amount_due import discount_minor
 from passby.node.api.trade_types import DebtJson, LegJson, OwnStep, TradeJson
+from passby.node.i18n.right_to_left import isolate
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.web import formatting
 from passby.node.web.lot_view import picture_of
@@ -481,7 +482,7 @@ def _carried_title(trade: TradeJson, name: str) -> str:
     """Return the title of a trade with a carrier, given the listing's `name`."""
     parties = parties_of(trade)
     if trade["role"] == "taker":
-        return _("From {who}: {thing}", thing=name, who=parties[0].name)
+        return _title_from(parties[0].name, name)
     if trade["state"] == "PROPOSED" and trade["role"] == "carrier":
         return _("{who} asked you to deliver “{thing}”", who=parties[-1].name, thing=name)
     return _("For {who}: {thing}", thing=name, who=parties[-1].name)
@@ -518,7 +519,7 @@ def _title(trade: TradeJson, name: str, other: str, *, is_giver: bool) -> str:
         return _("{who} requested “{thing}”", who=other, thing=name)
     if is_giver:
         return _("For {who}: {thing}", thing=name, who=other)
-    return _("From {who}: {thing}", thing=name, who=other)
+    return _title_from(other, name)
 
 
 def pickup_text(trade: TradeJson, now_ms: int, zone: tzinfo) -> str:
@@ -526,6 +527,11 @@ def pickup_text(trade: TradeJson, now_ms: int, zone: tzinfo) -> str:
     if not trade["pickup_ms"] or trade["state"] not in _BEFORE_HANDOVER:
         return ""
     return formatting.about(trade["pickup_ms"], now_ms, zone)
+
+
+def _title_from(who: str, name: str) -> str:
+    # Only punctuation separates the two, so two right-to-left names would swap places.
+    return _("From {who}: {thing}", who=isolate(who), thing=isolate(name))
 
 
 def price_minor(trade: TradeJson) -> int:
