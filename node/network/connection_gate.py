@@ -24,6 +24,7 @@ from passby.node.network.blocklist import Blocklist
 from passby.node.network.counts import NetworkCounts
 from passby.node.network.subnets import Address, is_private_address, owner_of, subnet_of
 from passby.protocol.errors import LocalError
+from passby.protocol.i18n import gettext as _
 
 SCORE_CUT: Final = -100
 """Peer score at or below which a peer is disconnected and banned: about ten violations."""
@@ -264,6 +265,21 @@ class GateRefusal(Enum):
                 )
             case GateRefusal.MUTED:
                 return "is banned for protocol violations. Try again in an hour."
+
+    def error(self, peer: str) -> LocalError:
+        """Return the translated error for a refused dial to `peer`.
+
+        Commands go in the hint, which the web app leaves out.
+        """
+        if self is GateRefusal.BLOCKED:
+            return LocalError(
+                "You have blocked this neighbour or their address.",
+                "To unblock them, run `passby neighbour unblock WHO`.",
+            )
+        message = _("{peer} is banned for protocol violations.", peer=peer)
+        if self is GateRefusal.MUTED:
+            return LocalError(message, "Try again in an hour.")
+        return LocalError(message, "To lift the ban, run `passby neighbour unban WHO`.")
 
 
 class _SavedScore(msgspec.Struct, frozen=True):

@@ -39,6 +39,21 @@ def product_gtin(text: str, *, padded: bool = False) -> str | None:
     return None if is_own_number(gtin) else gtin
 
 
+def maker_gtin(text: str) -> str:
+    """Parse a GTIN like `parse_gtin`, but also raise `UsageError` for a shop's internal number."""
+    gtin = product_gtin(text)
+    if gtin is None:
+        raise UsageError(
+            _(
+                "{text} is a shop's internal barcode and may identify a different product"
+                " elsewhere.",
+                text=text,
+            ),
+            "Omit it, or use the barcode number printed by the manufacturer.",
+        )
+    return gtin
+
+
 def gtin_or_none(digits: str | None) -> str | None:
     """Return the normalised GTIN, or None if it is missing, invalid or a shop's internal number."""
     try:

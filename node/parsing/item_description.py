@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 from passby.node.parsing.ambiguity import habits_of
 from passby.node.parsing.amounts import Measure, parse_amount
 from passby.node.parsing.datetime_grammar import Now
-from passby.node.parsing.gtin import product_gtin
+from passby.node.parsing.gtin import maker_gtin, product_gtin
 from passby.node.parsing.numbers import DIGITS, parse_number, shown
 from passby.node.parsing.prices import parse_price
 from passby.node.parsing.reporting_periods import parse_period
@@ -119,7 +119,7 @@ def read_said_thing(
             warranty_until_ms=_end(words, notes.get("bought_ms", now_ms), zone)
         ),
         "weight": lambda words: product.update(grams=_grams(words, measure)),
-        "gtin": lambda words: product.update(gtin=_gtin(words)),
+        "gtin": lambda words: product.update(gtin=maker_gtin(words)),
         "paid": lambda words: notes.update(_parse_paid(words, currency)),
         "bought": lambda words: notes.update(_parse_purchase(words, now_ms, zone, currency)),
     }
@@ -260,20 +260,6 @@ def _grams(words: str, measure: Measure | None) -> int:
             'Use a format like "weighs 14 kg".',
         )
     return amount.value
-
-
-def _gtin(words: str) -> str:
-    gtin = product_gtin(words)
-    if gtin is None:
-        raise UsageError(
-            _(
-                "{text} is a shop's internal barcode and may identify a different product"
-                " elsewhere.",
-                text=words,
-            ),
-            "Omit it, or use the barcode number printed by the manufacturer.",
-        )
-    return gtin
 
 
 def _bar_code(words: str) -> str | None:

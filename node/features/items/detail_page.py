@@ -39,6 +39,7 @@ from passby.node.features.items.timeline import (
     with_recalls,
 )
 from passby.node.parsing.compatibility import compatible_models, targets_in
+from passby.node.parsing.gtin import maker_gtin
 from passby.node.parsing.listing_types import PriceJson
 from passby.node.parsing.sentence_to_lot import LENT_FOR_S
 from passby.node.web import formatting
@@ -208,6 +209,8 @@ async def _update_description(visit: RequestContext, current: ProductJson) -> No
     product: dict[str, Any] = {
         name: visit.form.get(name, "").strip() or None for name in _DESCRIPTION_FIELDS
     }
+    if product["gtin"] not in {None, current.get("gtin")}:
+        product["gtin"] = maker_gtin(product["gtin"])
     best_before_text = visit.form.get("good", "").strip()
     stored_ms = current.get("best_before_ms")
     # A page from an earlier release sends the unchanged date as it is displayed.

@@ -280,7 +280,7 @@ class MemoryNetwork:
     def _check_gate(self, peer: PeerId) -> None:
         refusal = self.gate.refuses(peer, None)
         if refusal is not None:
-            raise LocalError(f"{peer} {refusal.said}")
+            raise refusal.error(peer)
 
     def _disconnect_refused(self) -> None:
         if self._nursery is None:

@@ -96,6 +96,9 @@ async def node(visit: RequestContext) -> Response:
     # for it.
     with trio.move_on_after(float("inf") if "whole" in visit.query else DOCTOR_WITHIN_S):
         checks = (await visit.node.health.doctor())["checks"]
+    is_discoverable = not visit.is_hosted and visit.node.config().public_discovery
+    if checks is not None and not is_discoverable:  # a feature that is off has passed no check
+        checks = [check for check in checks if check["name"] != "discovery"]
     status = visit.node.health.status()
     problems = None if checks is None else findings(checks, status, visit.now_ms)
     sessions = visit.node.own_home.passes()["passes"]
@@ -116,7 +119,7 @@ async def node(visit: RequestContext) -> Response:
         has_words=visit.node.own_home.words()["kept"],
         keepers=[backup["name"] or _("a neighbour") for backup in hosted_backups],
         settings=_settings(visit),
-        is_discoverable=not visit.is_hosted and visit.node.config().public_discovery,
+        is_discoverable=is_discoverable,
         done=visit.query.get("done", ""),
         rows=await visit.render_slot("node"),
         more_settings=await visit.render_slot("settings"),

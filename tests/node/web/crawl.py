@@ -69,7 +69,7 @@ Knows = Callable[[LocalNode, Form, Field], str | None]
 
 def is_english(text: str) -> bool:
     """Tell whether a text is English; addresses and the single words of a code are nobody's."""
-    said = re.sub(r"\S*/\S*", "", text).strip()
+    said = re.sub(r"\S*/\S*|^[1-4]\. ", "", text).strip()
     return " " in said and text not in NOTED and ENGLISH.search(said) is not None
 
 
@@ -358,6 +358,9 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
                 return "127.0.0.1"
             case "join", "address":
                 other = next(one for one in homes if one is not home)
+                with suppress(LocalError):  # another form may have blocked them
+                    author = other.get("/v1/id")["author"]
+                    home.post("/v1/blocked", {"who": author, "blocks": False})
                 return str(other.get("/v1/invite")["link"])
             case _:
                 return by_page.get((part, field.name), plain.get(field.name))
