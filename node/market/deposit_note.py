@@ -9,6 +9,7 @@ import re
 from typing import Final
 
 from passby.node.parsing.prices import show_money
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import TEXT_MAX
 
 _NOTE: Final = re.compile(r"(?:^|\s)Deposit: [0-9]+(?:\.[0-9]+)? [A-Z]{3}\Z")
@@ -29,3 +30,10 @@ def without_deposit_note(text: str | None, deposit_minor: int | None) -> str | N
     In a listing without a deposit, the user wrote all of it.
     """
     return (_NOTE.sub("", text) or None) if text and deposit_minor else text
+
+
+def with_translated_deposit_note(text: str, deposit_minor: int | None) -> str:
+    """Return a signed description for display, with its deposit note in the reader's language."""
+    written = without_deposit_note(text, deposit_minor) or ""
+    money = text.removeprefix(written).partition(": ")[2]
+    return f"{written} {_('Deposit: {money}', money=money)}".lstrip() if money else text

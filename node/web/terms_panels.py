@@ -158,6 +158,8 @@ def handled_quotes(visit: RequestContext, thread: ThreadJson) -> set[str]:
 
 def quoted_deposit(visit: RequestContext, quote: MessageJson) -> QuotedDeposit:
     """Return the deposit to show beside the button that accepts a quote."""
+    if not visit.is_owner:  # a limited session has no such button, and cannot read the ledger
+        return QuotedDeposit(0, "")
     offer = said_in(visit.node.participant.chains.reader.record(bytes.fromhex(quote["lot"])))
     if not (isinstance(offer, Offer) and offer.lent_s and offer.deposit_minor):
         return QuotedDeposit(0, "")

@@ -11,6 +11,7 @@ from starlette.responses import Response
 from passby.node.api.common_types import EntryJson
 from passby.node.api.ledger_types import ChainHead
 from passby.node.api.people_types import IncidentCount, TrustedPerson
+from passby.node.market.deposit_note import with_translated_deposit_note
 from passby.node.trust.invite_link import Invite, shown_seal
 from passby.node.web import qr_code
 from passby.node.web.avatars import STREET_MAX
@@ -64,7 +65,7 @@ async def said(visit: RequestContext) -> Response:
         lines=[
             SignedLine(
                 await _entry_heading(subjects, entry),
-                _payload_text(entry, "text"),
+                _entry_text(entry),
                 moment(entry["at_ms"], visit.now_ms, visit.zone),
             )
             for entry in entries
@@ -115,6 +116,12 @@ def _payload_text(entry: EntryJson, field: str) -> str:
     """Return a field of an entry's payload, or "". An unknown type's payload need not be a map."""
     payload = entry["payload"]
     return str(payload.get(field) or "") if isinstance(payload, dict) else ""
+
+
+def _entry_text(entry: EntryJson) -> str:
+    text, payload = _payload_text(entry, "text"), entry["payload"]
+    deposit = payload.get("deposit_minor") if isinstance(payload, dict) else None
+    return with_translated_deposit_note(text, deposit) if isinstance(deposit, int) else text
 
 
 async def _entry_heading(subjects: SignedSubjects, entry: EntryJson) -> str:

@@ -14,6 +14,7 @@ import tomllib
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 from http.client import HTTPException
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -22,7 +23,7 @@ from urllib.parse import urlsplit
 
 from tests.node.features.neighbour_search.closed_server import closed_server
 from tests.node.web.asking import Answer, ask, entered
-from tests.node.web.every_state import fill, neighbours
+from tests.node.web.every_state import fill, listed, lot, neighbours
 from tests.node.web.read_page import Field, Form, Page, examples, route, same_on
 
 from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
@@ -36,8 +37,8 @@ ENGLISH: Final = re.compile(r"\b(?:the|you|your|and|with|this|there|nothing|are|
 """Words that no German text has, and nobody's things are called."""
 NOTED: Final = frozenset({"There is nothing left."})
 """Why a rule asks is written down when it does, in the language of its node."""
-PASSER_BY: Final = "Someone passing through your area on "
-"""Start of a notification that is stored in the node's language, whatever the browser's is."""
+STORED: Final = re.compile(r"Someone passing through your area on |\w+ left you a review: ")
+"""Starts of notifications that are stored in the node's language, whatever the browser's is."""
 COMMAND: Final = re.compile(r"`|(?:^|: )passby |(?:^| )--[a-z]")
 LEFT_OUT: Final = re.compile(
     r"(?<![0-9a-f/])[0-9a-f]{32}|\bNone\b|\bundefined\b|\{\w*\}|\bMISSING\b"
@@ -112,6 +113,14 @@ class Visitor:
             self._change_setting("discovery_servers", server)
             self._crawl()
             self._change_setting("public_discovery", "false")
+
+    def send_form(self, address: str, action: str) -> None:
+        """Open one page and send only its forms for the route `action`."""
+        page = self.open(address)
+        for form in page.forms if page else ():
+            if route("POST", form.action) == action:
+                self.tried.add(form.key)
+                self._try(form, deque())
 
     def _change_setting(self, key: str, value: str) -> None:
         def changed() -> object:
@@ -212,7 +221,7 @@ class Visitor:
 
     def _is_stored_in_english(self, text: str) -> bool:
         config = tomllib.loads(self.home.home.config_path.read_text())
-        return text.startswith(PASSER_BY) and config.get("language") != self._language
+        return bool(STORED.match(text)) and config.get("language") != self._language
 
     def _try(self, form: Form, waiting: deque[str]) -> None:
         """Send a form blank and badly filled, then as its examples say, and from a second tab."""
@@ -320,9 +329,9 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
         "mileage": "143000",
     }
 
-    def code(trade: str, which: str) -> str:
-        """Return the four words that the other one shows at the door."""
-        for home in homes:
+    def code(asker: LocalNode, trade: str, which: str) -> str:
+        """Return the code that the other party shows. The carrier, Cleo, comes before the buyer."""
+        for home in (other for other in reversed(homes) if other is not asker):
             with suppress(LocalError):
                 if found := home.get(f"/v1/trades/{trade}")[which]:
                     return str(found)
@@ -338,6 +347,9 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
         ("trade", "amount"): "2",
         ("price-offers", "price"): "1.50",
         ("trade", "discount"): "0.50",
+        ("node", "quiet_from"): "22:00",
+        ("node", "quiet_until"): "07:00",
+        ("away", "last"): f"{datetime.now(UTC) + timedelta(days=7):%Y-%m-%d}",
         ("routes", "to"): "Utrecht",
         ("routes", "at"): "07:30",
         ("routes", "back"): "17:15",
@@ -347,7 +359,9 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
         _, part, *rest = urlsplit(form.action).path.split("/")
         match part, field.name:
             case "trade", "code":
-                return code(rest[0], "code" if rest[1] == "hand-over" else "return_code")
+                return code(home, rest[0], "code" if rest[1] == "hand-over" else "return_code")
+            case "thing", "price" if form.button[0] == "offer":
+                return by_page["price-offers", "price"]
             case "at-home", "code":
                 return plain["gtin"]
             case "sensors", "address":
@@ -397,7 +411,21 @@ def full_homes(folder: Path, *, is_whole: bool = False) -> list[Visitor]:
             visitors.append(Visitor(home, language, knows, tried=None if is_whole else tried))
         for visitor in visitors:
             visitor.go()
-    return visitors
+    return [*visitors, _seller_with_one_bid(folder, tried)]
+
+
+def _seller_with_one_bid(folder: Path, tried: set[tuple[str, ...]]) -> Visitor:
+    """Visit a home page on which a bid is the only task, as only then it has the bid's form."""
+    with neighbours(folder, "Dora", "Emil") as homes:
+        seller, buyer = homes
+        buyer.post("/v1/join", {"address": seller.get("/v1/invite")["link"]})
+        (clock,) = listed(seller, lot("Wecker"))
+        buyer.wait_for_offer(clock)
+        buyer.post("/v1/bids", {"lot": clock, "amount": 1, "total_minor": 150})
+        wait_for("the bid", lambda: seller.get("/v1/quotes")["bids"])
+        visitor = Visitor(seller, "de", everybody_knows(homes, folder), tried=tried)
+        visitor.send_form("/", "/thing/{id}/agree")
+    return visitor
 
 
 def _main() -> int:

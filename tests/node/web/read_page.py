@@ -14,7 +14,7 @@ from passby.node.web.pages import PATHS
 ROUTES: Final = [(method, path, compile_path(path)[0]) for method, path, _ in PATHS]
 ID: Final = re.compile(r"[0-9a-f]{6,}|[0-9]+")
 WITHOUT_END: Final = frozenset({"img", "input", "link", "meta", "br", "use", "path", "option"})
-TYPED_INPUTS: Final = frozenset({"text", "search", "number", "time"})
+TYPED_INPUTS: Final = frozenset({"text", "search", "number", "date", "time"})
 UNSAID: Final = frozenset({"script", "style", "svg", "title"})
 
 
