@@ -362,6 +362,8 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
                 return code(home, rest[0], "code" if rest[1] == "hand-over" else "return_code")
             case "thing", "price" if form.button[0] == "offer":
                 return by_page["price-offers", "price"]
+            case "price-offers", "price" if rest[1:] == ["counter"]:
+                return "1.75"  # above every offer, below the asking price
             case "at-home", "code":
                 return plain["gtin"]
             case "sensors", "address":
