@@ -143,7 +143,7 @@ def test_a_phone_is_let_in_and_shut_out_again(
         page.get_by_role("link", name="Connect a phone").click()
         page.get_by_role("button", name="Turn off phone access").click()
         expect(page.get_by_role("heading", name="Signed-in devices")).to_be_visible()
-        with pytest.raises(Error, match="ECONN|socket hang up"):
+        with pytest.raises(Error, match=r"ECONN|socket hang up"):
             other.request.get(phone.url)  # a reload would show the service worker's offline page
 
 
