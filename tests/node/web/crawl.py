@@ -316,6 +316,14 @@ class Visitor:
         return answer
 
 
+def _counter_price(home: LocalNode, offer_id: str) -> str | None:
+    """Return a cent more than the offer for a seller, or a cent less for a buyer."""
+    for offer in home.get("/v1/price-offers")["offers"]:
+        if offer["id"] == offer_id:
+            return f"{(offer['total_minor'] + (1 if offer['selling'] else -1)) / 100:.2f}"
+    return None
+
+
 def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
     """Return what people know whom a page gives no example: codes of others, their town."""
     vectors = json.loads((VECTORS / "statements.json").read_text())["sets"]
@@ -361,9 +369,9 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
             case "trade", "code":
                 return code(home, rest[0], "code" if rest[1] == "hand-over" else "return_code")
             case "thing", "price" if form.button[0] == "offer":
-                return by_page["price-offers", "price"]
+                return "0.10"  # below every asking price
             case "price-offers", "price" if rest[1:] == ["counter"]:
-                return "1.75"  # above every offer, below the asking price
+                return _counter_price(home, rest[0])
             case "at-home", "code":
                 return plain["gtin"]
             case "sensors", "address":
