@@ -17,6 +17,7 @@ from passby.node.web.listing_form_fields import (
 )
 from passby.node.web.listing_form_preview import FormPreview, preview_form
 from passby.node.web.request_context import RequestContext
+from passby.protocol.errors import LocalError
 
 _NOT_FILLED: Final = frozenset({"what", "measure", "pictures", "gtin"})
 
@@ -35,7 +36,7 @@ async def quick_fill(visit: RequestContext, state: FormState) -> tuple[FormState
     text, preview = state.values["what"], FormPreview()
     if text:
         way = state.values["way"] if "way" in state.edited else ""
-        is_wanted = way == "wanted" if way else asks_for_something(text)
+        is_wanted = way == "wanted" if way else await _is_wanted(visit, text)
         preview = await preview_form(
             visit,
             {"what": text, "measure": state.values["measure"]},
@@ -48,6 +49,17 @@ async def quick_fill(visit: RequestContext, state: FormState) -> tuple[FormState
     if "unit" in state.edited and not is_price_parsed:
         state = state.filled({"per": default_per(state.values["unit"])})
     return state, preview
+
+
+async def _is_wanted(visit: RequestContext, text: str) -> bool:
+    """Return whether a sentence is a wanted listing, as the command line would read it."""
+    if asks_for_something(text):
+        return True
+    try:
+        reading = await visit.call(visit.node.reading.read, words=text)
+    except LocalError:  # the preview reports it
+        return False
+    return reading.get("do") == "request"
 
 
 def asks_for_something(text: str) -> bool:

@@ -65,6 +65,17 @@ def test_the_title_is_published_as_typed(both: tuple[Browser, Browser]) -> None:
     assert (lot["name"], lot["remaining"], lot["price"]["minor"]) == (title, 1, 700)
 
 
+def test_quick_fill_tells_wanted_listings_from_offers(both: tuple[Browser, Browser]) -> None:
+    anna, _ = both
+    for sentence, way in {
+        "Looking for rain boots, 5 €": "wanted",
+        "Wanted: rain boots": "wanted",
+        "Ich suche einen Kinderwagen": "wanted",
+        "Finding Nemo DVD, 2 euro": "sell",
+    }.items():
+        assert fields_of(submit(anna, what=sentence))["way"] == way, sentence
+
+
 def test_quick_fill_is_shown_before_it_is_published_and_keeps_typed_values(
     both: tuple[Browser, Browser],
 ) -> None:
