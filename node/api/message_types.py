@@ -178,3 +178,4 @@ class BidFields(TypedDict, total=False):
     amount: int | None
     text: str | None
     seen: list[SeenTerms]
+    handover_until_ms: int | None

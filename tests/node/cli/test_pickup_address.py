@@ -89,8 +89,12 @@ def test_a_pickup_request_ends_with_an_address(pair: Pair, capsys: Capture) -> N
     accept = hint(seller, capsys, "accept")
     assert run(accept) == 0
     assert "passby config set place" in capsys.readouterr().err
-    until(lambda: get(driver, "/v1/quotes")["quotes"])
-    told(driver, capsys, "accept antifreeze")
+    # The accepted bid replaces the driver's dearer request, so there is nothing to confirm.
+    until(
+        lambda: any(
+            trade["legs"][0]["total_minor"] == 500 for trade in get(driver, "/v1/trades")["trades"]
+        )
+    )
 
     told(seller, capsys, "give ladder")
     ladder = own(seller, "ladder")["id"]
