@@ -88,5 +88,9 @@ def _is_fault(line: ConsoleMessage) -> bool:
 
     That nobody is there, a thing is gone or a form was refused is no fault.
     """
+    # Chromium logs this if a page is left or closed while it fetches the service worker. The next
+    # page registers the worker again.
+    if line.text == "An unknown error occurred when fetching the script.":
+        return False
     usual = ("net::ERR_", "Failed to fetch", "status of 410", "status of 422")
     return line.type == "error" and not any(text in line.text for text in usual)
