@@ -26,7 +26,7 @@ def price_minor(trade: TradeJson, leg: LegJson) -> int:
 
 
 def unpaid_minor(trade: TradeJson, leg: LegJson) -> int:
-    """Return what remains to be paid for a leg: 0 if it is paid, cancelled or a returned sale."""
+    """Return the unpaid amount of a leg, or 0 if it is paid, cancelled or a returned sale."""
     is_cancelled = leg["released"] and not (leg["handed_over"] or leg["received"])
     is_returned_sale = leg["returned"] and not leg["lent_s"]
     return 0 if leg["paid"] or is_cancelled or is_returned_sale else price_minor(trade, leg)

@@ -66,19 +66,9 @@ def typed_gtin(text: str) -> str:
     Raises:
         UsageError: the text is not a valid GTIN, or is a shop's internal number.
     """
-    from passby.node.parsing.gtin import product_gtin
+    from passby.node.parsing.gtin import maker_gtin
 
-    gtin = product_gtin(text)
-    if gtin is None:
-        raise UsageError(
-            _(
-                "{text} is a shop's internal barcode and may identify a different product"
-                " elsewhere.",
-                text=text,
-            ),
-            "Omit it, or use the barcode number printed by the manufacturer.",
-        )
-    return gtin
+    return maker_gtin(text)
 
 
 def amount_option(session: Session, text: str, told: str | None) -> TypedAmount:

@@ -201,7 +201,7 @@ class TradeFollowUps:
         return issue_of(trade, terms, self._messages(trade), self._clock(), is_loan=is_loan)
 
     def price_minor(self, trade: Trade, issue: Issue) -> int:
-        """Return what the buyer pays in total, given the state of the issue."""
+        """Return the buyer's total price, given the state of the issue."""
         leg = trade.legs[0]
         if leg.returned is not None and not is_lent(self._chains, leg):
             return 0
@@ -401,7 +401,7 @@ class TradeFollowUps:
         ]
 
     def collection(self, trade: Trade) -> Collection | None:
-        """Return who has marked a gift as collected, as long as it has no handover entry."""
+        """Return the "collected" marks of a gift that has no handover entry yet."""
         leg = trade.legs[0]
         if leg.handover or leg.received or trade.state in _CANCELLED or not self._is_gift(trade):
             return None

@@ -66,7 +66,7 @@ class Issue(NamedTuple):
         return self.state in ("open", "disputed") or self.is_return_agreed
 
     def actions(self, trade: Trade, party: bytes) -> list[IssueAction]:
-        """Return what `party` can do about the issue now."""
+        """Return the actions on this issue that are open to `party`."""
         if self.state == "closed" or (trade.legs[0].returned and self.report.remedy == "return"):
             return []
         if party == trade.taker:

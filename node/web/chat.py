@@ -241,7 +241,7 @@ def _payment_line(who: str | None, text: str) -> tuple[str, str]:
 
 
 def _text_after(text: str, *templates: str) -> str | None:
-    """Return what follows a generated sentence in `text`, or None if it starts with none."""
+    """Return the text after a leading generated sentence, or None if there is no such sentence."""
     generated = _pattern(templates).match(text)
     return None if generated is None else text[generated.end() :].strip()
 

@@ -139,7 +139,7 @@ def total_at(lot: OfferTerms, amount: int, at_ms: int) -> int:
 
 
 def price_note(lot: LotJson, now_ms: int) -> str:
-    """Return what an offer's whole quantity costs now, or "" if it is free or a single item."""
+    """Return the current price of all of an offer, or "" if it is free or a single item."""
     minor = price_from(lot["price"]).minor_at(now_ms)
     if lot["side"] != "offer" or lot["remaining"] <= 1 or not 0 < minor < ANY_PRICE_MINOR:
         return ""

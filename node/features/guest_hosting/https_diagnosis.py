@@ -20,7 +20,7 @@ _PORT_CAUSES: Final = (Cause.CONNECTION, Cause.WRONG_SERVER)
 
 
 class Finding(NamedTuple):
-    """A problem whose text is produced on demand, in the language of whoever reads the status."""
+    """A problem whose text is produced on demand, in the reader's language."""
 
     kind: HostingProblemKind
     text: Callable[[], str]
