@@ -51,8 +51,11 @@ def ran_in_private_network(request: pytest.FixtureRequest, folder: Path) -> bool
         for name, value in os.environ.items()
         if not name.lower().endswith("_proxy") and not name.startswith("PYTEST_")
     }
+    # Without its own base directory, the inner pytest would clean up the shared one at exit, while
+    # other workers are still using it.
+    options = ["-q", "--tb=short", f"--basetemp={folder / 'inner'}"]
     result = subprocess.run(
-        [*enter, sys.executable, "-m", "pytest", "-q", "--tb=short", request.node.nodeid],
+        [*enter, sys.executable, "-m", "pytest", *options, request.node.nodeid],
         cwd=request.config.rootpath,
         env=environment,
         capture_output=True,
