@@ -49,6 +49,7 @@ class BookLot(msgspec.Struct, frozen=True, kw_only=True):
         margin_s: the shelf life that a request needs after the handover.
         kind: the product type inferred from the name (see `product_kinds`), or None if the name has
             not been classified yet.
+        first: the ID of the listing's original version, or None if it has not been edited.
     """
 
     side: Side
@@ -72,6 +73,7 @@ class BookLot(msgspec.Struct, frozen=True, kw_only=True):
     needed_until_ms: int | None = None
     margin_s: int = 0
     kind: str | None = None
+    first: bytes | None = None
 
 
 def gtin14(gtin: str) -> str:
@@ -123,6 +125,7 @@ def to_book_lot(
         needed_until_ms=request.needed_until_ms if request else None,
         margin_s=request.margin_s if request else 0,
         kind=kind,
+        first=said.first,
     )
 
 

@@ -70,13 +70,15 @@ _FREE: Final = 0
 """The value in the category column that marks a slot as free."""
 T = TypeVar("T")
 _ROW_DTYPES: Final[dict[str, np.dtype[np.void]]] = {"_matched": MATCHED, "_rest": REST}
-_FORM: Final = repr((4, MATCHED, REST)).encode()
+_FORM: Final = repr((5, MATCHED, REST)).encode()
 """Format identifier of a book snapshot: a version number and the row layouts.
 
 A snapshot with a different identifier is rejected.
 """
 _Words = list[str | None]
-_SnapshotMetadata = tuple[list[bytes | None], _Words, _Words, _Words, _Words, dict[int, Price]]
+_SnapshotMetadata = tuple[
+    list[bytes | None], _Words, _Words, _Words, _Words, dict[int, Price], dict[int, bytes]
+]
 
 
 class PutResult(Enum):
@@ -109,6 +111,10 @@ class Book:
         self._count_by_grid = [0] * len(GRIDS)
         self._price_curves: dict[int, Price] = {}
         """The prices that change over time, by slot."""
+        self._first_ids: dict[int, bytes] = {}
+        """The original IDs of the listings that have been edited, by slot."""
+        self._edited: dict[bytes, list[int]] = {}
+        """The inverse of `_first_ids`."""
         self.has_customary_prices = False
         """Whether the book has held a price in a US or imperial unit since it was loaded."""
         self._due = SlotsByKey()
@@ -142,6 +148,15 @@ class Book:
     def ids_by(self, author: bytes) -> list[bytes]:
         """Return the IDs of the listings of `author`. This is 50 times as fast as `by`."""
         return self.ids_at(self.slots_by(author))
+
+    def versions_of(self, first: bytes, author: bytes) -> list[bytes]:
+        """Return the IDs of `author`'s listings whose ID or original ID is `first`."""
+        number = self.authors.find(author)
+        return [
+            self._ids.id_of(slot)
+            for slot in (self._ids.find(first), *self._edited.get(first, ()))
+            if slot >= 0 and self._matched["author"][slot] == number
+        ]
 
     def slots_by(self, author: bytes) -> Slots:
         """Return the row indexes (slots) of the listings of `author`."""
@@ -292,7 +307,7 @@ class Book:
                 yield {f"{name}.{start}": rows for name, rows in chunk.items()}
             # For every untouched slot, the interned numbers still map to the same values.
             words = [numbers.words() for numbers in self._intern_tables()]
-            metadata = msgspec.msgpack.encode([*words, self._price_curves])
+            metadata = msgspec.msgpack.encode([*words, self._price_curves, self._first_ids])
             yield {
                 "form": np.frombuffer(_FORM, np.uint8),
                 "plain": np.frombuffer(metadata, np.uint8),
@@ -322,8 +337,12 @@ class Book:
             setattr(book, name, array)
         touched = parts["touched"].view(np.int64)
         book._rest["category"][touched[touched < high]] = _FREE
-        *words, curves = msgspec.msgpack.decode(parts["plain"].tobytes(), type=_SnapshotMetadata)
+        metadata = msgspec.msgpack.decode(parts["plain"].tobytes(), type=_SnapshotMetadata)
+        *words, curves, first_ids = metadata
         book._rebuild_indexes(ids, words, curves)
+        for slot, first in first_ids.items():
+            if 0 <= slot < high and book._rest["category"][slot] != _FREE:
+                book._link_version(slot, first)
         return book
 
     def _rebuild_indexes(
@@ -537,6 +556,7 @@ class Book:
             needed_until_ms=None if is_offer else day,
             margin_s=margin_s,
             kind=self.kinds.word(kind_number),
+            first=self._first_ids.get(slot),
         )
 
     # --- Internals ----------------------------------------------------------------------
@@ -587,6 +607,12 @@ class Book:
             letters_of(lot.kind),
         )
         self._unclassified_count += lot.kind is None
+        if lot.first is not None:
+            self._link_version(slot, lot.first)
+
+    def _link_version(self, slot: int, first: bytes) -> None:
+        self._first_ids[slot] = first
+        self._edited.setdefault(first, []).append(slot)
 
     def _touch(self, slot: int) -> None:
         self.changes += 1
@@ -610,6 +636,10 @@ class Book:
         self.kinds.release(int(self._rest["kind"][slot]))
         self._unclassified_count -= lot.kind is None
         self._price_curves.pop(slot, None)
+        if (first := self._first_ids.pop(slot, None)) is not None:
+            self._edited[first].remove(slot)
+            if not self._edited[first]:
+                del self._edited[first]
         self._rest["category"][slot] = _FREE
         self._rest["gtin"][slot] = -1
         self._ids.drop(lot.id)

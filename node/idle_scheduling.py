@@ -50,6 +50,21 @@ async def run_when_idle(work: Callable[[], T]) -> T:
         return work()
 
 
+async def collect_in_slices(work: Iterable[T]) -> list[T]:
+    """Consume `work` like `collect_when_idle`, except that the first time slice starts at once.
+
+    Use it for work that is usually short, which then need not wait for an idle loop.
+    """
+    results: list[T] = []
+    iterator = iter(work)
+    deadline_s = time.perf_counter() + PIECE_S
+    for item in iterator:
+        results.append(item)
+        if time.perf_counter() >= deadline_s:
+            return results + await collect_when_idle(iterator)
+    return results
+
+
 async def collect_when_idle(work: Iterable[T]) -> list[T]:
     """Consume the iterable `work` in time slices while the loop is idle, and return its items."""
     results: list[T] = []

@@ -33,7 +33,7 @@ list_swaps = endpoint("GET /v1/swaps", lambda: LotsApi.swaps)
 
 propose = body_endpoint("POST /v1/trades", lambda: (TradesApi.propose, ProposeFields))
 trade_step = body_endpoint("POST /v1/trades/{id}/{step}", lambda: (TradesApi.step, StepFields))
-list_trades = endpoint("GET /v1/trades", lambda: TradesApi.trades)
+list_trades = endpoint("GET /v1/trades", lambda: TradesApi.list_trades)
 get_trade = endpoint("GET /v1/trades/{id}", lambda: TradesApi.agreed_trade)
 
 list_quotes = endpoint("GET /v1/quotes", lambda: MessagesApi.quotes)

@@ -29,9 +29,11 @@ from passby.node.parsing.bank_transfer import epc_code
 from passby.node.parsing.json_value import Latitude, Longitude, to_jsonable
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import (
+    folded_trades,
     is_lent,
     offer_of,
     parties_of,
+    proposed_since,
     readers_for,
     speaks_for,
     terms_in,
@@ -438,7 +440,7 @@ class ThreadsApi(ApiComponent):
 
     def unread(self) -> int:
         """Return the total number of unread messages, which every page of the web UI displays."""
-        return sum(map(self._unread_count, self._threads.all()))
+        return sum(map(self._unread_count, self._threads.unread()))
 
     @route("GET /v1/threads/{id}")
     def one(self, id: str) -> ThreadJson:
@@ -518,12 +520,9 @@ class ThreadsApi(ApiComponent):
     def _with_recent_trades(self) -> list[Thread]:
         """Return the threads of `_every` and of recently ended trades, latest activity first."""
         node = self._node
-        recent = (
-            trade_id
-            for trade_id in node.chains.reader.trades(node.clock() - _RECENT_TRADES_MS)
-            if node.chains.author in parties_of(node.chains, trade_id)
-        )
-        ended = [node.desk.trade(trade_id) for trade_id in islice(recent, _RECENT_TRADES_MAX)]
+        own = node.chains.trade_index.of_parties([node.chains.author])
+        recent = islice(proposed_since(own, node.clock() - _RECENT_TRADES_MS), _RECENT_TRADES_MAX)
+        ended = list(folded_trades(node.chains, recent, node.clock()))
         # The last trade for a listing wins, so open trades come last.
         trades = [*reversed(ended), *node.desk.open_trades()]
         requested_ms = {trade.id: trade.propose.at_ms for trade in trades}

@@ -37,7 +37,13 @@ from passby.node.api.trade_types import (
     TradeWitnesses,
 )
 from passby.node.participant import Participant
-from passby.node.storage.trade_queries import lent_s, parties_of, priced_in, receipts_for, terms_in
+from passby.node.storage.trade_queries import (
+    folded_trades,
+    lent_s,
+    priced_in,
+    receipts_for,
+    terms_in,
+)
 from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.failed_trade_detection import warnings_of
 from passby.node.trade.issues import Issue
@@ -59,8 +65,8 @@ from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_model import CallOff, Custody, brought_to, custody_of
 from passby.protocol.trade_next_steps import Step, is_to_come
 
-TRADES_AT_ONCE: Final = 64
-"""Number of trades to process before yielding to the event loop. Each takes about 0.1 ms."""
+TRADES_AT_ONCE: Final = 8
+"""Number of trades to process before yielding to the event loop. Each takes about 0.5 ms."""
 
 _OPTIONAL_TYPES: Final = frozenset({EntryType.CANCEL, EntryType.RELEASE, EntryType.ADJUST})
 """Entry types of optional steps, such as cancelling, for which no other party is waiting."""
@@ -147,11 +153,11 @@ def awaits_person(node: Participant, trade: Trade) -> bool:
 
 async def own_trades(node: Participant) -> AsyncIterator[Trade]:
     """Yield every trade in which any of the user's devices is a party, newest first."""
-    for index, trade_id in enumerate(node.chains.reader.trades(0)):
+    own = node.chains.trade_index.of_parties(node.circle.own)
+    for index, trade in enumerate(folded_trades(node.chains, own, node.clock())):
         if index % TRADES_AT_ONCE == 0:
             await trio.lowlevel.checkpoint()
-        if parties_of(node.chains, trade_id) & node.circle.own:
-            yield node.desk.trade(trade_id)
+        yield trade
 
 
 def own_debts(node: Participant, trade: Trade) -> list[Debt]:

@@ -7,9 +7,10 @@ dispatched through two tables, keyed by the step's name in the route.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import islice
 from typing import Annotated, Final, NamedTuple
 
 import msgspec
@@ -32,14 +33,14 @@ from passby.node.api.trade_text import another_day_words
 from passby.node.api.trade_types import StepName, TradeId, TradeJson, TradeList
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
-from passby.node.idle_scheduling import collect_when_idle, run_when_idle
+from passby.node.idle_scheduling import collect_in_slices, collect_when_idle, run_when_idle
 from passby.node.market.listing_edit_entries import first_id
 from passby.node.market.market import shared_out
 from passby.node.parsing.display_formatting import named_day, show_money
 from passby.node.parsing.json_value import SchemaOf
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
-from passby.node.storage.trade_queries import offer_of, parties_of
+from passby.node.storage.trade_queries import folded_trades, offer_of
 from passby.node.trade.accept_lowered_price import LoweredPriceError
 from passby.node.trade.deposits import DepositEvent
 from passby.node.trade.directions import directions_links
@@ -56,6 +57,7 @@ from passby.node.trade.shown_terms_check import (
     check_seen,
     shown_deposits,
 )
+from passby.node.trade.trade_watcher import TradeWatcher
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.customary_units import fit_to_stock
 from passby.protocol.direct_messages import Quote
@@ -215,6 +217,15 @@ class TradesApi(ApiComponent):
         self._messages_api = talking
         trade_service, follow_ups = participant.desk, participant.follow_ups
         self._confirmations = ConfirmationWaiter(participant)
+        self._open_elsewhere: set[bytes] = set()
+        """Ids of the trades of the user's other devices that were open when last read."""
+        self._other_devices = TradeWatcher(
+            participant.chains,
+            participant.messenger,
+            participant.clock,
+            lambda: participant.circle.own - {participant.chains.author},
+            self._note_other_device_trade,
+        )
         self._steps: dict[str, Callable[[bytes, StepBody], Awaitable[Trade]]] = {
             "accept": lambda trade, body: self._accept(
                 trade, self._terms_check("accept", body), body.acknowledged_recalls
@@ -723,12 +734,13 @@ class TradesApi(ApiComponent):
         )
 
     @route("GET /v1/trades")
-    def trades(
+    async def list_trades(
         self,
         state: str = "",
         side: str = "",
         offset: Annotated[int, Meta(ge=0)] = 0,
         limit: Annotated[int, Meta(ge=1, le=API_LIST_MAX)] = API_LIST_MAX,
+        lot: str = "",
     ) -> TradeList:
         """List your trades, newest first.
 
@@ -737,44 +749,90 @@ class TradesApi(ApiComponent):
             side: `buying` returns only the trades that you requested, and `selling` the others.
             offset: The number of matching trades to skip.
             limit: The maximum number of trades.
+            lot: The id of an offer. Only the trades for any version of that offer are returned.
         """
-        node, trades = self._node, self._newest_first(only_open=state == "open")
-        if state == "finished":
-            trades = [trade for trade in trades if not node.desk.is_open(trade)]
-        if side in {"buying", "selling"}:
-            is_buying = side == "buying"
-            trades = [trade for trade in trades if (trade.taker in node.circle.own) == is_buying]
-        return {"trades": self._as_json(trades[offset : offset + limit])}
+        listing = first_id(self._node.chains, self._find_entry_id(lot)) if lot else None
+        if state == "open":
+            await self.read_other_devices()
+        page = islice(self._matching(state, side, offset, listing), limit)
+        return {"trades": await collect_in_slices(map(self._list_json, page))}
+
+    def trades(
+        self, state: str = "", side: str = "", offset: int = 0, limit: int = API_LIST_MAX
+    ) -> TradeList:
+        """List trades like `list_trades`, without yielding to the event loop. For short lists."""
+        page = islice(self._matching(state, side, offset), limit)
+        return {"trades": [self._list_json(trade) for trade in page]}
 
     def newest(self, limit: int = API_LIST_MAX, *, only_open: bool = False) -> list[TradeJson]:
         """Return up to `limit` trades of all the user's devices as JSON, newest first."""
-        return self._as_json(self._newest_first(only_open=only_open)[:limit])
+        return self.trades("open" if only_open else "", limit=limit)["trades"]
 
-    def _newest_first(self, *, only_open: bool) -> list[Trade]:
-        trade_service = self._node.desk
-        trades = trade_service.open_trades()[::-1] if only_open else trade_service.trades()
-        if others := self._of_other_devices(only_open=only_open):
+    def _matching(
+        self, state: str, side: str, offset: int, listing: bytes | None = None
+    ) -> Iterator[Trade]:
+        """Yield the trades that `list_trades` selects, reading only as many as are consumed."""
+        node, own = self._node, self._node.circle.own
+
+        def is_on_side(buyer: bytes) -> bool:
+            return side not in {"buying", "selling"} or (buyer in own) == (side == "buying")
+
+        if state == "open":
+            trades = (
+                trade
+                for trade in self._open_trades()
+                if is_on_side(trade.taker)
+                and (
+                    listing is None
+                    or listing in {first_id(node.chains, leg.lot) for leg in trade.legs}
+                )
+            )
+            return islice(trades, offset, None)
+        index = node.chains.trade_index
+        candidates = (
+            trade
+            for trade in (index.of_listings([listing]) if listing else index.of_parties(own))
+            if is_on_side(trade.buyer) and not own.isdisjoint(trade.parties)
+        )
+        if state != "finished":
+            return folded_trades(node.chains, islice(candidates, offset, None), node.clock())
+        trades = (
+            trade
+            for trade in folded_trades(node.chains, candidates, node.clock())
+            if not node.desk.is_open(trade)
+        )
+        return islice(trades, offset, None)
+
+    def _list_json(self, trade: Trade) -> TradeJson:
+        return {**shown_trade(self._node, trade), "queued": self._node.waiting_list.has(trade.id)}
+
+    def _open_trades(self) -> list[Trade]:
+        """Return the open trades of all the user's devices, newest first."""
+        desk = self._node.desk
+        for __ in self._other_devices.catch_up():
+            pass
+        others: list[Trade] = []
+        for trade_id in list(self._open_elsewhere):
+            with suppress(RefusedError):  # the trade has been pruned
+                trade = desk.trade(trade_id)
+                self._note_other_device_trade(trade_id, trade)
+                if trade_id in self._open_elsewhere:
+                    others.append(trade)
+        trades = desk.open_trades()[::-1]
+        if others:
             trades = sorted((*trades, *others), key=lambda trade: (-trade.propose.at_ms, trade.id))
         return trades
 
-    def _as_json(self, trades: list[Trade]) -> list[TradeJson]:
-        return [
-            {**shown_trade(self._node, trade), "queued": self._node.waiting_list.has(trade.id)}
-            for trade in trades
-        ]
+    async def read_other_devices(self) -> None:
+        """Find the open trades of the user's other devices, yielding to the event loop."""
+        await collect_in_slices(self._other_devices.catch_up())
 
-    def _of_other_devices(self, *, only_open: bool) -> list[Trade]:
-        """Return the trades of the user's other devices in which this device is not a party."""
-        node, me = self._node, self._node.chains.author
-        others = node.circle.own - {me}
-        if not others:
-            return []
-        trades = [
-            node.desk.trade(trade_id)
-            for trade_id in node.chains.reader.trades(0)
-            if (parties := parties_of(node.chains, trade_id)) & others and me not in parties
-        ]
-        return [trade for trade in trades if not only_open or node.desk.is_open(trade)]
+    def _note_other_device_trade(self, trade_id: bytes, trade: Trade | None) -> None:
+        desk = self._node.desk
+        if trade is not None and desk.me not in trade.parties() and desk.is_open(trade):
+            self._open_elsewhere.add(trade_id)
+        else:
+            self._open_elsewhere.discard(trade_id)
 
     @route("GET /v1/trades/{id}")
     async def agreed_trade(self, id: str) -> TradeJson:

@@ -298,10 +298,11 @@ def _show_buyer_messages(session: Session, trade: TradeJson) -> None:
 
 def _has_cancelled_before(session: Session, trade: TradeJson) -> bool:
     """Return whether the buyer has a cancelled or withdrawn trade for one of the same listings."""
-    lot_ids = {leg["first"] for leg in trade["legs"]}
+    lot_ids = {leg["lot"] for leg in trade["legs"] if leg["lister"]}
     return any(
-        earlier["taker"] == trade["taker"] and lot_ids & {leg["first"] for leg in earlier["legs"]}
-        for earlier in api.list_trades(session)["trades"]
+        earlier["taker"] == trade["taker"]
+        for lot_id in lot_ids
+        for earlier in api.list_trades(session, state="finished", lot=lot_id)["trades"]
         if earlier["state"] in {"WITHDRAWN", "CANCELLED"}
     )
 

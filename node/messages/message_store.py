@@ -9,7 +9,7 @@ acknowledge a message.
 from __future__ import annotations
 
 import logging
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +18,7 @@ from typing import Final, Literal
 import msgspec
 import trio
 
+from passby.node.callbacks import Callbacks
 from passby.node.home.atomic_files import PrivateLog, in_thread, lines_of, unwritable
 from passby.protocol.direct_messages import Message, MessageKind, MessageText, Quote, parse
 from passby.protocol.errors import LocalError, RemoteError
@@ -133,6 +134,10 @@ class MessageStore:
         self._write_lock = trio.Lock()
         self._messages: dict[bytes, StoredMessage] = {}
         self._slots: dict[_MessageSlot, bytes] = {}
+        self._by_subject: dict[bytes, dict[bytes, StoredMessage]] = {}
+        self._by_kind: defaultdict[MessageKind, dict[bytes, StoredMessage]] = defaultdict(dict)
+        self.on_changed = Callbacks[Callable[[Message], None]]()
+        """Called with a message that was stored, has changed its state or was deleted."""
         self._bytes_by_author: Counter[bytes] = Counter()
         """Total size in bytes of the stored messages, by author."""
         self._unsaved: dict[bytes, MessageLine] = {}
@@ -159,10 +164,14 @@ class MessageStore:
     def get(self, message_id: bytes) -> StoredMessage | None:
         return self._messages.get(message_id)
 
+    def about(self, subject: bytes) -> list[StoredMessage]:
+        """Return the messages about a trade or listing, in the order in which they were stored."""
+        return list(self._by_subject.get(subject, {}).values())
+
     def heard(self, kind: MessageKind) -> Iterator[Message]:
         """Yield the received messages of the given kind, except RPC requests already executed."""
-        for stored in self:
-            if stored.state == "in" and stored.message.kind is kind:
+        for stored in list(self._by_kind[kind].values()):
+            if stored.state == "in":
                 yield stored.message
 
     def said(self, kind: MessageKind) -> Iterator[Message]:
@@ -170,8 +179,8 @@ class MessageStore:
 
         Withdrawn messages are left out.
         """
-        for stored in self:
-            if stored.state not in ("in", "done", "unsaid") and stored.message.kind is kind:
+        for stored in list(self._by_kind[kind].values()):
+            if stored.state not in ("in", "done", "unsaid"):
                 yield stored.message
 
     def instead_of(self, message: Message) -> StoredMessage | None:
@@ -335,12 +344,17 @@ class MessageStore:
         return evicted
 
     def _add(self, stored: StoredMessage) -> None:
-        if stored.message.id not in self._messages:
-            self._bytes_by_author[stored.message.author] += len(stored.message.raw)
-        self._messages[stored.message.id] = stored
-        slot = _slot(stored.message)
+        message = stored.message
+        if message.id not in self._messages:
+            self._bytes_by_author[message.author] += len(message.raw)
+        self._messages[message.id] = stored
+        self._by_subject.setdefault(message.about, {})[message.id] = stored
+        self._by_kind[message.kind][message.id] = stored
+        slot = _slot(message)
         if slot is not None:
-            self._slots[slot] = stored.message.id
+            self._slots[slot] = message.id
+        for callback in self.on_changed:
+            callback(message)
 
     def _remove(self, message_id: bytes) -> None:
         stored = self._messages.pop(message_id, None)
@@ -353,6 +367,12 @@ class MessageStore:
         slot = _slot(message)
         if slot is not None and self._slots.get(slot) == message.id:
             del self._slots[slot]
+        del self._by_kind[message.kind][message_id]
+        del self._by_subject[message.about][message_id]
+        if not self._by_subject[message.about]:
+            del self._by_subject[message.about]
+        for callback in self.on_changed:
+            callback(message)
 
 
 def _peer_of(stored: StoredMessage) -> bytes:

@@ -199,10 +199,13 @@ class Messenger:
 
     # --- queries ---------------------------------------------------------------------
 
+    def on_stored(self, callback: Callable[[Message], None]) -> None:
+        """Register a callback for each message that is stored, changes its state or is deleted."""
+        self._store.on_changed(callback)
+
     def about(self, subject: bytes) -> list[StoredMessage]:
         """Return the stored messages about the trade or listing `subject`, oldest first."""
-        matches = [stored for stored in self._store if stored.message.about == subject]
-        return sorted(matches, key=lambda stored: stored.message.at_ms)
+        return sorted(self._store.about(subject), key=lambda stored: stored.message.at_ms)
 
     def every(self) -> Iterator[StoredMessage]:
         """Iterate over all stored messages, both sent and received."""
@@ -351,8 +354,8 @@ class Messenger:
         A message that is already in the recipient's mailbox is erased there, unless it is fetched
         first.
         """
-        for stored in self._store:
-            if (stored.message.kind, stored.message.about) != (kind, about):
+        for stored in self._store.about(about):
+            if stored.message.kind != kind:
                 continue
             if stored.state == "waiting":
                 self._store.drop([stored])

@@ -20,14 +20,17 @@ instead. Records are always committed before any callback runs.
 from __future__ import annotations
 
 import logging
+from abc import ABC, abstractmethod
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from passby.ledger.frame_ingest import AffectedRecords
+from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.repair_sqlite import ChainRepair
 from passby.node.callbacks import Callbacks
+from passby.node.storage.trade_index import TradeIndex
 from passby.protocol.entry import Entry, Record, encode_record
 from passby.protocol.limits import RUN_MAX
 
@@ -47,7 +50,7 @@ class Forgotten:
     """The ids of the offers and requests in the evicted chains."""
 
 
-class ChainCallbacks:
+class ChainCallbacks(ABC):
     """Registries of callbacks for ledger changes. They run in trio's thread and must be quick."""
 
     def __init__(self) -> None:
@@ -79,6 +82,21 @@ class ChainCallbacks:
         """Called with an author whose chain needs to be checked, or None for the whole ledger."""
         self.on_repaired = Callbacks[Callable[[ChainRepair], None]]()
         """Called after a repair, which may have changed any stored data of that chain."""
+        self.trade_index = index = TradeIndex(lambda: self.reader)
+        """The stored trades by party and listing. It subscribes first, so callbacks can use it."""
+        self.on_records(index.note_records)
+        self.on_bulk(index.note_bulk)
+        self.on_dropped(index.note_removed)
+        self.on_erased(lambda entry: index.note_removed([entry]))
+        self.on_forgotten(lambda gone: index.note_authors(gone.authors))
+        self.on_frozen(lambda author: index.note_authors([author]))
+        self.on_freed(lambda author: index.note_authors([author]))
+        self.on_repaired(lambda repair: index.note_repaired(repair.author))
+
+    @property
+    @abstractmethod
+    def reader(self) -> SqliteReader:
+        """The ledger reader for use in trio's thread."""
 
 
 def call_all(callbacks: Iterable[Callable[[T], None]], news: T) -> None:

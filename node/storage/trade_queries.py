@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from itertools import takewhile
 from typing import Final
 
 from passby.ledger.audit import lent_in, loan_s
 from passby.ledger.device_chain_status import stand_ins, stands_among
 from passby.node.storage.chains import Chains
+from passby.node.storage.trade_index import IndexedTrade
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import TRADE_TYPES, EntryType, Receipted
 from passby.protocol.errors import RefusedError, RemoteError
@@ -167,14 +169,39 @@ def pending_proposals(chains: Chains, lot: bytes, now_ms: int) -> Iterator[Trade
     offer = chains.reader.record(lot)
     # The buyer's clock may be behind ours.
     since_ms = 0 if offer is None else offer.entry.at_ms - FUTURE_MAX_S * 1000
-    for trade_id in chains.reader.trades(since_ms):
-        record = chains.reader.record(trade_id)
+    for indexed in proposed_since(chains.trade_index.unanswered(lot), since_ms):
+        record = chains.reader.record(indexed.id) if now_ms <= indexed.respond_by_ms else None
         if record is None or lot not in record.entry.body.refs:
             continue
-        trade = fold_of(chains, trade_id, now_ms)
-        own_legs = [leg for leg in trade.legs if leg.lister == chains.author]
-        if trade.state is TradeState.PROPOSED and not any(leg.reserves for leg in own_legs):
+        trade = fold_of(chains, indexed.id, now_ms)
+        if not mark_if_reserved(chains, trade) and trade.state is TradeState.PROPOSED:
             yield trade
+
+
+def mark_if_reserved(chains: Chains, trade: Trade) -> bool:
+    """Return whether this device has reserved stock for a trade.
+
+    If so, `pending_proposals` does not read the trade again.
+    """
+    is_reserved = any(leg.reserves for leg in trade.legs if leg.lister == chains.author)
+    if is_reserved:
+        chains.trade_index.note_answered(trade.id)
+    return is_reserved
+
+
+def proposed_since(trades: Iterable[IndexedTrade], since_ms: int) -> Iterator[IndexedTrade]:
+    """Return those of `trades`, which must be newest first, proposed at or after `since_ms`."""
+    return takewhile(lambda trade: trade.at_ms >= since_ms, trades)
+
+
+def folded_trades(chains: Chains, trades: Iterable[IndexedTrade], now_ms: int) -> Iterator[Trade]:
+    """Yield the state at `now_ms` of each of `trades` whose proposal is still stored."""
+    for indexed in trades:
+        try:
+            trade = fold_of(chains, indexed.id, now_ms)
+        except RefusedError:
+            continue
+        yield trade
 
 
 def parties_of(chains: Chains, trade_id: bytes) -> set[bytes]:

@@ -30,7 +30,7 @@ from passby.node.market.edit_own_listings import OwnOffers
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
-from passby.node.storage.trade_queries import offer_of, terms_in
+from passby.node.storage.trade_queries import offer_of, proposed_since, terms_in
 from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.fulfilled_requests import FulfilledRequests
 from passby.node.trade.limits import QUOTE_FOR_S
@@ -265,13 +265,14 @@ class LoweredPriceAcceptor:
 
     def _find_new_proposal(self, old_trade: Trade, quote: Quote) -> Trade | None:
         """Return the buyer's newest proposal that takes up `quote` for `old_trade`, or None."""
-        for trade_id in self._chains.reader.trades(old_trade.propose.at_ms):
-            record = self._chains.reader.record(trade_id)
-            if record is None or record.entry.author != old_trade.taker or trade_id == old_trade.id:
+        for_listing = self._chains.trade_index.of_listings([quote.lot])
+        for indexed in proposed_since(for_listing, old_trade.propose.at_ms):
+            if indexed.buyer != old_trade.taker or indexed.id == old_trade.id:
                 continue
-            if quote.lot not in record.entry.body.refs:
+            record = self._chains.reader.record(indexed.id)
+            if record is None or quote.lot not in record.entry.body.refs:
                 continue
-            trade = self._trade_service.trade(trade_id)
+            trade = self._trade_service.trade(indexed.id)
             terms, replaced = self._single_lot_terms(trade), replaced_by(self._chains, trade)
             if (
                 terms is not None

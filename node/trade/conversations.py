@@ -73,9 +73,25 @@ class Threads:
         Args:
             trades: ids of open trades, which get a thread even if they have no messages.
         """
+        threads = self._grouped(self._messenger.every())
+        for thread in threads.values():
+            thread.trade = thread.trade and self._live_trade(thread.trade)
+        for trade in trades:
+            for party in self._other_parties(trade):
+                self._get_or_create_thread(threads, trade, party).trade = trade
+        return sorted(
+            threads.values(), key=lambda thread: (thread.unread > 0, thread.at_ms), reverse=True
+        )
+
+    def unread(self) -> list[Thread]:
+        """Return the threads that have unread messages, each with only those messages."""
+        unread = (stored for stored in self._messenger.every() if stored.unread)
+        return list(self._grouped(unread).values())
+
+    def _grouped(self, messages: Iterable[StoredMessage]) -> dict[str, Thread]:
         threads: dict[str, Thread] = {}
         by_subject: dict[tuple[bytes, bytes], tuple[Thread, bool]] = {}
-        for stored in sorted(self._messenger.every(), key=lambda stored: stored.message.at_ms):
+        for stored in sorted(messages, key=lambda stored: stored.message.at_ms):
             message = stored.message
             if message.kind in TRANSIENT_KINDS or is_between_devices(message):
                 continue
@@ -93,14 +109,7 @@ class Threads:
                 thread.other = other
             if is_trade:
                 thread.trade = message.about
-        for thread in threads.values():
-            thread.trade = thread.trade and self._live_trade(thread.trade)
-        for trade in trades:
-            for party in self._other_parties(trade):
-                self._get_or_create_thread(threads, trade, party).trade = trade
-        return sorted(
-            threads.values(), key=lambda thread: (thread.unread > 0, thread.at_ms), reverse=True
-        )
+        return threads
 
     def _live_trade(self, trade_id: bytes) -> bytes:
         """Return the id of the trade that has replaced a trade, or else `trade_id` itself."""

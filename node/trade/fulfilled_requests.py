@@ -143,6 +143,13 @@ class FulfilledRequests:
         link = self._file.read().get(trade.hex())
         return None if link is None else bytes.fromhex(link[0])
 
+    def has_trade(self, request: bytes) -> bool:
+        """Return whether a stored trade is linked to the user's `request`."""
+        return any(
+            linked == request.hex() and self._chains.reader.record(bytes.fromhex(trade))
+            for trade, (linked, __) in self._file.read().items()
+        )
+
     def note(self, request: bytes, trade: bytes, lots: int) -> None:
         """Record that the first `lots` offers in `trade` count towards the user's `request`."""
         links = [*self._file.read().items(), (trade.hex(), (request.hex(), lots))]

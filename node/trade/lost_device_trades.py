@@ -23,10 +23,10 @@ from typing import Final
 import trio
 
 from passby.node.clock import Clock
-from passby.node.market.listing_edit_entries import first_of
+from passby.node.market.listing_edit_entries import first_id, first_of
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
-from passby.node.storage.trade_queries import parties_of, speaks_for, terms_in
+from passby.node.storage.trade_queries import folded_trades, proposed_since, speaks_for, terms_in
 from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.fulfilled_requests import FulfilledRequests
 from passby.node.trade.price_negotiation import Quotes
@@ -83,12 +83,8 @@ class DeviceTakeover:
 
         These are its trades in the states PROPOSED, RESERVED and CONFIRMED.
         """
-        trade_ids = self._chains.reader.trades(0)
-        trades = (
-            self._trade_service.trade(trade_id)
-            for trade_id in trade_ids
-            if device in parties_of(self._chains, trade_id)
-        )
+        indexed = self._chains.trade_index.of_parties([device])
+        trades = folded_trades(self._chains, indexed, self._clock())
         return [trade for trade in trades if trade.state in {TradeState.PROPOSED, *_ACCEPTED}]
 
     def promised(self, trades: Iterable[Trade], device: bytes) -> dict[bytes, int]:
@@ -266,7 +262,7 @@ class DeviceTakeover:
         terms = _single_lot_terms(self._chains, trade) if lost else None
         if terms is None:
             return None
-        for trade_id in reader.trades(0):
+        for trade_id in self._trades_for_first_offer(trade, 0):
             record = reader.record(trade_id)
             if record is None or record.entry.author not in lost:
                 continue
@@ -284,7 +280,7 @@ class DeviceTakeover:
         """Return whether a trade other than `trade` has already been accepted for `old_trade`."""
         reader, release = self._chains.reader, old_trade.legs[0].release
         person = reader.person_of(trade.taker)
-        for trade_id in reader.trades(old_trade.propose.at_ms):
+        for trade_id in self._trades_for_first_offer(old_trade, old_trade.propose.at_ms):
             record = reader.record(trade_id)
             if trade_id in (old_trade.id, trade.id) or record is None or release is None:
                 continue
@@ -297,6 +293,11 @@ class DeviceTakeover:
 
     # --- helpers ---------------------------------------------------------------------------
 
+    def _trades_for_first_offer(self, trade: Trade, since_ms: int) -> Iterator[bytes]:
+        """Yield the ids of the trades since `since_ms` for `trade`'s first offer, newest first."""
+        trades = self._chains.trade_index.of_listings([trade.legs[0].lot])
+        return (indexed.id for indexed in proposed_since(trades, since_ms))
+
     def _is_same_listing(self, old: bytes, new: bytes) -> bool:
         """Return whether two offer ids are versions of the same original listing."""
         reader = self._chains.reader
@@ -306,7 +307,9 @@ class DeviceTakeover:
 
     def _find_own_proposal(self, lot: bytes, since_ms: int) -> Trade | None:
         """Return this device's newest proposal since `since_ms` for `lot` or its equivalent."""
-        for trade_id in self._chains.reader.trades(since_ms):
+        listings = {lot, first_id(self._chains, lot)}
+        for indexed in proposed_since(self._chains.trade_index.of_listings(listings), since_ms):
+            trade_id = indexed.id
             record = self._chains.reader.record(trade_id)
             entry = None if record is None else record.entry
             if entry is None or entry.author != self._trade_service.me:

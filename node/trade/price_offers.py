@@ -15,7 +15,7 @@ from passby.node.market.listing_edit_entries import first_id
 from passby.node.messages.message_store import StoredMessage
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
-from passby.node.storage.trade_queries import fold_of, priced_in, terms_in
+from passby.node.storage.trade_queries import fold_of, priced_in, proposed_since, terms_in
 from passby.node.trade.limits import PROPOSE_SKEW_MAX_S
 from passby.protocol.direct_messages import Bid, Message, MessageText, Quote
 from passby.protocol.entry_types import EntryType
@@ -148,12 +148,11 @@ def _trades_of(
 ) -> Iterator[Trade]:
     """Yield the buyer's single-offer trades for any version of `lot`, newest first."""
     listing = first_id(chains, lot)
-    for record in reversed(chains.reader.proposals_by(buyer)):
-        if record.entry.at_ms < since_ms:
-            return
-        lots = record.entry.body.refs
+    for indexed in proposed_since(chains.trade_index.of_listings({listing, lot}), since_ms):
+        record = chains.reader.record(indexed.id) if indexed.buyer == buyer else None
+        lots = () if record is None else record.entry.body.refs
         if len(lots) == 1 and first_id(chains, lots[0]) == listing:
-            yield fold_of(chains, record.entry.id, now_ms)
+            yield fold_of(chains, indexed.id, now_ms)
 
 
 def _concludes(chains: Chains, trade: Trade, message: Message, price: Bid | Quote) -> bool:

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from collections.abc import Set as AbstractSet
 from fractions import Fraction
-from functools import partial
+from functools import cache, partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -27,7 +27,12 @@ from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import show_amount
 from passby.node.parsing.unit_prices import show_in_sold_unit
 from passby.node.storage.chains import Chains
-from passby.node.storage.trade_queries import fold_of, offer_of, terms_in
+from passby.node.storage.trade_queries import (
+    folded_trades,
+    offer_of,
+    proposed_since,
+    terms_in,
+)
 from passby.node.trade.limits import HANDOVER_GRACE_S, PROPOSE_SKEW_MAX_S
 from passby.node.trade.swaps import exchanged, swap_totals
 from passby.protocol.customary_units import exact_amount
@@ -386,13 +391,13 @@ def reservations_of(
         besides: the id of a trade to skip.
         called_off: whether to include reservations in cancelled trades too.
     """
-    for trade_id in chains.reader.trades(since_ms):
-        record = chains.reader.record(trade_id)
-        if record is None or trade_id == besides or lots.isdisjoint(record.entry.body.refs):
-            continue
-        if not is_asked(record.entry.author):
-            continue
-        trade = fold_of(chains, trade_id, now_ms)
+    is_included = cache(is_asked)
+    candidates = (
+        indexed
+        for indexed in proposed_since(chains.trade_index.of_listings(lots), since_ms)
+        if indexed.id != besides and is_included(indexed.buyer)
+    )
+    for trade in folded_trades(chains, candidates, now_ms):
         for leg in trade.legs:
             is_cancelled = called_off and trade.state is TradeState.CANCELLED
             if (

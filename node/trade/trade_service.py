@@ -26,7 +26,14 @@ from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.storage.chains import Chains
-from passby.node.storage.trade_queries import fold_of, offer_of, parties_of, receipts_for
+from passby.node.storage.trade_queries import (
+    fold_of,
+    folded_trades,
+    mark_if_reserved,
+    offer_of,
+    parties_of,
+    receipts_for,
+)
 from passby.node.trade.accept import AvailableStock, ProposalAcceptor
 from passby.node.trade.deposits import lacks_deposit
 from passby.node.trade.entry_drafts import commit_entry, confirm_entry, ending_entries
@@ -164,6 +171,7 @@ class TradeService:
         self._auto_accept_checks.append(accepts)
 
     def _notify_trade(self, trade: Trade) -> None:
+        mark_if_reserved(self._chains, trade)
         for callback in self.on_trade:
             callback(trade)
         if self.recalls.source is not None and self.is_open(trade):
@@ -183,8 +191,8 @@ class TradeService:
 
     def trades(self) -> list[Trade]:
         """Return all trades to which this device is a party, newest first."""
-        trade_ids = self._chains.reader.trades(0)
-        return [self.trade(trade_id) for trade_id in trade_ids if self._open.concerns_me(trade_id)]
+        own = self._chains.trade_index.of_parties([self.me])
+        return list(folded_trades(self._chains, own, self._clock()))
 
     def open_trades(self) -> list[Trade]:
         """Return this device's unfinished trades, oldest first.

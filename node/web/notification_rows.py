@@ -6,12 +6,11 @@ from typing import Final
 
 from starlette.responses import Response
 
-from passby.ledger.open_lots import said_in
 from passby.node.notifications.notice_store import Notice
+from passby.node.storage.trade_queries import proposed_since
 from passby.node.web.home_page_rows import HomeRow, HomeStep
 from passby.node.web.request_context import RequestContext
 from passby.protocol.i18n import gettext as _
-from passby.protocol.payloads import Offer
 
 _SHOWN_FOR_MS: Final = 7 * 24 * 3600 * 1000
 """How long a notification stays on the home page: a week, to reach those who look only weekly."""
@@ -24,22 +23,19 @@ def pending_notifications(visit: RequestContext) -> list[Notice]:
         for notice in visit.node.news.with_links()
         if visit.now_ms - notice.at_ms < _SHOWN_FOR_MS
     ]
-    since_ms = min((notice.at_ms for notice in recent if notice.lot), default=None)
-    requested = set() if since_ms is None else _requested_listings(visit, since_ms)
-    return [notice for notice in recent if notice.lot not in requested]
+    since_ms = min((notice.at_ms for notice in recent if notice.lot), default=0)
+    return [
+        notice
+        for notice in recent
+        if not (notice.lot and _is_requested(visit, bytes.fromhex(notice.lot), since_ms))
+    ]
 
 
-def _requested_listings(visit: RequestContext, since_ms: int) -> set[str]:
-    """Return the original hex IDs of the listings that the user has requested since then."""
-    node, listings = visit.node.participant, set()
-    for trade_id in node.chains.reader.trades(since_ms):
-        proposal = node.chains.reader.record(trade_id)
-        if proposal is not None and proposal.entry.author == node.chains.author:
-            for leg in node.desk.trade(trade_id).legs:
-                offer = said_in(node.chains.reader.record(leg.lot))
-                first = offer.first if isinstance(offer, Offer) else None
-                listings.add((first or leg.lot).hex())
-    return listings
+def _is_requested(visit: RequestContext, listing: bytes, since_ms: int) -> bool:
+    """Return whether the user has requested the listing with this original ID since then."""
+    chains = visit.node.participant.chains
+    trades = proposed_since(chains.trade_index.of_listings([listing]), since_ms)
+    return any(trade.buyer == chains.author for trade in trades)
 
 
 def dismiss_step(notice: Notice) -> HomeStep:

@@ -21,6 +21,8 @@ class FinancesFeature(NodeFeature):
         self._sums = TotalsApi(node.participant)
         vars(node)["sums"] = self._sums  # for backward compatibility
         self.deals_of = node.deals_of = self._sums.deals_of
+        self.all_time_sums = self._sums.sums
+        node.tasks["trading totals"] = self._sums.prepare
 
     @route("GET /v1/totals")
     async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> TradingTotalsJson:

@@ -181,7 +181,7 @@ async def _year_figures(visit: RequestContext) -> list[tuple[str, str]]:
 
 async def _inventory_slot(visit: RequestContext) -> Markup:
     """Render the user's all-time totals, with a link to the money page."""
-    sums = (await visit.node.feature(FinancesFeature).totals())["sums"]
+    sums = await visit.node.feature(FinancesFeature).all_time_sums()
     return visit.piece("money_brought", sums=list(_figures(sums)))
 
 

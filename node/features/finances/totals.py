@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import insort
 from collections import Counter, defaultdict
 from collections.abc import (
     AsyncIterator,
@@ -12,11 +13,12 @@ from collections.abc import (
     Iterator,
     Mapping,
 )
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import tzinfo
 from enum import StrEnum
 from types import MappingProxyType
-from typing import NamedTuple, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from passby.ledger.open_lots import said_in
 from passby.node.api.limits import API_LIST_MAX
@@ -30,10 +32,12 @@ from passby.node.features.finances.responses import (
     TradingTotalsJson,
 )
 from passby.node.home.shell_quoting import shell_text
+from passby.node.idle_scheduling import collect_in_slices, collect_when_idle
 from passby.node.parsing.prices import show_money
 from passby.node.parsing.times import from_ms as moment_at
 from passby.node.parsing.times import local_zone
-from passby.node.storage.trade_queries import priced_in, terms_in
+from passby.node.participant import Participant
+from passby.node.storage.trade_queries import folded_trades, priced_in, terms_in
 from passby.node.trade.outstanding_payments import (
     COUNTED,
     Debt,
@@ -44,66 +48,122 @@ from passby.node.trade.outstanding_payments import (
     refunds_of,
 )
 from passby.node.trade.swaps import exchanged
-from passby.protocol.errors import UsageError
+from passby.node.trade.trade_watcher import TradeWatcher
+from passby.protocol.errors import DamagedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import LotTerms, Offer, Terms
 from passby.protocol.price import Price
 from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_model import brought_to, uint_fact
 
+_PERIODS_MAX: Final = 8
+"""Number of recently requested periods whose totals are kept up to date."""
+
 
 class TotalsApi(ApiComponent):
-    """Builds the responses of `FinancesFeature` from the trades of all the user's devices."""
+    """Builds the responses of `FinancesFeature` from the trades of all the user's devices.
+
+    Each trade is read once, and again only after it has changed.
+    """
+
+    def __init__(self, participant: Participant) -> None:
+        super().__init__(participant)
+        self._deals: dict[bytes, list[_CategorisedDeal]] = {}
+        self._missing_terms: set[bytes] = set()
+        """Ids of the settled trades whose terms cannot be read."""
+        self._may_owe: set[bytes] = set()
+        """Ids of the trades that have a debt, or can get one just because time passes."""
+        self._periods: dict[tuple[int, int | None], _Period] = {}
+        self._watcher = TradeWatcher(
+            participant.chains,
+            participant.messenger,
+            participant.clock,
+            lambda: participant.circle.own,
+            self._note_trade,
+        )
+
+    async def prepare(self) -> None:
+        """Read all trades while the node is idle, so that the first request need not."""
+        with suppress(DamagedError):  # reported to the user by the next request
+            await collect_when_idle(self._watcher.catch_up())
+
+    def _note_trade(self, trade_id: bytes, trade: Trade | None) -> None:
+        node = self._node
+        self._missing_terms.discard(trade_id)
+        self._may_owe.discard(trade_id)
+        deals: list[_CategorisedDeal] = []
+        if trade is not None:
+            deals = [(deal, self._category_of(deal)) for deal in self.deals_in(trade)]
+            if not deals and trade.state is TradeState.SETTLED and not terms_in(node.chains, trade):
+                self._missing_terms.add(trade_id)
+            if self._debts_in(trade) or node.follow_ups.is_unfinished(trade):
+                self._may_owe.add(trade_id)
+        previous = self._deals.pop(trade_id, [])
+        if deals:
+            self._deals[trade_id] = deals
+        if previous and previous != deals:
+            self._periods.clear()
+        elif not previous:
+            for period in self._periods.values():
+                period.pending += deals
+
+    async def _period(self, from_ms: int, until_ms: int | None) -> _Period:
+        await collect_in_slices(self._watcher.catch_up())
+        key, zone = (from_ms, until_ms), local_zone()
+        period = self._periods.pop(key, None)
+        if period is None or period.zone != zone:
+            pending = [deal for deals in self._deals.values() for deal in deals]
+            period = _Period(from_ms, until_ms, zone, pending)
+        self._periods[key] = period
+        if len(self._periods) > _PERIODS_MAX:
+            del self._periods[next(iter(self._periods))]
+        await collect_in_slices(period.add_pending())
+        return period
+
+    async def sums(self) -> DealSumsJson:
+        """Return only the `sums` of `totals`, for all time."""
+        return _totals_json((await self._period(0, None)).sums)
 
     async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> TradingTotalsJson:
-        node = self._node
-        deals: list[TradeDeal] = []
-        missing_terms = 0
-        async for trade in self.own_trades():
-            missing_terms += (
-                trade.state is TradeState.SETTLED and terms_in(node.chains, trade) is None
-            )
-            deals += (
-                deal
-                for deal in self.deals_in(trade)
-                if from_ms <= deal.at_ms and (until_ms is None or deal.at_ms < until_ms)
-            )
-        deals.sort(key=lambda deal: (-deal.at_ms, deal.trade, deal.lot))
-        by_person = totals_by(deals, lambda deal: node.chains.reader.person_of(deal.other))
-        devices = {node.chains.reader.person_of(deal.other): deal.other for deal in deals}
-        by_kind = totals_by(deals, self._category_of)
-        zone = local_zone()
-        by_month = totals_by(deals, lambda deal: month_of(deal.at_ms, zone))
+        period = await self._period(from_ms, until_ms)
+        devices = list(period.by_device)
+        people = await collect_in_slices(map(self._node.chains.reader.person_of, devices))
+        by_person: defaultdict[bytes, _Group] = defaultdict(_Group)
+        for device, person in zip(devices, people, strict=True):
+            by_person[person].merge(period.by_device[device])
+        by_month = period.by_month
         return {
             "from_ms": from_ms,
             "until_ms": until_ms,
-            "sums": _totals_json(totals(deals)),
+            "sums": _totals_json(period.sums),
             "saved_means": _(
                 "“Saved” is the original asking price for the same quantity, minus what you paid."
             ),
-            "unread": missing_terms,
-            "people": [
-                {**self._author_json(devices[person]), "sums": _totals_json(person_totals)}
-                for person, person_totals in list(by_person.items())[:API_LIST_MAX]
-            ],
+            "unread": len(self._missing_terms),
+            "people": await collect_in_slices(
+                {**self._author_json(group.oldest.other), "sums": _totals_json(group.sums)}
+                for __, group in _largest(by_person)
+            ),
             "kinds": [
-                {"category": category, "sums": _totals_json(kind_totals)}
-                for category, kind_totals in list(by_kind.items())[:API_LIST_MAX]
+                {"category": category, "sums": _totals_json(group.sums)}
+                for category, group in _largest(period.by_category)
             ],
             "months": [
                 {"month": month, "sums": _totals_json(by_month[month])}
                 for month in sorted(by_month, reverse=True)[:API_LIST_MAX]
             ],
-            "deals": [self.shown_deal(deal) for deal in deals[:API_LIST_MAX]],
+            "deals": await collect_in_slices(map(self.shown_deal, list(period.newest))),
         }
 
     async def owed(self) -> OwedJson:
         node = self._node
-        debts = [
-            (own_trade, debt)
-            async for own_trade in self.own_trades()
-            for debt in (*own_debts(node, own_trade), *self._deposits_due_back(own_trade))
-        ]
+        await collect_in_slices(self._watcher.catch_up())
+        indexed = filter(None, map(node.chains.trade_index.get, list(self._may_owe)))
+        debts = await collect_in_slices(
+            (trade, debt)
+            for trade in folded_trades(node.chains, indexed, node.clock())
+            for debt in self._debts_in(trade)
+        )
         own_devices = node.circle.own
         sums: dict[str, Counter[str]] = {"to_you": Counter(), "by_you": Counter()}
         for __, debt in debts:
@@ -120,6 +180,9 @@ class TotalsApi(ApiComponent):
 
     def own_trades(self) -> AsyncIterator[Trade]:
         return own_trades(self._node)
+
+    def _debts_in(self, trade: Trade) -> list[Debt]:
+        return [*own_debts(self._node, trade), *self._deposits_due_back(trade)]
 
     def _deposits_due_back(self, trade: Trade) -> Iterator[Debt]:
         own = self._node.circle.own
@@ -268,6 +331,86 @@ class Totals:
             self.uncompared += 1
 
 
+@dataclass(slots=True)
+class _Group:
+    """The totals of the deals with one person or in one category, and the outermost deals."""
+
+    sums: Totals = field(default_factory=Totals)
+    ends: list[TradeDeal] = field(default_factory=list)
+    """The newest and the oldest deal."""
+
+    @property
+    def oldest(self) -> TradeDeal:
+        return self.ends[-1]
+
+    def add(self, deal: TradeDeal) -> None:
+        self.sums.add(deal)
+        self._extend([deal])
+
+    def merge(self, other: _Group) -> None:
+        self.sums.earned.update(other.sums.earned)
+        self.sums.spent.update(other.sums.spent)
+        self.sums.saved.update(other.sums.saved)
+        self.sums.counts.update(other.sums.counts)
+        self.sums.uncompared += other.sums.uncompared
+        self._extend(other.ends)
+
+    def _extend(self, deals: list[TradeDeal]) -> None:
+        ordered = sorted(self.ends + deals, key=_newest_first)
+        self.ends = [ordered[0], ordered[-1]]
+
+
+def _newest_first(deal: TradeDeal) -> tuple[int, bytes, bytes, bool]:
+    """Return a sort key. Within one trade leg and millisecond, the payment comes first."""
+    return -deal.at_ms, deal.trade, deal.lot, not deal.minor
+
+
+def _largest(groups: Mapping[K, _Group]) -> list[tuple[K, _Group]]:
+    """Return up to `API_LIST_MAX` groups: those with the most deals, then the most recent."""
+    return sorted(
+        groups.items(),
+        key=lambda item: (-item[1].sums.counts.total(), _newest_first(item[1].ends[0])),
+    )[:API_LIST_MAX]
+
+
+class _Period:
+    """Running totals of the deals in one period.
+
+    Args:
+        until_ms: the exclusive end, or None.
+        zone: the time zone that determines a deal's month.
+        pending: the deals of any time that `add_pending` is to count.
+    """
+
+    def __init__(
+        self, from_ms: int, until_ms: int | None, zone: tzinfo, pending: list[_CategorisedDeal]
+    ) -> None:
+        self._from_ms, self._until_ms = from_ms, until_ms
+        self.zone = zone
+        self.pending = pending
+        self.sums = Totals()
+        self.by_device: defaultdict[bytes, _Group] = defaultdict(_Group)
+        self.by_category: defaultdict[str | None, _Group] = defaultdict(_Group)
+        self.by_month: defaultdict[str, Totals] = defaultdict(Totals)
+        self.newest: list[TradeDeal] = []
+        """The newest `API_LIST_MAX` deals, newest first."""
+
+    def add_pending(self) -> Iterator[None]:
+        """Count the pending deals. Yields after each, so the caller can pause."""
+        while self.pending:
+            deal, category = self.pending.pop()
+            if self._from_ms <= deal.at_ms and (
+                self._until_ms is None or deal.at_ms < self._until_ms
+            ):
+                self.sums.add(deal)
+                self.by_device[deal.other].add(deal)
+                self.by_category[category].add(deal)
+                self.by_month[month_of(deal.at_ms, self.zone)].add(deal)
+                insort(self.newest, deal, key=_newest_first)
+                del self.newest[API_LIST_MAX:]
+            yield
+
+
 def totals(deals: Iterable[TradeDeal]) -> Totals:
     """Add up payments, gifts, loans and swaps into totals per currency and a count of each."""
     sums = Totals()
@@ -329,6 +472,10 @@ class TradeDeal(NamedTuple):
     minor: int = 0
     currency: str = ""
     saved_minor: int | None = None
+
+
+_CategorisedDeal = tuple[TradeDeal, str | None]
+"""A deal and the category of its listing."""
 
 
 def deals_in(

@@ -36,7 +36,7 @@ from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.corrupt_files import check_decided
 from passby.node.participant import Participant
 from passby.node.storage.chains import Chains
-from passby.node.storage.trade_queries import terms_in
+from passby.node.storage.trade_queries import proposed_since, terms_in
 from passby.node.trade.automation_rules import TakeRule
 from passby.node.trade.limits import NODE_ANSWERS_WITHIN_S, RESPOND_WITHIN_S, TAKES_A_DAY_MAX
 from passby.node.trade.shown_terms_check import DisplayedTerms, as_seen
@@ -441,13 +441,11 @@ class AutoBoughtTrades:
         self._file.write(tuple(purchase for purchase in completed if purchase is not None))
 
     def _find_proposal(self, pending: AutoBought) -> AutoBought | None:
-        reader = self._chains.reader
-        for trade_id in reader.trades(pending.at_ms):
-            record = reader.record(trade_id)
-            if record is None or record.entry.author != self._chains.author:
-                continue
-            if pending.lot in record.entry.body.refs:
-                return AutoBought(pending.wish, trade_id)
+        chains = self._chains
+        for indexed in proposed_since(chains.trade_index.of_listings([pending.lot]), pending.at_ms):
+            record = chains.reader.record(indexed.id) if indexed.buyer == chains.author else None
+            if record is not None and pending.lot in record.entry.body.refs:
+                return AutoBought(pending.wish, indexed.id)
         return None
 
     def spent(self, since_ms: int, counts: Callable[[str], bool]) -> tuple[int, int]:

@@ -76,8 +76,7 @@ def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, Co
 
 def _is_answered(node: Participant, request: bytes) -> bool:
     """Return whether one of the user's requests has led to a trade or to someone's message."""
-    request_of = node.fulfilled_requests.request_of
-    return any(request_of(trade.id) == request for trade in node.desk.trades()) or any(
+    return node.fulfilled_requests.has_trade(request) or any(
         stored.message.about == request and stored.message.author != node.chains.author
         for stored in node.messenger.every()
     )
