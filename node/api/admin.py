@@ -10,7 +10,6 @@ import trio
 from msgspec import Meta
 from starlette.responses import Response
 
-from passby.geo.book_lots import Side
 from passby.ledger.open_lots import said_in
 from passby.node.api.admin_types import (
     BrowserSessionJson,
@@ -346,7 +345,7 @@ class LostDeviceApi(ApiComponent):
             orphaned_lots.sort(
                 key=lambda lot: (not lot.before & reserved.keys(), -lot.record.entry.seq)
             )
-            del orphaned_lots[max(self._offers_max - len(node.market.own(*Side)), 0) :]
+            del orphaned_lots[max(self._offers_max - node.market.own_count(), 0) :]
         relisted = await list_again(node, orphaned_lots, reserved)
         for callback in self.on_listed_again:
             await callback({old: record.entry.id for old, record in relisted.items()})

@@ -7,8 +7,10 @@ candidates.
 from __future__ import annotations
 
 import unicodedata
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
+from itertools import islice, pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.geo.lexicon.unspaced_names import is_named_in
@@ -56,12 +58,12 @@ _ORDINALS: Final = {
     **dict.fromkeys(("last", "latest", "newest", "letzte", "letzten", "letzter", "laatste"), -1),
 }
 """Ordinal words, each mapped to an index into the candidates sorted by proposal time."""
-_TYPO_SIMILARITY_MIN: Final = 0.75
+TYPO_SIMILARITY_MIN: Final = 0.75
 """Minimum `difflib` similarity for a word to count as a typo of another word.
 
 This allows two swapped letters in a four-letter word.
 """
-_TYPO_LENGTH_MIN: Final = 4
+TYPO_LENGTH_MIN: Final = 4
 """Minimum length of a word that is checked for typos. Shorter words match too many others."""
 _KEYWORD, _PREFIX, _INFLECTION, _EXACT = 2, 3, 4, 5
 """Scores for how well a word matches a candidate, from weakest to strongest.
@@ -69,7 +71,7 @@ _KEYWORD, _PREFIX, _INFLECTION, _EXACT = 2, 3, 4, 5
 The word is the brand or category, a prefix of a word in the name, an inflection of such a word, or
 an exact match. A typo scores 1.
 """
-_ID_PREFIX_MIN: Final = 4
+ID_PREFIX_MIN: Final = 4
 """Minimum length of a word that is treated as an ID prefix. A shorter one may be a number."""
 
 
@@ -106,6 +108,8 @@ class Candidate(NamedTuple):
             unique.
         asked_ms: the time of a trade's proposal in Unix milliseconds, or 0 for other objects.
         aliases: additional words that count as much as those of the name.
+        entry: for a listing whose `detail` and `further` are not filled in yet, the ID of its
+            current version.
     """
 
     id: str
@@ -118,6 +122,7 @@ class Candidate(NamedTuple):
     further: tuple[str, ...] = ()
     asked_ms: int = 0
     aliases: str = ""
+    entry: bytes = b""
 
     def as_json(self) -> NameMatch:
         """Return the fields that are shown to the user."""
@@ -146,6 +151,11 @@ class BestNamed(NamedTuple):
 
     found: list[Candidate]
     is_guess: bool
+
+
+def required_words(words: Sequence[str]) -> list[str]:
+    """Return those of `words` that a candidate must match. A container such as "jar" need not."""
+    return [word for word in words if word not in _CONTAINERS] or list(words)
 
 
 def named_by(words: Sequence[str], among: Iterable[Candidate]) -> BestNamed:
@@ -240,7 +250,7 @@ def _names_only_what_it_fits(words: Sequence[str], candidate: Candidate) -> bool
 def _word_score(
     word: str, name_words: Sequence[str], extra_words: Sequence[str], candidate_id: str
 ) -> int:
-    if word in name_words or (len(word) >= _ID_PREFIX_MIN and candidate_id.startswith(word)):
+    if word in name_words or (len(word) >= ID_PREFIX_MIN and candidate_id.startswith(word)):
         return _EXACT
     if any(_are_inflections(word, name_word) for name_word in name_words):
         return _INFLECTION
@@ -251,8 +261,8 @@ def _word_score(
     if word in extra_words or word in space_out(" ".join(name_words)).split():
         return _KEYWORD
     return int(
-        len(word) >= _TYPO_LENGTH_MIN
-        and bool(get_close_matches(word, name_words, 1, _TYPO_SIMILARITY_MIN))
+        len(word) >= TYPO_LENGTH_MIN
+        and bool(get_close_matches(word, name_words, 1, TYPO_SIMILARITY_MIN))
     )
 
 
@@ -265,27 +275,30 @@ def _are_inflections(word: str, other: str) -> bool:
 
 def told_apart(found: Sequence[Candidate]) -> list[Candidate]:
     """Return the candidates, extending each `detail` until those with the same name differ."""
-    return [
-        candidate._replace(
-            detail=_unique_detail(
-                candidate, [other for other in found if _is_namesake(other, candidate)]
-            )
-        )
-        for candidate in found
-    ]
-
-
-def _unique_detail(candidate: Candidate, twins: Sequence[Candidate]) -> str:
-    details, ambiguous = (
-        [candidate.detail],
-        [twin for twin in twins if twin.detail == candidate.detail],
+    counts = Counter(
+        description
+        for candidate in {candidate.id: candidate for candidate in found}.values()
+        for description in _descriptions(candidate)
     )
-    for index, further in enumerate(candidate.further):
-        remaining = [twin for twin in ambiguous if twin.further[index : index + 1] == (further,)]
-        if len(remaining) < len(ambiguous):
-            details.append(further)
-        ambiguous = remaining
-    if ambiguous:
+    return [candidate._replace(detail=_unique_detail(candidate, counts)) for candidate in found]
+
+
+def _descriptions(candidate: Candidate) -> list[tuple[str, ...]]:
+    """Return a candidate's name, person and detail, followed by ever more of its `further`."""
+    start = (folded(candidate.name), candidate.who, candidate.detail)
+    return [start + candidate.further[:length] for length in range(len(candidate.further) + 1)]
+
+
+def _unique_detail(candidate: Candidate, counts: Counter[tuple[str, ...]]) -> str:
+    """Return `detail` with each further detail that rules out a namesake, and the ID if needed."""
+    alike = [counts[description] for description in _descriptions(candidate)]
+    details = [candidate.detail]
+    details += (
+        further
+        for further, (before, after) in zip(candidate.further, pairwise(alike), strict=True)
+        if after < before
+    )
+    if alike[-1] > 1:
         details.append(candidate.id[:8])
     return ", ".join(filter(None, details))
 
@@ -306,21 +319,22 @@ def question(found: Sequence[Candidate], typed: str) -> str:
         {folded(candidate.name) for candidate in found},
         {candidate.who for candidate in found},
     )
+    shown = found[:WHICH_SHOWN]
     if len(names) > 1:
-        phrases = [_describe_among(candidate, found) for candidate in found]
-        return _("Which one? {choice}?", choice=_join_phrases(phrases, _("or")))
+        phrases = [_describe_among(candidate, found) for candidate in shown]
+        return _("Which one? {choice}?", choice=_join_phrases(phrases, len(found), _("or")))
     query = " ".join(word for word in typed.split() if telling_words(word))
     subject = _one_line(query or found[0].name)
     if len(people) == 1:
-        phrases = [_describe_by_detail(candidate) for candidate in found]
+        phrases = [_describe_by_detail(candidate) for candidate in shown]
     else:
         phrases = [
             _describe_by_person(candidate)
             if len(people) == len(found)
             else _describe_among(candidate, found)
-            for candidate in found
+            for candidate in shown
         ]
-    choice = _join_phrases(phrases, _("or"))
+    choice = _join_phrases(phrases, len(found), _("or"))
     return _("Which {what}? {choice}?", what=subject, choice=choice[0].upper() + choice[1:])
 
 
@@ -328,7 +342,7 @@ def known(found: Sequence[Candidate]) -> str:
     """Return a sentence that lists the candidates, as a hint after a name matched nothing."""
     return _(
         "You can choose from {list}.",
-        list=_join_phrases([_describe(candidate) for candidate in found], _("and")),
+        list=_join_phrases(map(_describe, found), len(found), _("and")),
     )
 
 
@@ -365,11 +379,11 @@ def _describe_by_detail(candidate: Candidate) -> str:
     return f"“{_one_line(candidate.name)}” ({_one_line(candidate.detail) or candidate.id[:8]})"
 
 
-def _join_phrases(phrases: Sequence[str], conjunction: str) -> str:
-    """Join up to `WHICH_SHOWN` phrases into a list, ending in "N more" if any are left over."""
-    visible = list(phrases[:WHICH_SHOWN])
-    if len(phrases) > len(visible):
-        visible.append(_("{number} more", number=len(phrases) - len(visible)))
+def _join_phrases(phrases: Iterable[str], total: int, conjunction: str) -> str:
+    """Join the first `WHICH_SHOWN` of `total` phrases, ending in "N more" if any are left over."""
+    visible = list(islice(phrases, WHICH_SHOWN))
+    if total > len(visible):
+        visible.append(_("{number} more", number=total - len(visible)))
     return (
         visible[0]
         if len(visible) == 1

@@ -148,7 +148,7 @@ class LedgerApi(RunningApiComponent):
         payload = said_in(record)
         await node.chains.erase(record.entry.id)
         if isinstance(payload, Offer):
-            own_offer_ids = [lot.id for lot in node.market.own(Side.OFFER)]
+            own_offer_ids = node.market.own_ids(Side.OFFER)
             await self._running.pictures.erase(payload.pictures, own_offer_ids)
         return {
             "id": record.entry.id.hex(),

@@ -33,7 +33,7 @@ from passby.geo.cells import (
     reach_of_cell_m,
     resolution_of,
 )
-from passby.geo.match import Match, same_product
+from passby.geo.match import Match
 from passby.geo.places.reverse_geocode import place_near
 from passby.geo.quantity_matching import can_compare, taken
 from passby.ledger.entry_drafts import Draft
@@ -62,7 +62,7 @@ from passby.node.api.listing_types import (
 from passby.node.api.paused_offers import resting_offers
 from passby.node.api.route_registration import ApiComponent, whole_body
 from passby.node.feature import route
-from passby.node.idle_scheduling import collect_when_idle, run_when_idle
+from passby.node.idle_scheduling import collect_in_slices, collect_when_idle, run_when_idle
 from passby.node.market.ended_listings import ended
 from passby.node.market.find_lots import is_swapped_only, share_of
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
@@ -244,8 +244,8 @@ class LotsApi(ApiComponent):
         Raises:
             RefusedError: they would exceed the maximum number of open listings.
         """
-        limit, open_count = self._offers_max, len(self._node.market.own(*Side))
-        if limit and more > 0 and open_count + more > limit:
+        limit = self._offers_max
+        if limit and more > 0 and (open_count := self._node.market.own_count()) + more > limit:
             raise RefusedError(
                 _(
                     "You can have at most {most} active listings, and you already have {own}.",
@@ -341,7 +341,7 @@ class LotsApi(ApiComponent):
             id: The listing's id, or a unique prefix of it.
             changes: The fields to change. A null value removes a field.
         """
-        return self._own_lot_json(
+        return self.own_status(
             await self._node.own_offers.change(self._find_lot_id(id), dict(changes))
         )
 
@@ -357,7 +357,7 @@ class LotsApi(ApiComponent):
             until_ms: When the pause ends. By default, it lasts until you resume the offer.
             from_ms: When the pause starts. By default, it starts now.
         """
-        return self._own_lot_json(
+        return self.own_status(
             await self._node.own_offers.pause(self._find_lot_id(id), until_ms, from_ms)
         )
 
@@ -365,7 +365,7 @@ class LotsApi(ApiComponent):
     @signed_by_lister
     async def resume(self, id: str) -> OwnLotStatus:
         """Make a paused offer available again."""
-        return self._own_lot_json(await self._node.own_offers.resume(self._find_lot_id(id)))
+        return self.own_status(await self._node.own_offers.resume(self._find_lot_id(id)))
 
     @route("POST /v1/lots/{id}/repeat")
     @signed_by_lister
@@ -379,17 +379,18 @@ class LotsApi(ApiComponent):
             every_s: The interval. 2629746 means one calendar month. Null stops the repetition.
         """
         repeats, lot_id = self._node.repeats, self._find_lot_id(id)
-        return self._own_lot_json(
+        return self.own_status(
             repeats.stop(lot_id) if every_s is None else repeats.start(lot_id, every_s)
         )
 
-    def _own_lot_json(self, lot: bytes) -> OwnLotStatus:
+    def own_status(self, lot: bytes) -> OwnLotStatus:
         """Return the stock, pause and repeat status of one of the user's listings as JSON."""
         own_offers, reader = self._node.own_offers, self._node.chains.reader
         first, newest = own_offers.first(lot), own_offers.newest(lot)
         payload, stock = said_in(reader.record(newest)), reader.lot(newest)
-        repeat = self._node.repeats.held().get(first)
-        pause_start_ms, pause_end_ms = own_offers.paused_ahead().get(first, (None, None))
+        repeat = self._node.repeats.of(first)
+        pause_start_ms, pause_end_ms = own_offers.scheduled_pause(first) or (None, None)
+        paused_until_ms = own_offers.paused_until(first)
         return {
             "id": first.hex(),
             "entry": newest.hex(),
@@ -398,9 +399,9 @@ class LotsApi(ApiComponent):
             "remaining": stock.remaining if stock else None,
             "reserved": stock.reserved if stock else 0,
             "repeats_every_s": repeat.every_s if repeat else None,
-            "paused": first in own_offers.paused(),
-            "paused_from_ms": None if first in own_offers.paused() else pause_start_ms,
-            "paused_until_ms": own_offers.paused().get(first) or pause_end_ms or None,
+            "paused": paused_until_ms is not None,
+            "paused_from_ms": pause_start_ms if paused_until_ms is None else None,
+            "paused_until_ms": paused_until_ms or pause_end_ms or None,
         }
 
     @route("GET /v1/book")
@@ -486,10 +487,10 @@ class LotsApi(ApiComponent):
             response["corrected"] = corrected
         if own and book_side is Side.OFFER:
             own_offers = self._node.own_offers
-            response["paused"] = [self._own_lot_json(lot) for lot in own_offers.paused()]
-            response["paused_ahead"] = [
-                self._own_lot_json(lot) for lot in own_offers.paused_ahead()
-            ]
+            response["paused"] = await collect_in_slices(map(self.own_status, own_offers.paused()))
+            response["paused_ahead"] = await collect_in_slices(
+                map(self.own_status, own_offers.paused_ahead())
+            )
         elif not lots and not skip and book_side is Side.OFFER:
             response["resting"] = await run_when_idle(partial(resting_offers, self._node, text))
         return response
@@ -506,18 +507,17 @@ class LotsApi(ApiComponent):
         """Return up to `limit` of this device's offers of the product that a request asks for."""
         node, answers = self._node, list[OwnAnswer]()
         request = node.market.lot(self._find_lot_id(request_id))
-        for offer in node.market.own(Side.OFFER):
-            if (
-                len(answers) < limit
-                and same_product(offer, request)
-                and can_compare(offer, request)
-            ):
-                payload = said_in(node.chains.reader.record(offer.id))
-                if not isinstance(payload, Offer) or is_swapped_only(payload.price, payload.swap):
-                    continue
-                if amount := min(taken(offer, request)[0], share_of(payload, offer.remaining)):
-                    total_minor = offer.price.total_minor(amount, node.clock())
-                    answers.append(OwnAnswer(self._lots_json.lot(offer), amount, total_minor))
+        for offer in node.market.own_offers_for(request):
+            if len(answers) >= limit:
+                break
+            if not can_compare(offer, request):
+                continue
+            payload = said_in(node.chains.reader.record(offer.id))
+            if not isinstance(payload, Offer) or is_swapped_only(payload.price, payload.swap):
+                continue
+            if amount := min(taken(offer, request)[0], share_of(payload, offer.remaining)):
+                total_minor = offer.price.total_minor(amount, node.clock())
+                answers.append(OwnAnswer(self._lots_json.lot(offer), amount, total_minor))
         return answers
 
     @route("GET /v1/ended")

@@ -8,15 +8,17 @@ matches, so that the action itself can explain why it is not possible.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import pairwise
-from typing import Final, Literal
+from typing import Final, NamedTuple, TypeVar
+
+import trio
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.lexicon.classify import SURE
+from passby.geo.lexicon.similar_names import SIMILAR
 from passby.geo.limits import ANY_PRICE_MINOR
-from passby.ledger.open_lots import said_in
 from passby.node.api.fuzzy_name_matching import (
     POINTING,
     PURPOSES,
@@ -34,13 +36,15 @@ from passby.node.api.limits import API_LIST_MAX, WHICH_SHOWN
 from passby.node.api.lots import resting_lot
 from passby.node.api.message_types import MessageJson, ThreadJson
 from passby.node.api.messages import MessagesApi
+from passby.node.api.own_listing_index import OwnListingIndex, brief_candidate, lot_subject
 from passby.node.api.parsing_types import NameMatches
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_types import TradeJson
 from passby.node.api.trades import TradesApi
 from passby.node.feature import route
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.market.listing_edit_entries import paused_amount
-from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject, between_people
+from passby.node.nlu.dialogue_context import Subject, between_people
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import moment, show_amount, show_money
 from passby.node.parsing.money_words import CURRENCIES
@@ -49,7 +53,7 @@ from passby.node.participant import Participant
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.payloads import Offer
+from passby.protocol.text_folding import folded
 from passby.protocol.units import Unit
 
 WHICH_TRADES_MAX: Final = 100
@@ -59,8 +63,33 @@ WHICH_WORDS_MAX: Final = 200
 WHICH_BEGUN_MAX: Final = 12
 """Maximum number of words at the start of a sentence that can form a name."""
 
-_Tiers = Sequence[Callable[[], Iterable[Candidate]]]
+_OFFERS: Final = (Side.OFFER,)
+_REQUESTS: Final = (Side.REQUEST,)
+_BOTH: Final = (Side.OFFER, Side.REQUEST)
+_INLINE_CANDIDATES_MAX: Final = 32
+"""Most candidates that are compared on the event loop, at up to a millisecond each."""
+
+
+class _Listings(NamedTuple):
+    """A tier of listings: the user's, oldest first, and then other people's, nearest first.
+
+    Attributes:
+        own: the sides of the user's listings.
+        others: the sides of other people's listings.
+        is_paused: if not None, selects only the user's paused or only the active listings.
+        has_bids: selects only those of the user's listings that have an unanswered bid.
+    """
+
+    own: tuple[Side, ...] = ()
+    others: tuple[Side, ...] = ()
+    is_paused: bool | None = None
+    has_bids: bool = False
+
+
+_Tier = _Listings | Callable[[], Iterable[Candidate]]
+_Tiers = Sequence[_Tier]
 """Sources of candidates, in the order in which they are searched."""
+_T = TypeVar("_T")
 _TURN_STEPS: Final = frozenset({"accept", "handover", "return", "putback"})
 """Purposes that apply to a trade if its `your_turn` list has the command of the same name."""
 _MONEY_STEPS: Final = frozenset({"pay", "paid", "refund"})
@@ -85,32 +114,24 @@ class ResolveApi(ApiComponent):
         super().__init__(participant)
         self._trades_api = trading
         self._messages_api = talking
+        self.own_index = OwnListingIndex(participant)
         self._empty_errors: dict[str, Callable[[], RefusedError]] = {
             name: partial(RefusedError, *why) for name, why in PURPOSES.items()
         }
         # Candidate tiers by purpose. Features add to this table.
         self.places: dict[str, _Tiers] = {
-            "take": [self._others_offers, lambda: self._own_lots(Side.OFFER)],
-            "ask": [
-                self._others_offers,
-                self._others_requests,
-                lambda: self._own_lots(*Side),
+            "take": [_Listings(others=_OFFERS), _Listings(own=_OFFERS)],
+            "ask": [_Listings(others=_OFFERS), _Listings(others=_REQUESTS), _Listings(own=_BOTH)],
+            "wanted": [
+                _Listings(own=_OFFERS, others=_REQUESTS, has_bids=True),
+                _Listings(own=_REQUESTS),
             ],
-            "wanted": [self._quotable_lots, lambda: self._own_lots(Side.REQUEST)],
-            "look": [
-                lambda: [*self._own_lots(*Side), *self._others_offers(), *self._others_requests()]
-            ],
-            "own": [lambda: self._own_lots(*Side)],
-            "offer": [lambda: self._own_lots(Side.OFFER)],
-            "request": [lambda: self._own_lots(Side.REQUEST)],
-            "pause": [
-                lambda: self._own_lots(Side.OFFER, paused=False),
-                lambda: self._own_lots(*Side),
-            ],
-            "resume": [
-                lambda: self._own_lots(Side.OFFER, paused=True),
-                lambda: self._own_lots(*Side),
-            ],
+            "look": [_Listings(own=_BOTH, others=_BOTH)],
+            "own": [_Listings(own=_BOTH)],
+            "offer": [_Listings(own=_OFFERS)],
+            "request": [_Listings(own=_REQUESTS)],
+            "pause": [_Listings(own=_OFFERS, is_paused=False), _Listings(own=_BOTH)],
+            "resume": [_Listings(own=_OFFERS, is_paused=True), _Listings(own=_BOTH)],
             "quote": [self._quotes],
             "bid": [self._bids],
             "owned": [list],
@@ -159,64 +180,104 @@ class ResolveApi(ApiComponent):
             raise UsageError(_("Unknown action “{purpose}”.", purpose=for_[:20]))
         if name_max is not None:
             typed = words.split()
-            end = self._name_end(for_, typed[: min(name_max, WHICH_BEGUN_MAX)])
+            end = await self._name_end(for_, typed[: min(name_max, WHICH_BEGUN_MAX)])
             response = await self.which(for_, " ".join(typed[:end]))
             return {**response, "rest": " ".join(typed[end:])}
         if len(words) > WHICH_WORDS_MAX:
             raise UsageError("That name is too long.", "One or two words are enough.")
         query_words = telling_words(words)
-        first_tier, *later_tiers = self.places.get(for_) or self._trade_tiers(for_)
+        tiers = self.places.get(for_) or self._trade_tiers(for_)
         actionable_tiers = 1 if for_ in self.places else _ACTIONABLE_TRADE_TIERS
-        actionable = list(first_tier())
         if for_ == "ask" and not words:  # a question can be about any offer or request
-            actionable += self._others_requests()
+            tiers = [_Listings(others=_BOTH)]
+        actionable_others = await self._unindexed(tiers[0])
         # Without search words, consider only the candidates for which the action is possible.
-        for tier_index, tier in enumerate(
-            (lambda: actionable, *(later_tiers if query_words else ()))
-        ):
-            candidates = list(tier())
-            match = named_by(query_words, candidates)
-            if match.is_guess:
-                match = self._fallback_match(query_words, candidates) or match
+        for tier_index, tier in enumerate(tiers if query_words else tiers[:1]):
+            others = await self._unindexed(tier) if tier_index else actionable_others
+            match = await self._match(query_words, tier, others)
             is_actionable = tier_index < actionable_tiers
             if match.found and not is_actionable and for_ in _STEPS:
                 # The step is impossible for all matches, so do not ask the user to choose. The
                 # first match serves to explain why.
-                return _response_json(BestNamed(match.found[:1], is_guess=False), words, now=False)
+                first = BestNamed(match.found[:1], is_guess=False)
+                return await self._response(first, words, now=False)
             if match.found:
-                return _response_json(match, words, now=is_actionable)
+                return await self._response(match, words, now=is_actionable)
         if (
             query_words
             and for_ in {"take", "ask"}
             and (search_results := await self._search_offers(words))
         ):
-            return _response_json(BestNamed(search_results, is_guess=True), words, now=True)
-        if not query_words or not actionable:
+            return await self._response(BestNamed(search_results, is_guess=True), words, now=True)
+        actionable = [*self._own(tiers[0]), *actionable_others] if query_words else []
+        if not actionable:
             raise self._empty_errors[for_]()
         raise RefusedError(_("Nothing matches “{text}”.", text=words[:40]), known(actionable))
 
     def names(self) -> tuple[list[str], list[str]]:
-        """Return the names of known people and the names of the user's own listings."""
-        lot_names = [lot.name for lot in self._own_lots(*Side) if lot.name]
-        return [person.name for person in self._people() if person.name], lot_names
+        """Return the names of known people and the names of the user's own listings.
+
+        This grows with the number of listings. `people_names` and `own_index` do not.
+        """
+        return self.people_names(), [lot.name for lot in self._all_own() if lot.name]
+
+    def people_names(self) -> list[str]:
+        """Return the names of known people."""
+        return [person.name for person in self._people() if person.name]
 
     def subjects(self, threads: Iterable[ThreadJson]) -> list[Subject]:
-        """Return the trades, bids, quotes, threads and listings that a sentence can refer to."""
+        """Return the trades, bids, quotes, threads and listings that a sentence can refer to.
+
+        This grows with the number of own listings. `other_subjects` and `own_index` do not.
+        """
+        return [
+            *self._between_people(threads),
+            *(lot_subject("own", candidate) for candidate in self._all_own()),
+            *self._other_lot_subjects(),
+        ]
+
+    async def other_subjects(self, threads: Iterable[ThreadJson]) -> list[Subject]:
+        """Return the result of `subjects` without the user's own listings."""
+        return self._between_people(threads) + await collect_in_slices(self._other_lot_subjects())
+
+    def _between_people(self, threads: Iterable[ThreadJson]) -> list[Subject]:
         trades = (
             {**trade, "is_rated": trade["fulfilled"] and self._is_rated(trade)}
             for trade in self._trades()
         )
-        subjects = between_people(trades, dict(self._messages_api.quotes()), map(dict, threads))
-        lots: dict[Literal["own", "offer", "request"], list[Candidate]] = {
-            "own": self._own_lots(*Side),
-            "offer": self._others_offers(),
-            "request": self._others_requests(),
+        return between_people(trades, dict(self._messages_api.quotes()), map(dict, threads))
+
+    def _other_lot_subjects(self) -> Iterator[Subject]:
+        yield from (lot_subject("offer", lot) for lot in self._other_lots(_OFFERS))
+        yield from (lot_subject("request", lot) for lot in self._other_lots(_REQUESTS))
+
+    async def _match(self, words: Sequence[str], tier: _Tier, others: list[Candidate]) -> BestNamed:
+        """Return the best matches among the user's listings in `tier` and the `others`."""
+        if not words:
+            return BestNamed([*self._own(tier), *others], is_guess=False)
+        candidates = [*self._own(tier, lambda: self.own_index.matching(words)), *others]
+        match = await _compare(partial(named_by, words), candidates)
+        if not match.is_guess:
+            return match
+        if isinstance(tier, _Listings) and tier.own:
+            await self.own_index.refresh_meanings()
+        candidates = [*self._own(tier, lambda: self.own_index.similar_to(" ".join(words))), *others]
+        return await _compare(partial(self._fallback_match, words), candidates) or match
+
+    async def _response(self, match: BestNamed, text: str, *, now: bool) -> NameMatches:
+        """Build the response of `GET /v1/which`, with a question unless there is one sure match."""
+        # Only the returned candidates need details, and the namesakes that they must differ from.
+        shown, rest = match.found[:API_LIST_MAX], match.found[API_LIST_MAX:]
+        shown_names = {folded(candidate.name) for candidate in shown}
+        namesakes = [candidate for candidate in rest if folded(candidate.name) in shown_names]
+        detailed = await collect_in_slices(map(self._with_details, shown + namesakes))
+        shown = (await _compare(told_apart, detailed))[: len(shown)]
+        is_sure = len(shown) == 1 and not match.is_guess
+        return {
+            "found": [candidate.as_json() for candidate in shown],
+            "question": None if is_sure else question(shown + rest, text),
+            "now": now,
         }
-        return subjects + [
-            Subject(kind, candidate.id, candidate.name, candidate.who, STEPS_OF_LOTS[kind])
-            for kind, candidates in lots.items()
-            for candidate in candidates
-        ]
 
     def _fallback_match(
         self, words: Sequence[str], candidates: list[Candidate]
@@ -247,10 +308,10 @@ class ResolveApi(ApiComponent):
             if query and candidate.name
         ]
         best = max((score for score, _ in scored), default=0)
-        matches = [candidate for score, candidate in scored if score == best >= _SIMILARITY_MIN]
+        matches = [candidate for score, candidate in scored if score == best >= SIMILAR]
         return BestNamed(matches, is_guess=best < SURE) if matches else None
 
-    def _name_end(self, purpose: str, typed: Sequence[str]) -> int:
+    async def _name_end(self, purpose: str, typed: Sequence[str]) -> int:
         """Return the number of leading words in `typed` that form a name.
 
         Prefers the longest prefix that clearly names a candidate. Failing that, the name is a
@@ -268,93 +329,74 @@ class ResolveApi(ApiComponent):
             if telling_words(word) and position not in prices
         ]
         for tier in self.places.get(purpose) or self._trade_tiers(purpose):
-            candidates = list(tier())
+            others = await self._unindexed(tier)
             for end in reversed(ends):
-                if is_surely_named(telling_words(" ".join(typed[:end])), candidates):
+                words = telling_words(" ".join(typed[:end]))
+                candidates = [*self._own(tier, partial(self.own_index.matching, words)), *others]
+                if await _compare(partial(is_surely_named, words), candidates):
                     return end
         is_pronoun = typed[:1] and typed[0].casefold() in POINTING
         return 1 if is_pronoun or not ends else ends[0]
 
     # --- offers and requests -----------------------------------------------------------------
 
-    def _own_lots(self, *sides: Side, paused: bool | None = None) -> list[Candidate]:
-        """Return the listings of all the user's devices as name lookup candidates, oldest first.
+    async def _unindexed(self, tier: _Tier) -> list[Candidate]:
+        """Return a tier's candidates except the user's listings, and prepare `_own` for those."""
+        if not isinstance(tier, _Listings):
+            return list(tier())
+        others = await collect_in_slices(self._other_lots(tier.others))
+        if tier.own:
+            await self.own_index.refresh()
+        return others
 
-        `paused` selects only paused or only active listings. None selects both.
-        """
-        node = self._node
-        books = {Side.OFFER: node.market.offers, Side.REQUEST: node.market.requests}
-        lots = [
-            lot for side in sides for device in node.circle.own for lot in books[side].by(device)
-        ]
-        paused_ids = node.own_offers.paused()
-        if Side.OFFER in sides:
-            listed_ids = {lot.id for lot in lots}
-            newest = {node.own_offers.newest(first) for first in paused_ids} - listed_ids
-            lots += filter(None, (resting_lot(node, lot) for lot in newest))
-        candidates: dict[str, Candidate] = {}
-        for lot in sorted(lots, key=lambda lot: (lot.at_ms, lot.id)):
-            if paused is None or (node.own_offers.first(lot.id) in paused_ids) is paused:
-                candidate = self._lot_candidate(lot)
-                # An edited offer has two versions while a proposal for the old one is open. List it
-                # only once.
-                candidates[candidate.id] = (
-                    candidate if lot.remaining else candidates.get(candidate.id, candidate)
-                )
-        return list(candidates.values())
+    def _own(self, tier: _Tier, select: Callable[[], set[str]] | None = None) -> list[Candidate]:
+        """Return the user's listings in `tier`, limited to the IDs that `select` returns."""
+        if not isinstance(tier, _Listings) or not tier.own:
+            return []
+        ids = None if select is None else select()
+        if tier.has_bids:
+            with_bids = {bid.about.hex() for bid in self._node.quotes.unanswered()}
+            ids = with_bids if ids is None else ids & with_bids
+        listings = self.own_index.every() if ids is None else self.own_index.with_ids(ids)
+        candidates = [listing.candidate for listing in listings if listing.side in tier.own]
+        if tier.is_paused is None:
+            return candidates
+        paused = {first.hex() for first in self._node.own_offers.paused()}
+        return [lot for lot in candidates if (lot.id in paused) is tier.is_paused]
 
-    def _other_lots(self, side: Side) -> list[Candidate]:
-        nearby = self._node.market.near(side, own=False, radius_m=_ANYWHERE_M, limit=API_LIST_MAX)
-        return [self._lot_candidate(lot) for lot, _ in nearby]
+    def _all_own(self) -> list[Candidate]:
+        list(self.own_index.updates())
+        return self._own(_Listings(own=_BOTH))
 
-    def _others_offers(self) -> list[Candidate]:
-        return self._other_lots(Side.OFFER)
-
-    def _others_requests(self) -> list[Candidate]:
-        return self._other_lots(Side.REQUEST)
-
-    def _quotable_lots(self) -> list[Candidate]:
-        """Return the listings that the user can quote a price for.
-
-        These are the user's own offers that have bids, and requests.
-        """
-        ids_with_bids = {bid.about for bid in self._node.quotes.unanswered()}
-        own = [
-            offer
-            for offer in self._own_lots(Side.OFFER)
-            if bytes.fromhex(offer.id) in ids_with_bids
-        ]
-        return [*own, *self._others_requests()]
+    def _other_lots(self, sides: Iterable[Side]) -> Iterator[Candidate]:
+        market = self._node.market
+        for side in sides:
+            for lot, _m in market.near(side, own=False, radius_m=_ANYWHERE_M, limit=API_LIST_MAX):
+                yield brief_candidate(self._node, lot)
 
     async def _search_offers(self, text: str) -> list[Candidate]:
         """Return other people's offers found by a search of brands, descriptions and synonyms."""
         results = await self._node.market.search(
             Side.OFFER, text, own=False, radius_m=_ANYWHERE_M, limit=WHICH_SHOWN + 1
         )
-        return [self._lot_candidate(lot) for lot, _ in results]
+        return [brief_candidate(self._node, lot) for lot, _ in results]
 
-    def _lot_candidate(self, lot: BookLot) -> Candidate:
-        node = self._node
-        payload = said_in(node.chains.reader.record(lot.id))
-        is_own = lot.author in node.circle.own
+    def _with_details(self, candidate: Candidate) -> Candidate:
+        """Add the quantity, price and times to a listing. Other candidates already have details."""
+        node, entry = self._node, candidate.entry
+        if not entry:
+            return candidate
+        lot = node.market.offers.get(entry) or node.market.requests.get(entry)
+        if (lot := lot or resting_lot(node, entry)) is None:
+            return candidate  # it has just ended
         quantity = lot.remaining or self._withheld_amount(lot)
-        ride_words = _RIDE_WORDS if lot.unit == Unit.SEAT else ""
-        minor = lot.price.total_minor(quantity, node.clock())
-        return Candidate(
-            (payload.first if payload and payload.first else lot.id).hex(),
-            "offer" if isinstance(payload, Offer) else "request",
-            payload.name if payload else lot.category,
-            "" if is_own else node.names.shown(lot.author),
-            _format_deal(
-                quantity,
-                str(lot.unit),
-                _("any price")
-                if lot.price.minor >= ANY_PRICE_MINOR
-                else show_money(minor, lot.price.currency),
-            ),
-            more=f"{lot.category} {payload.brand or '' if payload else ''} {ride_words}",
-            further=_times_of(lot),
+        price = (
+            _("any price")
+            if lot.price.minor >= ANY_PRICE_MINOR
+            else show_money(lot.price.total_minor(quantity, node.clock()), lot.price.currency)
         )
+        detail = _format_deal(quantity, str(lot.unit), price)
+        return candidate._replace(detail=detail, further=_times_of(lot))
 
     def _withheld_amount(self, lot: BookLot) -> int:
         """Return the quantity that a pause withholds from an offer, else the reserved quantity."""
@@ -482,18 +524,11 @@ class ResolveApi(ApiComponent):
         ]
 
 
-_RIDE_WORDS: Final = "ride lift fahrt mitfahrt lift rit trajet viaje"
-"""Extra search words, in several languages, that match a listing for seats in a car."""
 _ANYWHERE_M: Final = 20_000_000
 _ACTIONABLE_TRADE_TIERS: Final = 2
 """Number of leading tiers of trades for which the requested step is possible now.
 
 These are the trades that `_is_possible` selects, and those that list the command in `your_turn`.
-"""
-_SIMILARITY_MIN: Final = 0.6
-"""Minimum similarity of two product names for one to be suggested for the other.
-
-An example is "bike" and "child's bicycle".
 """
 
 
@@ -586,8 +621,8 @@ def _format_deal(amount: int, unit: str | None, price: str) -> str:
     return _("{amount} for {price}", amount=quantity, price=price) if price else quantity
 
 
-def _response_json(match: BestNamed, text: str, *, now: bool) -> NameMatches:
-    """Build the response of `GET /v1/which`, with a question unless there is one sure match."""
-    candidates, is_sure = told_apart(match.found), len(match.found) == 1 and not match.is_guess
-    found = [candidate.as_json() for candidate in candidates[:API_LIST_MAX]]
-    return {"found": found, "question": None if is_sure else question(candidates, text), "now": now}
+async def _compare(compare: Callable[[list[Candidate]], _T], candidates: list[Candidate]) -> _T:
+    """Return `compare(candidates)`, computed in a worker thread if there are many candidates."""
+    if len(candidates) <= _INLINE_CANDIDATES_MAX:
+        return compare(candidates)
+    return await trio.to_thread.run_sync(compare, candidates)

@@ -7,7 +7,7 @@ others from being parsed.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from typing import Annotated, Literal, TypeVar
 
@@ -19,6 +19,7 @@ from passby.node.api.common_types import Problem
 from passby.node.api.context import RunningApiComponent, RunningNode
 from passby.node.api.listing_types import LotJson
 from passby.node.api.lots import LotsApi
+from passby.node.api.own_listing_index import OwnListingIndex
 from passby.node.api.parsing_types import (
     Ambiguity,
     Interpretation,
@@ -35,6 +36,7 @@ from passby.node.nlu.clause_splitting import steps_in
 from passby.node.nlu.dialogue_context import Subject
 from passby.node.nlu.dispatch import meant
 from passby.node.nlu.interpretation_choice import beside
+from passby.node.nlu.known_names import KnownNames
 from passby.node.nlu.listing import Listing, read_listing
 from passby.node.nlu.parser import KnownHere
 from passby.node.nlu.resolved_action import as_json
@@ -363,6 +365,7 @@ class SentenceApi(RunningApiComponent):
         has_borrowed: returns whether the user has a borrowed item, which must not be sold by
             mistake.
         subjects: returns the listings, trades and conversations that a sentence can refer to.
+        own_index: the user's listings. If given, `names` and `subjects` should leave them out.
     """
 
     def __init__(
@@ -371,13 +374,16 @@ class SentenceApi(RunningApiComponent):
         names: Callable[[], tuple[Iterable[str], Iterable[str]]],
         understood: ParsePreviewApi,
         has_borrowed: Callable[[], bool],
-        subjects: Callable[[], list[Subject]] = list,
+        subjects: Callable[[], list[Subject] | Awaitable[list[Subject]]] = list,
+        *,
+        own_index: OwnListingIndex | None = None,
     ) -> None:
         super().__init__(running)
         self._names = names
         self._preview_api = understood
         self._has_borrowed = has_borrowed
         self._subjects = subjects
+        self._own_index = own_index
 
     @route("POST /v1/read")
     async def read(
@@ -399,16 +405,17 @@ class SentenceApi(RunningApiComponent):
         config, (people, lot_names) = self._running.config(), self._names()
         habits = habits_of(config.language, config.currency)
         measure = _configured_measure(config)
-        context = KnownHere(
-            config.currency, habits, frozenset(people), frozenset(lot_names), measure
-        )
+        if self._own_index is not None:
+            await self._own_index.refresh()
+        things = KnownNames(lot_names) if self._own_index is None else self._own_index.names
+        context = KnownHere(config.currency, habits, frozenset(people), things, measure)
         now = Now(self._node.clock(), local_zone(), habits.month_first)
         parsed = await trio.to_thread.run_sync(
             meant, words.split(), frozenset(commands), now, context
         )
         response = await trio.to_thread.run_sync(as_json, parsed, self._preview_api.listing_json)
         if steps:
-            situation = Situation(self._subjects(), self._node.market.meanings.same, now, context)
+            situation = await self._situation(now, context)
             parts = await trio.to_thread.run_sync(steps_in, " ".join(words.split()), situation)
             response["steps"] = [part.as_json() for part in beside(parsed, parts, commands)]
             response["besides"] = [phrase for part in parts for phrase in part.said.besides]
@@ -416,3 +423,14 @@ class SentenceApi(RunningApiComponent):
             response["has_borrowed"] = self._has_borrowed()
         # The parser names its slots at run time, so validate them here.
         return msgspec.convert(response, Reading)
+
+    async def _situation(self, now: Now, context: KnownHere) -> Situation:
+        """Return the context of a sentence, for use in a worker thread."""
+        found = self._subjects()
+        subjects = found if isinstance(found, list) else await found
+        situation = Situation(subjects, self._node.market.meanings.same, now, context)
+        if self._own_index is None:
+            return situation
+        await self._own_index.refresh_meanings()
+        own_listings = partial(trio.from_thread.run_sync, self._own_index.for_clause)
+        return situation._replace(own_listings=own_listings)

@@ -18,10 +18,10 @@ continues where it stopped, and no stock is offered twice.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Iterable, Sequence
-from functools import partial
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 import trio
@@ -32,6 +32,7 @@ from passby.ledger.open_lots import said_in
 from passby.node.callbacks import Callbacks
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.listing_edit_entries import (
@@ -74,7 +75,27 @@ Each is forgotten when its trades end.
 _OLD_AND_NEWEST: Final = 2
 """Number of stocks involved in accepting a proposal for an edited offer: the old and the newest."""
 _LOCATION_FIELDS: Final = frozenset({"cell", "lat", "lon", "cell_res"})
+_PAUSES_AT_ONCE: Final = 32
+"""Number of offers paused or resumed in one append, which occupies the event loop for 10 ms."""
 log = logging.getLogger(__name__)
+
+
+class _PauseUpdate(NamedTuple):
+    """The entry to append for a paused offer, if any, and whether its pause is then over."""
+
+    draft: Draft | None = None
+    is_over: bool = False
+
+
+@contextmanager
+def _skip_refused(lot: bytes) -> Iterator[None]:
+    """Log and suppress an error that concerns only `lot`, so that it does not block the others."""
+    try:
+        yield
+    except RestoredError:
+        raise  # the chain is not writable yet
+    except (RefusedError, UsageError) as error:
+        log.warning("could not update listing %s: %s", lot.hex()[:12], error)
 
 
 class OwnOffers:
@@ -133,7 +154,7 @@ class OwnOffers:
         record = self._own(lot)
         old = record.entry
         stock = self._chains.reader.lot(old.id)
-        is_paused = self.first(old.id) in self.paused()
+        is_paused = self.paused_until(self.first(old.id)) is not None
         quantity = 0 if stock is None else stock.remaining + self._put_by(stock)
         old_fields = listing_of(record, quantity)
         fields = changed_listing(old_fields, changes)
@@ -228,34 +249,74 @@ class OwnOffers:
                 already paused.
             UsageError: `until_ms` is in the past.
         """
+        first, notes = self._first_of_own_offer(lot), self._copy_of_notes()
+        self._note_pause(notes, first, until_ms, from_ms)
+        await self._apply_pauses(notes)
+        return first
+
+    async def pause_all(self, until_ms: Mapping[bytes, int], from_ms: int = 0) -> list[bytes]:
+        """Pause each offer in `until_ms` as `pause` does, with a single write of the state file.
+
+        Skips the offers that `pause` would refuse, and returns the original IDs of the others.
+        """
+        paused: list[bytes] = []
+        # Look the offers up first, because the notes must not change between copy and write.
+        firsts = await collect_in_slices(map(self._pausable_first, until_ms))
+        notes = self._copy_of_notes()
+        for first, end_ms in zip(firsts, until_ms.values(), strict=True):
+            if first is not None:
+                with _skip_refused(first):
+                    self._note_pause(notes, first, end_ms, from_ms)
+                    paused.append(first)
+        await self._apply_pauses(notes)
+        return paused
+
+    def _pausable_first(self, lot: bytes) -> bytes | None:
+        with _skip_refused(lot):
+            return self._first_of_own_offer(lot)
+        return None
+
+    def _first_of_own_offer(self, lot: bytes) -> bytes:
         record = self._own(lot)
         if self._chains.reader.lot(record.entry.id) is None:
             raise RefusedError(
                 "Only offers can be paused.", "To end a request, use `passby listing remove`."
             )
-        if until_ms and until_ms <= self._node.clock():
+        return first_of(record) or record.entry.id
+
+    def _copy_of_notes(self) -> OwnOfferNotes:
+        notes = self._file.read()
+        return msgspec.structs.replace(notes, paused=dict(notes.paused), ahead=dict(notes.ahead))
+
+    def _note_pause(self, notes: OwnOfferNotes, first: bytes, until_ms: int, from_ms: int) -> None:
+        """Add a pause to `notes` in place. See `pause` for the rules and errors."""
+        key, now_ms = first.hex(), self._node.clock()
+        if until_ms and until_ms <= now_ms:
             raise UsageError("The pause would end in the past.", "Enter a time in the future.")
-        first, pauses = self.first(record.entry.id), self._file.read().paused
-        if first.hex() not in pauses and len(pauses) >= PAUSED_MAX:
+        if key not in notes.paused and len(notes.paused) >= PAUSED_MAX:
             raise RefusedError(
                 _("You can pause at most {paused_max} listings at a time.", paused_max=PAUSED_MAX),
                 "Resume or close some of them first.",
             )
-        current_until_ms = pauses.get(first.hex(), -1)
+        current_until_ms = notes.paused.get(key, -1)
         if current_until_ms == 0 and from_ms:
-            return first  # already paused indefinitely
-        if from_ms > max(self._node.clock(), current_until_ms):
-            self._save_scheduled_pauses({**self.paused_ahead(), first: (from_ms, until_ms)})
-            self._due.set()
-            return first
-        scheduled = self.paused_ahead()
-        if not 0 < until_ms < scheduled.get(first, (0, 0))[0]:
-            scheduled.pop(first, None)
-        self._save_scheduled_pauses(scheduled)
-        self._remember(paused={first.hex(): until_ms})
+            return  # already paused indefinitely
+        if from_ms > max(now_ms, current_until_ms):
+            notes.ahead[key] = from_ms, until_ms
+            if len(notes.ahead) > PAUSED_MAX:
+                del notes.ahead[next(iter(notes.ahead))]
+            return
+        if not 0 < until_ms < notes.ahead.get(key, (0, 0))[0]:
+            notes.ahead.pop(key, None)
+        notes.paused[key] = until_ms
+
+    async def _apply_pauses(self, notes: OwnOfferNotes) -> None:
+        """Save `notes`, and withhold the stock of newly paused offers."""
+        if notes != self._file.read():
+            self._file.write(notes)
         self._due.set()  # a new end time appends no entry that would wake `run`
-        await self.tidy()
-        return first
+        if notes.paused:
+            await self.tidy()
 
     async def resume(self, lot: bytes) -> bytes:
         """End an offer's pause and cancel any scheduled one, and return its original ID.
@@ -263,22 +324,38 @@ class OwnOffers:
         Raises:
             RefusedError: the offer is not paused and has no scheduled pause.
         """
-        first, scheduled = self.first(lot), self.paused_ahead()
-        if scheduled.pop(first, None):
-            self._save_scheduled_pauses(scheduled)
-            if first not in self.paused():
-                return first
-        if first not in self.paused():
+        first = self.first(lot)
+        if not await self.resume_all([first]):
             raise RefusedError(
                 "This listing isn't paused.", "Run `passby listing list` to see your offers."
             )
-        async with self._chains.moving_stock:
-            await self._resume(first)
         return first
+
+    async def resume_all(self, firsts: Collection[bytes]) -> list[bytes]:
+        """Resume the offers with these original IDs, and return those that had a pause."""
+        scheduled, paused = self.paused_ahead(), self.paused()
+        if cancelled := {first for first in firsts if scheduled.pop(first, None)}:
+            self._save_scheduled_pauses(scheduled)
+        if to_resume := [first for first in firsts if first in paused]:
+            async with self._chains.moving_stock:
+                await self._update_pauses(to_resume, self._resuming)
+        return [first for first in firsts if first in paused or first in cancelled]
 
     def paused(self) -> dict[bytes, int]:
         """Map each paused offer's original ID to the pause's end time, or 0 if it is indefinite."""
         return {bytes.fromhex(lot): until for lot, until in self._file.read().paused.items()}
+
+    def paused_until(self, first: bytes) -> int | None:
+        """Return the value of `paused` for one original ID, or None if the offer is not paused."""
+        return self._file.read().paused.get(first.hex())
+
+    def scheduled_pause(self, first: bytes) -> tuple[int, int] | None:
+        """Return the value of `paused_ahead` for one original ID, or None if it has none."""
+        return self._file.read().ahead.get(first.hex())
+
+    def paused_versions(self) -> frozenset[bytes]:
+        """Return the ID of the newest version that this device knows of each paused offer."""
+        return frozenset(self._successors.of(first) or first for first in self.paused())
 
     def paused_ahead(self) -> dict[bytes, tuple[int, int]]:
         """Map each offer's original ID to the start and end times of its scheduled pause."""
@@ -306,6 +383,7 @@ class OwnOffers:
 
         Runs until cancelled.
         """
+        await self._successors.catch_up()
         while self._node.market.whole_books() is None:  # noqa: ASYNC110 - only at start-up
             await trio.sleep(BOOKS_REST_S)
         try:
@@ -335,6 +413,7 @@ class OwnOffers:
         moved = 0
         if previous_home not in (0, home):
             for lot in self._own_lot_ids():
+                await trio.lowlevel.checkpoint()
                 record = self._chains.reader.record(lot)
                 payload = said_in(record)
                 if (
@@ -359,7 +438,7 @@ class OwnOffers:
         me, market = self._chains.author, self._node.market
         listed = [lot for book in (market.offers, market.requests) for lot in book.ids_by(me)]
         # A rebuilt order book omits offers with no available stock.
-        return list(dict.fromkeys((*listed, *map(self.newest, self.paused()))))
+        return list(dict.fromkeys((*listed, *self.paused_versions())))
 
     async def tidy(self) -> None:
         """Append the ledger entries needed to keep this device's listings consistent.
@@ -371,43 +450,86 @@ class OwnOffers:
             await self._tidy()
 
     async def _tidy(self) -> None:
+        await self._successors.catch_up()
         self._begin_pauses()
-        notes, now_ms = self._file.read(), self._node.clock()
-        steps = [
-            *(partial(self._withdraw_duplicate, lot) for lot in self._find_duplicates()),
-            *(
-                partial(self._bring_back, bytes.fromhex(old), bytes.fromhex(new))
-                for old, new in notes.replaced.items()
-            ),
-            *(
-                partial(self._maintain_pause, first, until)
-                for first, until in self.paused().items()
-                if first not in self._withheld or 0 < until <= now_ms
-            ),
+        for lot in await self._find_duplicates():
+            with _skip_refused(lot):
+                await self._withdraw_duplicate(lot)
+        for old, new in self._file.read().replaced.items():
+            with _skip_refused(bytes.fromhex(old)):
+                await self._bring_back(bytes.fromhex(old), bytes.fromhex(new))
+        now_ms = self._node.clock()
+        due = [
+            first
+            for first, until in self.paused().items()
+            if first not in self._withheld or 0 < until <= now_ms
         ]
-        for step in steps:
-            try:
-                await step()
-            except RestoredError:
-                raise  # the chain is not writable yet
-            except (RefusedError, UsageError) as error:
-                # One offer that cannot be updated must not block the others.
-                log.warning("could not update one of your offers: %s", error)
+        await self._update_pauses(due, self._maintaining, skips_refused=True)
 
-    async def _maintain_pause(self, first: bytes, until_ms: int) -> None:
-        """Withhold any available stock of a paused offer, or resume it if the pause has ended."""
+    async def _update_pauses(
+        self,
+        firsts: Sequence[bytes],
+        plan: Callable[[bytes], _PauseUpdate],
+        *,
+        skips_refused: bool = False,
+    ) -> None:
+        """Apply the update that `plan` returns for each paused offer, a batch at a time.
+
+        The ended pauses are forgotten last. After a crash before that, those offers are still
+        listed as paused, and `tidy` withholds their stock again or ends the pause as planned.
+        """
+        ended: list[bytes] = []
+
+        async def apply(batch: Sequence[bytes]) -> None:
+            updates = [plan(first) for first in batch]
+            if drafts := [update.draft for update in updates if update.draft is not None]:
+                await self._node.append_drafts(drafts)
+            ended.extend(
+                first for first, update in zip(batch, updates, strict=True) if update.is_over
+            )
+
+        try:
+            for start in range(0, len(firsts), _PAUSES_AT_ONCE):
+                if start:
+                    await trio.lowlevel.checkpoint()
+                batch = firsts[start : start + _PAUSES_AT_ONCE]
+                try:
+                    await apply(batch)
+                except (RefusedError, UsageError):
+                    if not skips_refused and len(firsts) == 1:
+                        raise
+                    # One offer that cannot be updated must not block the others.
+                    for first in batch:
+                        with _skip_refused(first):
+                            await apply([first])
+        finally:
+            if ended:
+                self._forget(paused=ended)
+
+    def _maintaining(self, first: bytes) -> _PauseUpdate:
+        """Plan to withhold a paused offer's available stock, or to end a pause that is over."""
         newest = self.newest(first)
         stock = self._chains.reader.lot(newest)
         if stock is not None and not self._is_mine(newest):
-            return  # a lost device's offer, which this device may still relist
-        if stock is None or stock.closed:
-            self._forget(paused=first)
-        elif until_ms and until_ms <= self._node.clock():
-            await self._resume(first)
-        elif stock.remaining:
-            await self._node.append_drafts([pausing(stock, stock.remaining + self._put_by(stock))])
-        else:
-            self._withheld[first] = stock.lot_seq
+            return _PauseUpdate()  # a lost device's offer, which this device may still relist
+        if (
+            stock is None
+            or stock.closed
+            or 0 < (self.paused_until(first) or 0) <= self._node.clock()
+        ):
+            return self._resuming(first)
+        if stock.remaining:
+            return _PauseUpdate(pausing(stock, stock.remaining + self._put_by(stock)))
+        self._withheld[first] = stock.lot_seq
+        return _PauseUpdate()
+
+    def _resuming(self, first: bytes) -> _PauseUpdate:
+        """Plan to end a pause and to make the withheld stock available."""
+        stock = self._chains.reader.lot(self.newest(first))
+        if stock is None or stock.closed or not (withheld := self._put_by(stock)):
+            return _PauseUpdate(is_over=True)
+        move = Change(stock.lot_seq, stock.remaining + withheld)
+        return _PauseUpdate(Draft(EntryType.ADJUST, (stock.lot_id,), move=move), is_over=True)
 
     # --- Duplicates relisted by the user's other devices -------------------------------------
 
@@ -428,12 +550,20 @@ class OwnOffers:
             self._may_have_duplicates = True
             self._due.set()
 
-    def _find_duplicates(self) -> list[bytes]:
+    async def _find_duplicates(self) -> list[bytes]:
         if not self._may_have_duplicates:
             return []
         self._may_have_duplicates = False
         others = [device for device in self._others() if not self._chains.is_closed(device)]
-        return listed_twice(self._chains, self._own_lot_ids(), others)
+        if not others:
+            return []
+        replacements = self._successors.replacements()
+        checks = (
+            listed_twice(self._chains, [lot], others)
+            for lot in self._own_lot_ids()
+            if lot in replacements
+        )
+        return [lot for duplicates in await collect_in_slices(checks) for lot in duplicates]
 
     async def _withdraw_duplicate(self, lot: bytes) -> None:
         record, stock = self._own(lot, newest=False), self._chains.reader.lot(lot)
@@ -444,13 +574,6 @@ class OwnOffers:
             except LocalError:
                 self._may_have_duplicates = True  # retry on the next pass
                 raise
-
-    async def _resume(self, first: bytes) -> None:
-        stock = self._chains.reader.lot(self.newest(first))
-        if stock is not None and not stock.closed and (withheld := self._put_by(stock)):
-            move = Change(stock.lot_seq, stock.remaining + withheld)
-            await self._node.append_drafts([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
-        self._forget(paused=first)
 
     def _put_by(self, stock: LotStock) -> int:
         return paused_amount(self._chains, self._chains.author, stock)
@@ -544,6 +667,7 @@ class OwnOffers:
     def _on_records(self, records: Sequence[Record]) -> None:
         """Schedule offer maintenance if this device's stock changes while it tracks any offer."""
         me = self._chains.author
+        self._successors.follow(records)
         stock_records = [
             record for record in records if record.entry.author == me and record.entry.body.stock
         ]
@@ -604,14 +728,15 @@ class OwnOffers:
         all_paused = {**notes.paused, **(paused or {})}
         self._file.write(msgspec.structs.replace(notes, replaced=all_replaced, paused=all_paused))
 
-    def _forget(self, replaced: bytes = b"", paused: bytes = b"") -> None:
-        self._withheld.pop(paused, None)
-        notes = self._file.read()
+    def _forget(self, replaced: bytes = b"", paused: Collection[bytes] = ()) -> None:
+        for first in paused:
+            self._withheld.pop(first, None)
+        notes, ended = self._file.read(), {first.hex() for first in paused}
         self._file.write(
             msgspec.structs.replace(
                 notes,
                 replaced={old: new for old, new in notes.replaced.items() if old != replaced.hex()},
-                paused={lot: until for lot, until in notes.paused.items() if lot != paused.hex()},
+                paused={lot: until for lot, until in notes.paused.items() if lot not in ended},
             )
         )
 

@@ -15,12 +15,12 @@ from passby.protocol.entry import Record
 from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import LocalError
 from passby.protocol.payloads import Request
+from passby.protocol.stock_accounting import LotStock
 
 ENTRIES_READ_MAX: Final = 1_000
 """Maximum number of this device's latest entries that are scanned for ended listings.
 
-This is about a year's worth for a household. On a slow machine, the scan blocks the node for a
-tenth of a second.
+This is about a year's worth for a household. The scan blocks the event loop for about 20 ms.
 """
 _PAGE_SIZE: Final = 250
 
@@ -51,7 +51,7 @@ def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
     """
     seen: set[bytes] = set()
     trips: set[tuple[int, str]] = set()
-    for record in _own_listing_records(chains):
+    for record, stock in _own_listings(chains):
         first = first_of(record) or record.entry.id
         if first in seen:
             continue  # replaced by a newer version
@@ -61,7 +61,7 @@ def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
             if (record.entry.at_ms, request.name) in trips:
                 continue  # the newest copy is for the end of the route, and stands for all
             trips.add((record.entry.at_ms, request.name))
-        reason = _end_reason(chains, record, now_ms)
+        reason = _end_reason(chains, record, stock, now_ms)
         if reason is None:
             continue
         try:
@@ -71,24 +71,29 @@ def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
         yield EndedLot(first, reason, lot)
 
 
-def _own_listing_records(chains: Chains) -> Iterator[Record]:
-    """Yield the listings among this device's latest `ENTRIES_READ_MAX` entries, newest first."""
+def _own_listings(chains: Chains) -> Iterator[tuple[Record, LotStock | None]]:
+    """Yield the listings among this device's latest entries, newest first, with their stock."""
     before_seq: int | None = None
     for _ in range(ENTRIES_READ_MAX // _PAGE_SIZE):
         records = chains.reader.log(chains.author, before_seq, _PAGE_SIZE)
-        yield from (record for record in records if record.entry.body.type in PLACED_TYPES)
+        listings = {
+            (chains.author, record.entry.seq): record
+            for record in records
+            if record.entry.body.type in PLACED_TYPES
+        }
+        stocks = chains.reader.lots_at(listings)
+        yield from ((record, stocks.get(position)) for position, record in listings.items())
         if len(records) < _PAGE_SIZE:
             return
         before_seq = records[-1].entry.seq
 
 
-def _end_reason(chains: Chains, record: Record, now_ms: int) -> Why | None:
+def _end_reason(chains: Chains, record: Record, stock: LotStock | None, now_ms: int) -> Why | None:
     entry = record.entry
     is_over = cell_until(record)[1] <= now_ms
     if entry.body.type == EntryType.REQUEST:
         is_closed = bool(chains.reader.noted(EntryType.WITHDRAW, entry.id, entry.author))
         return "closed" if is_closed else "over" if is_over else None
-    stock = chains.reader.lot(entry.id)
     if stock is None or stock.closed:
         return "closed"
     if (

@@ -6,7 +6,7 @@ that.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Iterable, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Sequence
 from typing import Final, Protocol
 
 import msgspec
@@ -15,6 +15,7 @@ from passby.geo.cells import is_cell
 from passby.ledger.entry_drafts import Change, Close, Draft
 from passby.ledger.open_lots import cell_until, said_in
 from passby.node.clock import Clock
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.market.deposit_note import without_deposit_note
 from passby.node.market.listing import AtMs, lot_json
 from passby.node.market.location_privacy import LocationPrivacy
@@ -58,8 +59,7 @@ def newest_id(chains: Chains, market: Market, lot: bytes, own: Successors | None
     """Return the ID of the current version of the listing `lot`, or `lot` if none is newer.
 
     Only versions in the order books are found. A listing that is in a book and has a quantity left
-    counts as current. With the index `own`, this device's versions are looked up there, instead of
-    by decoding each of its listings.
+    counts as current. With the index `own`, this device's versions are looked up there instead.
     """
     books = (market.offers, market.requests)
     if any((book_lot := book.get(lot)) is not None and book_lot.remaining for book in books):
@@ -74,7 +74,7 @@ def newest_id(chains: Chains, market: Market, lot: bytes, own: Successors | None
         for book in books
         for lister in listers
         if own is None or lister != chains.author
-        for other_id in book.ids_by(lister)
+        for other_id in book.versions_of(first, lister)
     ]
     if own is not None and (own_version := own.of(first)) is not None:
         other_ids.append(own_version)
@@ -163,6 +163,7 @@ class Successors:
         self._chains = chains
         self._successor_by_id: dict[bytes, bytes] = {}
         """Maps a listing ID to the ID of the version that this device published in its place."""
+        self._replacement_ids: set[bytes] = set()
         self._indexed_seq = 0
 
     def of(self, lot: bytes) -> bytes | None:
@@ -180,28 +181,46 @@ class Successors:
         self._index_new_entries()
         return self._successor_by_id
 
+    def replacements(self) -> Container[bytes]:
+        """Return the IDs of this device's listings that replace another, for membership tests."""
+        self._index_new_entries()
+        return self._replacement_ids
+
+    async def catch_up(self) -> None:
+        """Index this device's chain in time slices, so that the next query does not block."""
+        await collect_in_slices(self._indexing_steps())
+
+    def follow(self, records: Iterable[Record]) -> None:
+        """Index this device's new entries among `records`, which saves reading them again."""
+        for record in records:
+            entry = record.entry
+            if entry.seq == self._indexed_seq + 1 and entry.author == self._chains.author:
+                self._index(record)
+                self._indexed_seq = entry.seq
+
     def _index_new_entries(self) -> None:
-        """Index the entries appended to this device's chain since the last call, newest first."""
-        me, head = self._chains.author, self._chains.head_seq(self._chains.author)
-        successors: dict[bytes, bytes] = {}
-        unread, before_seq = head - self._indexed_seq, head + 1
-        while unread > 0:
-            records = self._chains.reader.log(me, before_seq, min(LOAD_SLICE, unread))
-            for record in records:
-                payload = said_in(record) if record.entry.body.type in PLACED_TYPES else None
-                if (
-                    payload is not None
-                    and payload.replaces
-                    and record.entry.seq > self._indexed_seq
-                ):
-                    successors.setdefault(payload.replaces, record.entry.id)
-                    successors.setdefault(payload.first or payload.replaces, record.entry.id)
-            if not records:
-                break
-            before_seq = records[-1].entry.seq
-            unread = before_seq - 1 - self._indexed_seq
-        self._successor_by_id |= successors
+        for _ in self._indexing_steps():
+            pass
+
+    def _indexing_steps(self) -> Iterator[None]:
+        """Index the entries appended to this device's chain, and yield after each page."""
+        me = self._chains.author
+        while self._indexed_seq < (head := self._chains.head_seq(me)):
+            last_seq = min(head, self._indexed_seq + LOAD_SLICE)
+            page = self._chains.reader.log(me, last_seq + 1, last_seq - self._indexed_seq)
+            for record in reversed(page):
+                if record.entry.seq > self._indexed_seq:
+                    self._index(record)
+            self._indexed_seq = last_seq
+            yield
         self._indexed_seq = head
+
+    def _index(self, record: Record) -> None:
+        payload = said_in(record)
+        if payload is not None and payload.replaces:
+            self._successor_by_id[payload.replaces] = record.entry.id
+            self._successor_by_id[payload.first or payload.replaces] = record.entry.id
+            self._replacement_ids.add(record.entry.id)
 
 
 def _allowed_replacers(chains: Chains, author: bytes) -> list[bytes]:

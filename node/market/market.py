@@ -18,16 +18,19 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from pathlib import Path
 from types import MappingProxyType
 from typing import Final
 
+import numpy as np
 import trio
 
 from passby.geo.allocation import steps_around, suggest
+from passby.geo.book_columns import Slots
 from passby.geo.book_lots import BookLot, Side, gtin14, to_book_lot
 from passby.geo.map_cells import MapCell, count_by_cell
-from passby.geo.match import NO_TRUST, Match, Trust, matches_in_steps
+from passby.geo.match import NO_TRUST, Match, Trust, matches_in_steps, same_product
 from passby.geo.order_book import Book, PutResult
 from passby.ledger.frame_ingest import AffectedRecords
 from passby.ledger.open_lots import (
@@ -134,6 +137,10 @@ class Market:
         """
         self.changed = ChangedLots()
         """Notifies subscribers when a listing in a book changes its quantity or is removed."""
+        self.on_added = Callbacks[Callable[[BookLot], None]]()
+        """Callbacks for every listing that enters a book, even silently. They must be quick."""
+        self.on_removed = Callbacks[Callable[[bytes], None]]()
+        """Callbacks for the ID of every listing that leaves a book. They must be quick."""
         self._stale = stale_listings(chains.reader)
         """The listings that are hidden because their last change was lost, by author."""
         self._withheld: dict[LotPlace, None] = {}
@@ -163,7 +170,7 @@ class Market:
                 for book in self._books:
                     for lot_id in book.expire(now_ms):
                         self._fulltext.drop(lot_id)
-                        self.changed.note(lot_id, 0)
+                        self._note_removed(lot_id)
                 self.changed.tell()
                 await trio.sleep(EXPIRE_EVERY_S)
 
@@ -439,6 +446,8 @@ class Market:
             return
         if book.insert(lot) is not PutResult.FULL:
             self._fulltext.put(lot, payload)
+            for callback in self.on_added:
+                callback(lot)
         if lot.kind is None:
             self._naming.later(lot.id, tell=tell)
         elif tell:
@@ -458,7 +467,11 @@ class Market:
         for author in authors:
             if self._is_hidden(author):
                 self._remove_author(author)
-            elif not self._chains.is_closed(author):
+            elif self._chains.is_closed(author):
+                continue
+            elif self._has_long_chain(author):
+                self._reload_author(author)
+            else:
                 self._apply_records(self._entries_of(author))
         self.changed.tell()
 
@@ -467,10 +480,17 @@ class Market:
 
     def _restore_offers(self, author: bytes) -> None:
         """Restore an author's offers after the fork in their chain has been resolved."""
+        if self._has_long_chain(author):
+            self._reload_author(author)
+            return
         entries = self._entries_of(author)
         self._apply_records(
             [record for record in entries if record.entry.body.type == EntryType.OFFER]
         )
+
+    def _has_long_chain(self, author: bytes) -> bool:
+        """Return whether restoring the author's listings at once would block the event loop."""
+        return self._chains.head_seq(author) > LOAD_SLICE
 
     def _entries_of(self, author: bytes) -> Iterable[Record]:
         head = self._chains.reader.head(author)
@@ -503,7 +523,7 @@ class Market:
         self._backlog.forget_entry(entry.id)
         for book in self._books:
             if book.remove(entry.id):
-                self.changed.note(entry.id, 0)
+                self._note_removed(entry.id)
         self.changed.tell()
         if entry.body.type in (EntryType.OFFER, EntryType.REQUEST):
             self._fulltext.erase(entry.id)
@@ -516,7 +536,12 @@ class Market:
     def _remove(self, book: Book, lot_id: bytes) -> None:
         if book.remove(lot_id):
             self._fulltext.drop(lot_id)
-            self.changed.note(lot_id, 0)
+            self._note_removed(lot_id)
+
+    def _note_removed(self, lot_id: bytes) -> None:
+        self.changed.note(lot_id, 0)
+        for callback in self.on_removed:
+            callback(lot_id)
 
     # --- Queries ---------------------------------------------------------------------
 
@@ -649,11 +674,52 @@ class Market:
     def own(self, *sides: Side) -> list[BookLot]:
         """Return this device's listings on the given `sides` that have a quantity left.
 
-        Requests come before offers, and each group is sorted by ID.
+        Requests come before offers, and each group is sorted by ID. A shop may have so many that
+        this blocks the event loop, so prefer one of the `own_*` methods for offers.
         """
         author = self._chains.author
         own_lots = (lot for side in sides for lot in self._books[side].by(author) if lot.remaining)
         return sorted(own_lots, key=lambda lot: (lot.side is Side.OFFER, lot.id))
+
+    def own_ids(self, side: Side) -> list[bytes]:
+        """Return the IDs of the listings that `own` returns, without building the listings."""
+        return sorted(self._books[side].ids_at(self._own_slots(side)))
+
+    def own_count(self) -> int:
+        """Return the number of this device's offers and requests that have a quantity left."""
+        return sum(len(self._own_slots(side)) for side in Side)
+
+    def own_expiring(self, after_ms: int, until_ms: int) -> Iterator[BookLot]:
+        """Yield the listings of `own` that expire after `after_ms` and no later than `until_ms`."""
+        for side in (Side.REQUEST, Side.OFFER):
+            slots = self._own_slots(side)
+            rows = self._books[side].rows(slots)
+            is_due = (rows["until_ms"] > after_ms) & (rows["until_ms"] <= until_ms)
+            yield from self._lots_by_id(side, slots[is_due])
+
+    def own_offers_for(self, request: BookLot) -> Iterator[BookLot]:
+        """Yield the offers of `own` that are the product that `request` asks for, sorted by ID."""
+        slots = self._own_slots(Side.OFFER)
+        rows = self.offers.other_rows(slots)
+        may_fit = self.offers.same_kind(rows, request)
+        if request.gtin is not None:
+            may_fit |= rows["gtin"] == int(request.gtin)
+        offers = self._lots_by_id(Side.OFFER, slots[may_fit])
+        return (offer for offer in offers if same_product(offer, request))
+
+    def _each_own(self) -> Iterator[BookLot]:
+        for side in (Side.REQUEST, Side.OFFER):
+            yield from self._lots_by_id(side, self._own_slots(side))
+
+    def _own_slots(self, side: Side) -> Slots:
+        book = self._books[side]
+        slots = book.slots_by(self._chains.author)
+        return slots[np.flatnonzero(book.rows(slots)["remaining"])]
+
+    def _lots_by_id(self, side: Side, slots: Slots) -> Iterator[BookLot]:
+        """Build the listings at `slots` lazily, skipping those that are removed in the meantime."""
+        book = self._books[side]
+        return filter(None, map(book.get, sorted(book.ids_at(slots))))
 
     def matches(self, lot_id: bytes | None, limit: int) -> list[Match]:
         """Return up to `limit` of the best offers for a request, or requests for an offer.
@@ -671,7 +737,7 @@ class Market:
         Covers the listing `lot_id`, or all of this device's listings if it is None. Empty lists
         mark points at which the caller can pause.
         """
-        for lot in self.own(*Side) if lot_id is None else [self.lot(lot_id)]:
+        for lot in self._each_own() if lot_id is None else [self.lot(lot_id)]:
             yield from self._steps_to_matches(lot, limit)
 
     def matches_of(self, lot: BookLot, limit: int) -> list[Match]:
@@ -714,10 +780,10 @@ class Market:
         to `SUGGEST_OWN_MAX` of this device's listings. Each iteration runs one order book query, or
         part of a large one.
         """
-        lots = self.own(*Side) if lot_id is None else [self.lot(lot_id)]
+        lots = self._each_own() if lot_id is None else [self.lot(lot_id)]
         now_ms, own_devices = self._clock(), self.own_devices()
         seen: set[bytes] = set()
-        for lot in lots[:SUGGEST_OWN_MAX]:
+        for lot in list(islice(lots, SUGGEST_OWN_MAX)):
             if lot.id in seen:
                 continue
             for matches in steps_around(self.offers, self.requests, lot, now_ms):

@@ -72,6 +72,10 @@ class RecurringOffers:
         """Return the schedule of each recurring offer, by the offer's original ID."""
         return {bytes.fromhex(lot): repeat for lot, repeat in self._file.read().items()}
 
+    def of(self, first: bytes) -> Repeat | None:
+        """Return the schedule of the offer with this original ID, or None if it does not recur."""
+        return self._file.read().get(first.hex())
+
     def start(self, lot: bytes, every_s: int) -> bytes:
         """Make an offer recur every `every_s` seconds, and return its original ID.
 

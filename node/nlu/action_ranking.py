@@ -56,12 +56,16 @@ class Situation(NamedTuple):
         same: returns the confidence, from 0 to 1, that two names mean the same item.
         now: the reference time for expressions such as "tomorrow".
         home: the node's currency, locale conventions and known names.
+        own_listings: returns further subjects for a clause, so that `subjects` need not include a
+            whole shop. They must include the user's listings that the clause may name and the
+            `LOTS_MAX` oldest, all oldest first.
     """
 
     subjects: Sequence[Subject]
     same: Callable[[str, str], float]
     now: Now
     home: KnownHere
+    own_listings: Callable[[Clause], Sequence[Subject]] | None = None
 
 
 class StepChoice(NamedTuple):
@@ -97,6 +101,8 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
     """
     if before and before.who and not said.people:
         said = said._replace(people=frozenset([before.who] if said.has(known.HIM) else []))
+    if around.own_listings is not None:
+        around = around._replace(subjects=[*around.subjects, *around.own_listings(said)])
     stems = set(map(stem, said.bare))
     subject_names = {subject.name for subject in around.subjects}
     name_scores = {name: _names(said, stems, name, around) for name in subject_names}

@@ -105,7 +105,10 @@ def steps_in(text: str, around: Situation) -> list[Part]:
     last_words = _SET_OFF.search(text)
     is_set_off = last_words is not None and is_code(last_words[1].casefold().split())
     text, code, step, is_sure = split_code(
-        text, names, lambda rest: _step_of(rest, awaited, around, is_set_off=is_set_off)
+        text,
+        names,
+        lambda rest: _step_of(rest, awaited, around, is_set_off=is_set_off),
+        listings=around.home.things,
     )
     if code and step != "receive":
         # Without a trade that awaits a code, the command for the step explains what is wrong.
@@ -116,7 +119,7 @@ def steps_in(text: str, around: Situation) -> list[Part]:
         return parts
     else:
         parts = _split(text, around, None, JOINTS_MAX)
-        if awaited and parts and (code := bare_code(text, names)):
+        if awaited and parts and (code := bare_code(text, names, listings=around.home.things)):
             return [_code_or_sentence(parts, code, around)]
     return [expanded for part in parts for expanded in _expanded(part, parts, around)]
 

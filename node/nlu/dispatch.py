@@ -47,7 +47,7 @@ def meant(
         return ResolvedAction()  # a path, or text that the command will reject
     if len(" ".join(tokens)) > SENTENCE_MAX:
         return _resolve_long_text(tokens, commands, now, known)
-    if (split := split_code(" ".join(tokens), (*known.things, *known.people))).code:
+    if (split := split_code(" ".join(tokens), known.people, listings=known.things)).code:
         rest = meant(split.rest.split(), commands, now, known) if split.rest else ResolvedAction()
         line, is_sure = with_code(rest.line, split)
         return ResolvedAction(line, reading=rest.reading if is_sure else None, is_sure=is_sure)

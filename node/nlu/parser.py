@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 from passby.node.nlu import slot_values
 from passby.node.nlu.clarification import UnclearError, ask_if_unclear, ask_of_ride, left_over
 from passby.node.nlu.compatible_offers import with_compatibility
+from passby.node.nlu.known_names import KnownNames
 from passby.node.nlu.parse_result import Question, ReadSentence, SaidMeaning
 from passby.node.nlu.slot_label_correction import relabelled
 from passby.node.nlu.slot_values import Writing
@@ -84,7 +85,7 @@ class KnownHere(NamedTuple):
         currency: the currency of prices that do not name one.
         habits: the local conventions for writing numbers and dates.
         people: the names of known neighbours.
-        things: the names of listed items.
+        things: the names of listed items. Pass a `KnownNames` if there are many.
         measure: the size of quarts, pints and gallons, or None to ask.
     """
 
@@ -340,7 +341,7 @@ def _with_known_label(span: Tagged, text: str, known: KnownHere) -> Tagged:
     name = slot_values.name(text[span.start : span.end]).casefold()
     if span.label in ("who", "thing", "name") and _owner(name) in map(str.casefold, known.people):
         return span._replace(label="who", sure=1)
-    if span.label in ("who", "thing") and name in map(str.casefold, known.things):
+    if span.label in ("who", "thing") and KnownNames.of(known.things).has_name(name):
         return span._replace(label="thing", sure=1)
     return span
 
@@ -352,9 +353,9 @@ def _ask_if_missed(filler: list[str], values: dict[str, Any], known: KnownHere) 
     `thing`) that the sentence already fills.
     """
     for field, names in (("who", known.people), ("thing", known.things)):
-        last_words = {name.casefold().split()[-1] for name in names if name.strip()}
-        missed = [word for word in filler if word.casefold() in last_words]
-        if missed and field not in values:
+        if field in values or not filler:
+            continue
+        if missed := list(filter(KnownNames.of(names).has_last_word, filler)):
             raise left_over(missed[0])
 
 

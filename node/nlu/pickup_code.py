@@ -16,8 +16,11 @@ published or sent.
 from __future__ import annotations
 
 import re
+from functools import cache
+from itertools import combinations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from passby.node.nlu.known_names import KnownNames
 from passby.node.nlu.parser import likely_deed
 from passby.node.nlu.phrase_commands import line_meant, without_manners
 from passby.node.nlu.phrase_matcher import plain
@@ -115,7 +118,11 @@ def step_of(text: str) -> str:
 
 
 def split_code(
-    text: str, names: Collection[str] = (), find_step: Callable[[str], str] = step_of
+    text: str,
+    names: Collection[str] = (),
+    find_step: Callable[[str], str] = step_of,
+    *,
+    listings: Collection[str] = (),
 ) -> CodeSplit:
     """Split the handover code off a sentence. Without a code, `rest` is the unchanged text.
 
@@ -123,6 +130,7 @@ def split_code(
         text: the sentence, at most `SENTENCE_MAX` characters long.
         names: the names of items and people that the sentence may mention.
         find_step: works like `step_of`. It is given the sentence without the possible code.
+        listings: further names. A `KnownNames` is searched without reading each name.
     """
     tokens = _tokenise(text)
     bare = [_bare(token) for token in tokens]
@@ -133,8 +141,7 @@ def split_code(
         if label_start is not None and _is_labelled_code(tokens, bare, start):
             rest = _without(tokens, label_start, start + CODE_WORDS)
             return CodeSplit(rest, code, find_step(rest))
-    name_words = [set(map(plain, name.split())) for name in names]
-    for start in _unlabelled_starts(tokens, bare, starts, name_words):
+    for start in _unlabelled_starts(tokens, bare, starts, _name_check(names, listings)):
         code = tuple(bare[start : start + CODE_WORDS])
         report_start = _report_start(bare, start)
         rest = _without(tokens, report_start, start + CODE_WORDS)
@@ -149,17 +156,25 @@ def split_code(
     return CodeSplit(text)
 
 
-def bare_code(text: str, names: Collection[str] = ()) -> tuple[str, ...]:
+def bare_code(
+    text: str, names: Collection[str] = (), *, listings: Collection[str] = ()
+) -> tuple[str, ...]:
     """Return the words of a text that may be a code and nothing else, or else an empty tuple.
 
     Nothing tells such a code from "very good thank you", so the caller has to ask. Text that starts
-    with a command, or has two words of one of the `names`, is not a code.
+    with a command, or has two words of one of the `names` or `listings`, is not a code.
     """
     bare = tuple(map(_bare, _tokenise(text)))
     if len(bare) != CODE_WORDS or not all(map(is_code_word, bare)) or bare[0] in COMMAND_WORDS:
         return ()
-    is_name = any(len({*bare} & {*map(plain, name.split())}) > 1 for name in names)
+    is_name = any(map(_name_check(names, listings), combinations(set(bare), 2)))
     return () if is_name else bare
+
+
+def _name_check(*groups: Collection[str]) -> Callable[[Sequence[str]], bool]:
+    """Return a predicate for whether a single name in `groups` contains all the given words."""
+    indexed = cache(lambda: [KnownNames.of(names) for names in groups])
+    return lambda words: any(names.has_words(words) for names in indexed())
 
 
 def with_code(line: Sequence[str], split: CodeSplit) -> tuple[tuple[str, ...], bool]:
@@ -248,21 +263,23 @@ def _report_start(bare: Sequence[str], start: int) -> int:
 
 
 def _unlabelled_starts(
-    tokens: Sequence[str], bare: Sequence[str], starts: Sequence[int], names: Sequence[set[str]]
+    tokens: Sequence[str],
+    bare: Sequence[str],
+    starts: Sequence[int],
+    is_in_name: Callable[[Sequence[str]], bool],
 ) -> Iterator[int]:
     """Yield the positions at which a code without a label may start, the most likely first."""
-    name_words = {word for name in names for word in name}
     candidates = [start for start in starts if all(map(is_code_word, bare[start:][:CODE_WORDS]))]
     for start in reversed(candidates):
         end = start + CODE_WORDS
         previous = bare[start - 1] if start and tokens[start - 1].isalpha() else ""
-        if previous in _UNFINISHED or any(name.issuperset(bare[start:end]) for name in names):
+        if previous in _UNFINISHED or is_in_name(bare[start:end]):
             continue
         # "please" is a list word. It is taken for a courtesy if the word before the last four
         # cannot belong to the sentence.
         if bare[end - 1] == "please" and start - 1 in candidates:
             preceding = bare[start - 2] if start > 1 else ""
-            if preceding in name_words and previous not in name_words | {"over"}:
+            if is_in_name([preceding]) and previous != "over" and not is_in_name([previous]):
                 yield start - 1
         if _ends_phrase(tokens, end) or bare[end] in _CONTINUATIONS:
             yield start

@@ -11,18 +11,26 @@ already on disk is re-checked after each start.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from itertools import islice
 from typing import Final
 
 import trio
 
-from passby.geo.book_lots import Side
 from passby.ledger.frame_ingest import AffectedRecords
 from passby.ledger.open_lots import said_in
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.market.listing_edit_entries import first_id, newest_id, paused_by
 from passby.node.market.passing_requests import is_passing_request
 from passby.node.messages.message_store import is_between_devices
 from passby.node.notifications.new_reviews import recent_review_notices, review_notice
-from passby.node.notifications.notice_store import Kind, Notice, NoticeStore, notice_id, shortened
+from passby.node.notifications.notice_store import (
+    NOTICES_KEPT_MAX,
+    Kind,
+    Notice,
+    NoticeStore,
+    notice_id,
+    shortened,
+)
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import moment, money_with_sign, show_amount, show_money
 from passby.node.parsing.times import local_zone
@@ -77,18 +85,18 @@ class NotificationProducer:
             if stored.unread:
                 self._on_message(stored.message)
         while True:
-            self._add_state_notices()
+            await self._add_state_notices()
             await self._book.try_save()
             with trio.move_on_after(NEWS_LOOK_S):
                 await self._moved.wait()
                 await trio.sleep(LOT_SETTLES_S)
             self._moved = trio.Event()
 
-    def _add_state_notices(self) -> None:
+    async def _add_state_notices(self) -> None:
         with use_catalogue(self._language):
             for notice in (
                 *things_spoken_of(self._node, set(self._purchased_offers.values())),
-                *ends_soon(self._node),
+                *await collect_in_slices(ends_soon(self._node)),
                 *recent_review_notices(self._node, self._book),
             ):
                 self._book.add(notice)
@@ -500,17 +508,20 @@ def ends_soon(node: Participant) -> Iterator[Notice]:
     items that are due back soon.
     """
     now_ms = node.clock()
-    for lot in node.market.own(*Side):
-        if is_passing_request(lot):
-            continue  # it ends with its trip
-        # Skip short-lived listings, whose expiry is no surprise.
-        if 0 < lot.until_ms - now_ms <= OFFER_ENDS_MS < (lot.until_ms - lot.at_ms) // 2:
-            text = _(
-                "Your listing {thing} expires on {day} unless you extend it.",
-                thing=quoted_title(node, lot.id),
-                day=moment(lot.until_ms, local_zone()),
-            )
-            yield _make_notice(node, "ends", lot.id, text, str(lot.until_ms))
+    expiring = (
+        lot
+        for lot in node.market.own_expiring(now_ms, now_ms + OFFER_ENDS_MS)
+        # A passing request ends with its trip, and a short-lived listing's expiry is no surprise.
+        if not is_passing_request(lot) and (lot.until_ms - lot.at_ms) // 2 > OFFER_ENDS_MS
+    )
+    # More would only push each other out of the store, and then be notified again and again.
+    for lot in islice(expiring, NOTICES_KEPT_MAX):
+        text = _(
+            "Your listing {thing} expires on {day} unless you extend it.",
+            thing=quoted_title(node, lot.id),
+            day=moment(lot.until_ms, local_zone()),
+        )
+        yield _make_notice(node, "ends", lot.id, text, str(lot.until_ms))
     for trade in node.desk.open_trades():
         yield from _deadline_notices(node, trade, now_ms)
 

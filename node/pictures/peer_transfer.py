@@ -21,6 +21,7 @@ import trio
 
 from passby.ledger.open_lots import said_in
 from passby.node import installation
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
@@ -204,8 +205,8 @@ class Pictures:
             open_own: the IDs of the user's open offers, whose photos are retained.
         """
         to_delete = {reference[:HASH_BYTES] for reference in pictures}
-        for lot in open_own if to_delete else ():
-            payload = said_in(self._chains.reader.record(lot))
+        records = map(self._chains.reader.record, open_own if to_delete else ())
+        for payload in await collect_in_slices(map(said_in, records)):
             if isinstance(payload, Offer):
                 to_delete -= {reference[:HASH_BYTES] for reference in payload.pictures}
         await self.store.erase(to_delete.difference(self.store.stay()))

@@ -27,6 +27,7 @@ from passby.node.features.items.standards.digital_link import thing_link
 from passby.node.features.items.standards.epcis_vocabulary import is_gs1_text
 from passby.node.features.items.standards.gs1_barcodes import ScannedCode, read_code
 from passby.node.home.browser_sessions import BrowserSessions
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.market.listing_edit_entries import thing_named
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
@@ -50,6 +51,7 @@ class ScannedThings:
         self._node = node
         self._things = things
         self._sessions = passes
+        self._item_by_offer: dict[bytes, bytes | None] = {}
 
     def label(self, thing: str, host: str | None = None) -> ItemLabelJson:
         """Return the link for an item's QR label, with the details that a scan reveals.
@@ -141,12 +143,10 @@ class ScannedThings:
         return details
 
     async def _open_offer_id(self, item: OwnThing) -> str | None:
-        reader, now_ms = self._node.chains.reader, self._node.clock()
-        for lot in self._node.market.own(Side.OFFER):
-            record = reader.record(lot.id)
-            entry_id = record and thing_named(record)
-            item_record = reader.record(entry_id) if entry_id else None
-            if item_record is None or lot.until_ms <= now_ms:
+        reader, market = self._node.chains.reader, self._node.market
+        for lot_id, entry_id in await self._offered_items():
+            lot, item_record = market.offers.get(lot_id), reader.record(entry_id)
+            if lot is None or item_record is None or lot.until_ms <= self._node.clock():
                 continue
             if any(
                 candidate.id == item.id
@@ -154,6 +154,20 @@ class ScannedThings:
             ):
                 return lot.id.hex()
         return None
+
+    async def _offered_items(self) -> list[tuple[bytes, bytes]]:
+        """Return the ID of each open offer that is for an item, with the item's entry ID."""
+        cached = self._item_by_offer
+
+        def item_of(lot_id: bytes) -> bytes | None:
+            record = self._node.chains.reader.record(lot_id)
+            return None if record is None else thing_named(record)
+
+        lots = self._node.market.own_ids(Side.OFFER)
+        new = await collect_in_slices((lot, item_of(lot)) for lot in set(lots).difference(cached))
+        known = cached | dict(new)
+        self._item_by_offer = {lot: known[lot] for lot in lots}
+        return [(lot, item) for lot, item in self._item_by_offer.items() if item]
 
 
 def _identifies(code: ScannedCode, item: OwnThing) -> bool:

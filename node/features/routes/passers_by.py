@@ -71,8 +71,13 @@ class PasserByNotifier:
                 self._track(market.requests)
             requests = list(filter(None, map(market.requests.get, self._requests)))
             self._requests = dict.fromkeys(request.id for request in requests)
-            offers = market.own(Side.OFFER) if requests else []
-            matches = await collect_when_idle(self._matches(offer, requests) for offer in offers)
+            fitting = await collect_when_idle(
+                chain.from_iterable(map(market.own_offers_for, requests))
+            )
+            offers = sorted({offer.id: offer for offer in fitting}.items())
+            matches = await collect_when_idle(
+                self._matches(offer, requests) for _id, offer in offers
+            )
             for match in chain.from_iterable(matches):
                 self._notify(match)
             await self._check_needed.wait()

@@ -8,14 +8,16 @@ point is safe.
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
+from itertools import islice
 from math import inf
 from pathlib import Path
 from typing import Final
 
 import msgspec
+import numpy as np
 import trio
 
 from passby.node.api.listing_types import OwnLotStatus
@@ -23,11 +25,13 @@ from passby.node.api.lots import LotsApi
 from passby.node.features.vacation_mode.responses import AbsenceJson
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.market.edit_own_listings import PAUSE_CHECK_S, PAUSED_MAX
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.market.listing_edit_entries import listing_of
 from passby.node.parsing.json_value import HexText, Json
 from passby.node.participant import Participant
+from passby.protocol.entry import Record
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AT_MS_MAX
@@ -38,6 +42,9 @@ LEFT_MIN_MS: Final = 3 * 24 * 3600 * 1000
 
 Neighbours need time to see it again.
 """
+
+_Results = dict[str, OwnLotStatus]
+"""The state of each changed offer, by its original id in hex."""
 
 log = logging.getLogger(__name__)
 
@@ -149,7 +156,9 @@ class Absence:
     async def _pause(self, days: DaysAway) -> list[OwnLotStatus]:
         self._check_clock()
         paused = self._own_offers.paused()
-        lots = {lot.hex(): 0 for lot in self._active_offers() if lot not in paused}
+        active = (lot.hex() for lot in self._active_offers() if lot not in paused)
+        # An offer with reserved stock may occur twice.
+        lots = dict.fromkeys(await collect_in_slices(islice(active, 2 * PAUSED_MAX)), 0)
         # Leave offers alone that are paused for longer or indefinitely.
         ends_ms = days.until_ms or inf
         lots |= {lot.hex(): until for lot, until in paused.items() if 0 < until < ends_ms}
@@ -158,14 +167,47 @@ class Absence:
         self._file.write(days)
         has_begun = days.from_ms <= self._node.clock()
         from_ms = 0 if has_begun else days.from_ms
-        results = await self._for_each_offer(
-            days, partial(self._lots.pause, until_ms=days.until_ms, from_ms=from_ms)
-        )
+        results = await self._pause_each(dict.fromkeys(days.lots, days.until_ms), from_ms)
         self._file.write(msgspec.structs.replace(days, has_begun=has_begun))
-        return [
+        return await collect_in_slices(
             result | {"comes_back": self._latest_end_ms(result["id"]) > days.until_ms}
-            for result in results
-        ]
+            for result in _in_order(days, results)
+        )
+
+    async def _pause_each(self, until_ms: dict[str, int], from_ms: int = 0) -> _Results:
+        """Pause this device's offers together, and those of other devices one by one."""
+        here, elsewhere = await self._by_device(until_ms)
+        paused = await self._own_offers.pause_all(
+            {bytes.fromhex(lot): until_ms[lot] for lot in here}, from_ms
+        )
+        return await self._statuses(paused) | await self._for_each_offer(
+            elsewhere, lambda lot: self._lots.pause(lot, until_ms[lot], from_ms)
+        )
+
+    async def _resume_each(self, lots: Iterable[str]) -> _Results:
+        """Resume the offers like `_pause_each`, skipping those that are no longer paused."""
+        here, elsewhere = await self._by_device(lots)
+        resumed = await self._own_offers.resume_all([*map(bytes.fromhex, here)])
+        return await self._statuses(resumed) | await self._for_each_offer(
+            elsewhere, self._lots.resume
+        )
+
+    async def _by_device(self, lots: Iterable[str]) -> tuple[list[str], list[str]]:
+        """Split offers into those that this device handles and those of another own device."""
+
+        def is_forwarded(lot: str) -> bool:
+            record = self._newest(lot)
+            return record is not None and self._node.orders.is_own(record.entry.author)
+
+        forwarded = await collect_in_slices((lot, is_forwarded(lot)) for lot in lots)
+        return (
+            [lot for lot, is_elsewhere in forwarded if not is_elsewhere],
+            [lot for lot, is_elsewhere in forwarded if is_elsewhere],
+        )
+
+    async def _statuses(self, firsts: Iterable[bytes]) -> _Results:
+        statuses = await collect_in_slices(map(self._lots.own_status, firsts))
+        return {status["id"]: status for status in statuses}
 
     def _check_clock(self) -> None:
         """Raise if the clock is not trusted for signing, as after a laptop's long suspend."""
@@ -173,56 +215,68 @@ class Absence:
         newest = chains.reader.record_at(chains.author, chains.head_seq(chains.author))
         chains.clock_guard.check(newest.entry.at_ms if newest else None)
 
-    def _active_offers(self) -> list[bytes]:
-        """Return the original ids of the user's offers that have available or reserved stock."""
+    def _active_offers(self) -> Iterator[bytes]:
+        """Yield the original ids of the user's offers that have available or reserved stock."""
         node, now_ms = self._node, self._node.clock()
-        listed = (lot for device in node.circle.own for lot in node.market.offers.by(device))
-        lots = [lot.id for lot in listed if lot.remaining and lot.until_ms > now_ms]
+        offers = node.market.offers
+        slots = np.concatenate([offers.slots_by(device) for device in node.circle.own])
+        rows = offers.rows(slots)
+        lots = offers.ids_at(slots[(rows["remaining"] > 0) & (rows["until_ms"] > now_ms)])
         for leg in (leg for trade in node.desk.open_trades() for leg in trade.legs):
             stock = node.chains.reader.lot(leg.lot)
             if leg.lister == node.desk.me and stock is not None and stock.reserved:
                 lots.append(leg.lot)
-        return [self._own_offers.first(lot) for lot in lots]
+        return map(self._own_offers.first, lots)
 
     async def _end(self) -> list[OwnLotStatus]:
         days = self._file.read()
         if not days.from_ms:
             return []
         self._check_clock()
-        results = await self._for_each_offer(days, partial(self._restore_offer, days))
+        results = await self._for_each_offer(days.lots, partial(self._extend, days))
+        # An offer that is also paused for another reason stays paused.
+        other_pauses = {
+            lot: paused_ms
+            for lot in days.lots
+            if (paused_ms := self._other_pause_ms(days, lot)) is not None
+        }
+        results |= await self._resume_each(
+            lot
+            for lot in days.lots
+            if lot not in other_pauses or self._own_offers.scheduled_pause(bytes.fromhex(lot))
+        )
+        results |= await self._pause_each(other_pauses)
         self._file.write(DaysAway())
-        return results
+        return _in_order(days, results)
 
-    async def _restore_offer(self, days: DaysAway, lot: str) -> OwnLotStatus | None:
-        """Resume an offer, unless it is also paused for another reason, which then still applies.
+    async def _extend(self, days: DaysAway, lot: str) -> OwnLotStatus | None:
+        """Extend a non-repeating offer that expired during the absence by the time it lost.
 
-        A non-repeating offer that expired during the absence is extended by the time it lost. The
-        extension is at least LEFT_MIN_MS, but does not go beyond `_latest_end_ms`.
+        The extension is at least LEFT_MIN_MS, but does not go beyond `_latest_end_ms`.
         """
-        result, original_id, now_ms = None, bytes.fromhex(lot), self._node.clock()
+        now_ms = self._node.clock()
         listing, return_ms = self._listing(lot), min(now_ms, days.until_ms or now_ms)
-        is_repeated = original_id in self._node.repeats.held()
+        is_repeated = self._node.repeats.of(bytes.fromhex(lot)) is not None
         if listing and not is_repeated and days.from_ms < listing["until_ms"] <= return_ms:
             extension_ms = max(listing["until_ms"] - days.from_ms, LEFT_MIN_MS)
             until_ms = min(now_ms + extension_ms, self._latest_end_ms(lot))
             if until_ms > now_ms:
                 with suppress(RefusedError):  # closed or sold out
-                    result = await self._lots.edit(lot, {"until_ms": until_ms})
-        paused_ms = self._other_pause_ms(days, lot)
-        if paused_ms is None or original_id in self._own_offers.paused_ahead():
-            with suppress(RefusedError):  # already resumed, by timer or by hand
-                result = await self._lots.resume(lot)
-        return result if paused_ms is None else await self._lots.pause(lot, paused_ms)
+                    return await self._lots.edit(lot, {"until_ms": until_ms})
+        return None
 
     def _other_pause_ms(self, days: DaysAway, lot: str) -> int | None:
         """Return when an offer's pause for another reason ends (0 for never), or None if none."""
-        paused_ms = self._own_offers.paused().get(bytes.fromhex(lot), days.until_ms)
-        if paused_ms != days.until_ms:
+        paused_ms = self._own_offers.paused_until(bytes.fromhex(lot))
+        if paused_ms not in (None, days.until_ms):
             return paused_ms
         return days.lots[lot] if days.lots[lot] > self._node.clock() else None
 
+    def _newest(self, lot: str) -> Record | None:
+        return self._node.chains.reader.record(self._own_offers.newest(bytes.fromhex(lot)))
+
     def _listing(self, lot: str) -> Json | None:
-        record = self._node.chains.reader.record(self._own_offers.newest(bytes.fromhex(lot)))
+        record = self._newest(lot)
         with suppress(RefusedError):  # the payload was erased
             return None if record is None else listing_of(record, 0)
         return None
@@ -237,13 +291,15 @@ class Absence:
         return min(filter(None, ends), default=AT_MS_MAX)
 
     async def _for_each_offer(
-        self, days: DaysAway, step: Callable[[str], Awaitable[OwnLotStatus | None]]
-    ) -> list[OwnLotStatus]:
-        """Apply `step` to each paused offer and return the results, skipping refused offers."""
-        results = []
-        for lot in days.lots:
+        self, lots: Iterable[str], step: Callable[[str], Awaitable[OwnLotStatus | None]]
+    ) -> _Results:
+        """Apply `step` to each offer and return the results, skipping refused offers."""
+        results: _Results = {}
+        for lot in lots:
+            await trio.lowlevel.checkpoint()
             try:
-                results.append(await step(lot))
+                if (result := await step(lot)) is not None:
+                    results[lot] = result
             except RestoredError:
                 raise  # this device cannot write entries yet
             except LocalError as error:
@@ -252,4 +308,8 @@ class Absence:
                 if error.exit_code not in (Exit.DONE, Exit.REFUSED, Exit.USAGE):
                     raise
                 log.info("left listing %s unchanged: %s", lot[:12], error)
-        return [result for result in results if result]
+        return results
+
+
+def _in_order(days: DaysAway, results: _Results) -> list[OwnLotStatus]:
+    return [results[lot] for lot in days.lots if lot in results]

@@ -172,23 +172,13 @@ async def shown(
     """
     now_ms, zone = visit.now_ms, visit.zone
     view = thing_view(lot, now_ms, zone)
-    trades = visit.node.trading.trades()["trades"]
+    trades = (await visit.node.trading.list_trades(lot=lot["id"]))["trades"]
     entry = visit.node.entries.entry(lot["id"])
-    book = await visit.node.lots.book(own=True, limit=1)
-    paused = next(
-        (pause_info for pause_info in book.get("paused", ()) if pause_info["id"] == lot["id"]), None
-    )
-    scheduled_pause = next(
-        (
-            pause_info
-            for pause_info in book.get("paused_ahead", ())
-            if pause_info["id"] == lot["id"]
-        ),
-        None,
-    )
+    pause = visit.node.lots.own_status(bytes.fromhex(lot["entry"]))
+    paused = pause if pause["paused"] else None
     status = _status_text(lot, paused, now_ms, zone)
-    if scheduled_pause and scheduled_pause["paused_from_ms"]:
-        pause_start = format_pause_start(visit, scheduled_pause["paused_from_ms"])
+    if pause["paused_from_ms"]:
+        pause_start = format_pause_start(visit, pause["paused_from_ms"])
         status += " " + _("This listing will be paused from {moment}.", moment=pause_start)
     open_trades = [trade_view(trade, now_ms, zone) for trade in asking(trades, lot["id"])]
     turn = next(

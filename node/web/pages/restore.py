@@ -8,7 +8,6 @@ from typing import Final
 import trio
 from starlette.responses import Response
 
-from passby.geo.book_lots import Side
 from passby.node.clock import machine_clock
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.data_directory import Home
@@ -70,7 +69,7 @@ def _takes_over_this_device(visit: RequestContext, uploaded: UploadedBackup) -> 
     node, backup_device = visit.node.participant, uploaded.backup.device
     if uploaded.root.public.hex() != visit.node.health.identity()["root"]:
         return False
-    has_activity = bool(node.market.own(*Side) or node.desk.open_trades())
+    has_activity = bool(node.market.own_count() or node.desk.open_trades())
     return (
         backup_device == node.chains.author or backup_device in node.chains.sealed or has_activity
     )
