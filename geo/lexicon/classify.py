@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cache, lru_cache, partial
 from importlib.resources import files
 from typing import Final, NamedTuple
@@ -136,6 +136,10 @@ class Lexicon:
             return Meaning(thing, categories.pop() if is_unambiguous else None, top_confidence)
         category = result.category if result.sure >= CATEGORY_SURE else None
         return Meaning(None, category, result.sure)
+
+    def products(self, name: str) -> Mapping[str, float]:
+        """Return the products that `name` may denote, each with a confidence from 0 to 1."""
+        return self._classify(name[:NAME_LETTERS_READ]).things
 
     def whole_category(self, name: str) -> str | None:
         """Return the category that `name` denotes as a whole, such as "tools", or None."""

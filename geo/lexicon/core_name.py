@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Sequence
+from functools import lru_cache
 from itertools import takewhile
 from typing import Final, NamedTuple
 
 from passby.geo.lexicon.packed_strings import WordNumbers
-from passby.geo.lexicon.stemming import edit_distance, stem, words
+from passby.geo.lexicon.stemming import TITLES_CACHED, WORDS_CACHED, edit_distance, stem, words
 from passby.protocol.text_folding import folded, lowered
 
 
@@ -138,7 +139,7 @@ class _Parsed(NamedTuple):
 
 def _parse(title: str, fillers: Collection[str], vocabulary: WordNumbers | None) -> _Parsed:
     for clause in _CLAUSE_BREAK.split(lowered(title)):
-        written, plain = _tokenise(_ANY_KIND_OF.sub("", clause))
+        written, plain = _tokenise(clause)
         cut = next((at for at, word in enumerate(plain) if word in _PREPOSITIONS), len(plain))
         naming = [at for at in range(cut) if not _is_filler(written[at], fillers)]
         if not naming and cut < len(plain) and plain[cut] in _PURPOSES:
@@ -151,7 +152,7 @@ def _parse(title: str, fillers: Collection[str], vocabulary: WordNumbers | None)
         numbers = (plain[at] for at in range(end, cut) if _is_model_number(plain, at))
         model = words(" ".join(numbers))
         purpose: list[str] = []
-        if cut < len(plain) and plain[cut] in _PURPOSES and plain[cut + 1 :] != ["sale"]:
+        if cut < len(plain) and plain[cut] in _PURPOSES and plain[cut + 1 :] != ("sale",):
             model += _purpose_model(plain[cut + 1 :])
             purpose += takewhile(lambda word: folded(word) not in _PREPOSITIONS, written[cut + 1 :])
         core = CoreName(tuple(written[start:end]), tuple(model))
@@ -205,6 +206,12 @@ def is_named_by_compound(
     )
 
 
+def name_endings(name: Sequence[str]) -> list[str]:
+    """Return the joined stems of each ending of a core name, as `is_named_by` compares them."""
+    stems = _stems(name)
+    return ["".join(stems[start:]) for start in range(len(stems))]
+
+
 def other_numbers(word: str) -> list[str]:
     """Return the possible irregular plurals or singulars of a word, which `stem` does not join."""
     forms = []
@@ -224,29 +231,40 @@ _LAST_VOWEL: Final = re.compile("(.*?)([aou])(u?[^aeiouäöü]+)")
 _UMLAUTS: Final = str.maketrans("aou", "äöü")
 
 
-def _tokenise(clause: str) -> tuple[list[str], list[str]]:
+@lru_cache(maxsize=TITLES_CACHED)
+def _tokenise(clause: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the words of a clause as written, and without accents.
 
     Hyphenated words are split, except for model numbers and words such as "clip-on".
     """
     written: list[str] = []
-    for token in clause.split():
+    for token in _ANY_KIND_OF.sub("", clause).split():
+        if token.isalpha():
+            written.append(token)
+            continue
         parts = re.split("[-/]", token)
         is_one_word = any(map(str.isdigit, token)) or not _PREPOSITIONS.isdisjoint(parts)
         stripped = (part.strip(_PUNCTUATION) for part in ([token] if is_one_word else parts))
         written += filter(None, stripped)
-    return written, [*map(folded, written)]
+    return tuple(written), tuple(map(folded, written))
 
 
 def _is_filler(written: str, fillers: Collection[str]) -> bool:
+    word = _naming_form(written)
+    return word is None or word in fillers
+
+
+@lru_cache(maxsize=WORDS_CACHED)
+def _naming_form(written: str) -> str | None:
+    """Return a word without its accents, or None if it is a filler word in every lexicon."""
     word = folded(written)
-    return (
-        any(word in group for group in (fillers, _REMARKS, _FILL_LEVELS, _CONTAINERS, _UNITS))
-        or word in _QUANTIFIERS
+    is_filler = (
+        any(word in group for group in (_REMARKS, _FILL_LEVELS, _CONTAINERS, _UNITS, _QUANTIFIERS))
         or any(map(str.isdigit, word))
         or (len(word) == 1 and word.isascii())
         or not words(written)
     )
+    return None if is_filler else word
 
 
 def _is_split_compound(first: str, second: str, vocabulary: WordNumbers | None) -> bool:

@@ -7,6 +7,7 @@ category. A *thing* is a product, and a *way* is one of its names.
 from __future__ import annotations
 
 import re
+from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
@@ -196,26 +197,25 @@ class NameIndex:
         separators = separators[np.isin(separators, list(b",|\n"))]
         numbers = np.arange(len(separators))
         line_ends, cell_ends = separators == ord("\n"), separators != ord(",")
-        self._product = (np.cumsum(line_ends) - line_ends).astype(np.int32)
+        products = (np.cumsum(line_ends) - line_ends).astype(np.int32)
         cells = np.cumsum(cell_ends) - cell_ends
-        self._language = (cells - cells[np.searchsorted(self._product, self._product)]).astype(
-            np.uint8
-        )
-        self._position = (numbers - np.searchsorted(cells, cells)).astype(np.int16)
+        languages = (cells - cells[np.searchsorted(products, products)]).astype(np.uint8)
+        # These tables are read one item at a time, which is much faster through a memoryview.
+        self._product, self._language = products.data, languages.data
+        self._position = (numbers - np.searchsorted(cells, cells)).astype(np.int16).data
 
         spelt = StemmedNames.of(text.replace("|", "\n").replace(",", "\n"))
         self._names = spelt.stems
         breaks = np.flatnonzero(np.frombuffer(spelt.stems.encode(), np.uint8) == ord("\n"))
-        self._name_ends = np.append(breaks, len(spelt.stems)).astype(np.int32)
+        self._name_ends = np.append(breaks, len(spelt.stems)).astype(np.int32).data
         keys = spelt.stems.replace(" ", "").split("\n")
         numbered = {
             key: index for index, key in enumerate(dict.fromkeys([*filter(None, keys), ""]))
         }
         key_numbers = np.fromiter(map(numbered.__getitem__, keys), np.int32, len(keys))
-        self._order = np.argsort(key_numbers, kind="stable").astype(np.int32)
-        self._starts = np.searchsorted(
-            key_numbers[self._order], np.arange(len(numbered) + 1)
-        ).astype(np.int32)
+        order = np.argsort(key_numbers, kind="stable").astype(np.int32)
+        starts = np.searchsorted(key_numbers[order], np.arange(len(numbered) + 1)).astype(np.int32)
+        self._order, self._starts = order.data, starts.data
         spellings = spelt.written.replace(" ", "").split("\n")
         self._spellings = PackedWords(spellings)
         self._number = WordNumbers(list(numbered))
@@ -232,7 +232,7 @@ class NameIndex:
         letters = np.frombuffer(f"\n{names}".encode("ascii"), np.uint8)
         word_starts = (letters[1:] > ord(" ")) & (letters[:-1] <= ord(" "))
         name_indices = np.cumsum(letters[1:] == ord("\n"))[word_starts]
-        word_categories = np.array(self.category_of, np.int64)[self._product[name_indices]]
+        word_categories = np.array(self.category_of, np.int64)[np.take(self._product, name_indices)]
         shape = (len(vocabulary), len(self.categories))
         counts = np.bincount(numbers * shape[1] + word_categories, minlength=shape[0] * shape[1])
         self.vocabulary = WordNumbers(list(vocabulary))
@@ -248,9 +248,12 @@ class NameIndex:
         Raises:
             KeyError: `key` is not in the lexicon.
         """
-        number = self._number[key]
-        name_indices = self._order[self._starts[number] : self._starts[number + 1]]
-        return bool(np.isin(self._language[name_indices], _COMPOUNDING_LANGUAGES).any())
+        name_indices = self._names_with_key(self._number[key])
+        return any(self._language[index] in _COMPOUNDING_LANGUAGES for index in name_indices)
+
+    def _names_with_key(self, number: int) -> Sequence[int]:
+        """Return the indices of the names whose stemmed form has the given key number."""
+        return self._order[self._starts[number] : self._starts[number + 1]]
 
     def shares(self, word: str) -> list[float]:
         """Return the fraction of a stem's occurrences in the lexicon that falls in each category.
@@ -277,15 +280,14 @@ class NameIndex:
         number = self._number.get(key)
         if number is None:
             return []
-        name_indices = self._order[self._starts[number] : self._starts[number + 1]].tolist()
         ranked = sorted(
             (
                 self._spellings[name_index] != written,
-                int(self._position[name_index]),
-                int(self._language[name_index]),
-                int(self._product[name_index]),
+                self._position[name_index],
+                self._language[name_index],
+                self._product[name_index],
             )
-            for name_index in name_indices
+            for name_index in self._names_with_key(number)
         )
         has_exact_spelling = not ranked[0][0]
         owners = []
@@ -300,17 +302,27 @@ class NameIndex:
         Raises:
             KeyError: `key` is not in the lexicon.
         """
-        number = self._number[key]
-        name_indices = self._order[self._starts[number] : self._starts[number + 1]]
-        return {self._spellings[name_index] for name_index in name_indices}
+        return {self._spellings[index] for index in self._names_with_key(self._number[key])}
+
+    def similar(self, keys: Iterable[str], most: int) -> dict[str, list[str]]:
+        """Map the stemmed names that resemble any of `keys` to their unstemmed spellings.
+
+        Each key contributes up to `most` names, best first.
+        """
+        numbers = (number for key in keys for number in self.near.search_indices(key, most))
+        stemmed, spellings = self._number.words, self._spellings
+        return {
+            stemmed[number]: [spellings[index] for index in self._names_with_key(number)]
+            for number in dict.fromkeys(numbers)
+        }
 
     def names_of(self, thing: int) -> Iterator[tuple[int, list[str]]]:
         """Yield each name of the product at index `thing`, as (language index, word stems)."""
-        first, last = np.searchsorted(self._product, (thing, thing + 1))
+        first, last = bisect_left(self._product, thing), bisect_right(self._product, thing)
         for name_index in range(first, last):
             start = self._name_ends[name_index - 1] + 1 if name_index else 0
             if stems := self._names[start : self._name_ends[name_index]].split():
-                yield int(self._language[name_index]), stems
+                yield self._language[name_index], stems
 
     def narrower(self, product: str) -> frozenset[str]:
         """Return the IDs of all subtypes and members of a product, such as the kinds of bicycle.
@@ -369,7 +381,7 @@ class NameIndex:
             if self._names[max(0, match.start() - _HEAD_LETTERS_MIN) : match.start()].isalpha()
         ]
         things = (
-            int(self._product[name_index])
+            self._product[name_index]
             for name_index in np.searchsorted(self._name_ends, ends)
             if self._language[name_index] in _COMPOUNDING_LANGUAGES
         )
@@ -406,8 +418,8 @@ class NameIndex:
             for head in _name_ends(stems, language):
                 number = self._number.get(head)
                 if number is not None:
-                    for name_index in self._order[self._starts[number] : self._starts[number + 1]]:
-                        kind = int(self._product[name_index])
+                    for name_index in self._names_with_key(number):
+                        kind = self._product[name_index]
                         if (
                             kind != thing
                             and self._language[name_index] == language

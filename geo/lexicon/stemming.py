@@ -13,10 +13,12 @@ from __future__ import annotations
 
 import re
 import unicodedata
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
+from rapidfuzz.distance import OSA
 
 from passby.geo.lexicon.packed_strings import PackedWords
 from passby.protocol.text_folding import folded, lowered
@@ -26,7 +28,14 @@ _ELIDED: Final = ("c'", "d'", "j'", "l'", "m'", "n'", "s'", "t'", "qu'")
 
 Elsewhere, as in "men's", only the apostrophe is removed.
 """
-_NON_WORD: Final = re.compile(r"[\W_]+")
+_WORD: Final = re.compile(r"[^\W_]+")
+WORDS_CACHED: Final = 4096
+"""Maximum number of entries in each per-word cache, at 200 to 900 bytes each.
+
+A few thousand words make up most of the product names in a shop.
+"""
+TITLES_CACHED: Final = 16
+"""Maximum number of entries in each cache that the steps of classifying one title share."""
 _STOP_WORDS: Final = frozenset(
     word
     for words_of_a_language in (
@@ -79,7 +88,7 @@ _DOUBLED_CONSONANTS: Final = "bcdfghklmnprst"
 
 def words(text: str) -> list[str]:
     """Split `text` into lower-case words, keeping accents and dropping stop words."""
-    return [word for word in _NON_WORD.sub(" ", _lower(text)).split() if word not in _STOP_WORDS]
+    return [word for word in _WORD.findall(_lower(text)) if word not in _STOP_WORDS]
 
 
 def _lower(text: str) -> str:
@@ -97,6 +106,7 @@ def without_accents(word: str) -> str:
     return word if word.isascii() else folded(word).encode("ascii", "ignore").decode()
 
 
+@lru_cache(maxsize=WORDS_CACHED)
 def stem(word: str) -> str:
     """Return the stem that a lower-case word shares with its plural, in ASCII letters and digits.
 
@@ -211,6 +221,8 @@ _TRIGRAM_CODES: Final = 38**3
 _SYMBOLS: Final = np.zeros(128, np.uint16)
 _SYMBOLS[ord("0") : ord("9") + 1] = np.arange(1, 11)
 _SYMBOLS[ord("a") : ord("z") + 1] = np.arange(11, 37)
+_SYMBOL_BYTES: Final = _SYMBOLS.astype(np.uint8).tobytes().ljust(256, b"\0")
+"""`_SYMBOLS` as a table for `bytes.translate`."""
 _END: Final = 37
 
 
@@ -228,27 +240,43 @@ class NearNames:
         order = np.argsort(trigrams, kind="stable")
         self._postings = key_indices[order].astype(np.min_scalar_type(len(keys)))
         sizes = np.bincount(trigrams, minlength=_TRIGRAM_CODES)
-        self._starts = np.concatenate(([0], np.cumsum(sizes))).astype(np.int32)
+        self._starts = np.concatenate(([0], np.cumsum(sizes))).astype(np.int32).data
         # The weight must stay positive even for a trigram that all keys share, because a user's own
         # lexicon may have only one key.
         self._weights = (np.log1p(len(keys) / (sizes + 1)) ** 2).astype(np.float32)
         squared_norms = np.bincount(key_indices, self._weights[trigrams], minlength=len(keys))
-        self._norms = np.sqrt(squared_norms).astype(np.float32)
+        self._norms = np.sqrt(squared_norms).astype(np.float32).astype(np.float64)
 
     def search(self, key: str, most: int) -> list[str]:
         """Return up to `most` indexed names that are most similar to `key`, best first."""
-        trigrams = np.unique(_trigrams(key)[0])
-        postings = [
-            self._postings[self._starts[index] : self._starts[index + 1]] for index in trigrams
-        ]
-        sizes = [len(posting) for posting in postings]
-        if not sum(sizes):
+        return [self._keys[index] for index in self.search_indices(key, most)]
+
+    def search_indices(self, key: str, most: int) -> list[int]:
+        """Like `search`, but return the names' indices in `keys`."""
+        trigrams, starts = _distinct_trigrams(key), self._starts
+        postings = [self._postings[starts[code] : starts[code + 1]] for code in trigrams]
+        sizes = [*map(len, postings)]
+        if not any(sizes):
             return []
-        sums = np.bincount(np.concatenate(postings), np.repeat(self._weights[trigrams], sizes))
-        similarity = sums / self._norms[: len(sums)]
-        candidates = np.flatnonzero(similarity > similarity.max() / 2)
-        best = candidates[np.argsort(-similarity[candidates], kind="stable")[:most]]
-        return [self._keys[index] for index in best]
+        weights = self._weights.take(trigrams).astype(np.float64).repeat(sizes)
+        similarity = np.bincount(np.concatenate(postings, dtype=np.intp), weights)
+        similarity /= self._norms[: len(similarity)]
+        (candidates,) = (similarity > similarity.max() / 2).nonzero()
+        best: list[int] = candidates[
+            (-similarity[candidates]).argsort(kind="stable")[:most]
+        ].tolist()
+        return best
+
+
+def _distinct_trigrams(key: str) -> list[int]:
+    """Return the sorted codes that `_trigrams` gives for one key, without NumPy's call overhead."""
+    symbols = f"\n{key}\n".encode("ascii").translate(_SYMBOL_BYTES)
+    codes = set()
+    for first, middle, last in zip(symbols, symbols[1:], symbols[2:], strict=False):
+        if middle:
+            low, mid, high = sorted((first, middle, last or _END))
+            codes.add(low * 1444 + mid * 38 + high)
+    return sorted(codes)
 
 
 def _trigrams(text: str) -> tuple[NDArray[np.uint16], NDArray[np.int32]]:
@@ -269,39 +297,6 @@ def edit_distance(one: str, other: str) -> int:
     """Return the edit distance between two strings.
 
     An insertion, a deletion, a substitution and a swap of two adjacent letters each count as one
-    edit.
-
-    Source: H. Hyyrö, A Bit-Vector Algorithm for Computing Levenshtein and Damerau Edit Distances,
-    Nordic Journal of Computing 10 (2003).
+    edit (the optimal string alignment distance).
     """
-    if one == other:
-        return 0
-    if not one or not other:
-        return len(one or other)
-    position_masks: dict[str, int] = {}
-    for position, letter in enumerate(one):
-        position_masks[letter] = position_masks.get(letter, 0) | 1 << position
-    last_bit = 1 << (len(one) - 1)
-    all_bits = (1 << len(one)) - 1
-    vertical_plus, vertical_minus, diagonal_zero, previous_matches = all_bits, 0, 0, 0
-    distance = len(one)
-    for letter in other:
-        matches = position_masks.get(letter, 0)
-        transposed = ((~diagonal_zero & matches) << 1) & previous_matches
-        diagonal_zero = (
-            ((matches & vertical_plus) + vertical_plus) ^ vertical_plus
-            | matches
-            | vertical_minus
-            | transposed
-        ) & all_bits
-        horizontal_plus = vertical_minus | ~(diagonal_zero | vertical_plus) & all_bits
-        horizontal_minus = vertical_plus & diagonal_zero
-        if horizontal_plus & last_bit:
-            distance += 1
-        if horizontal_minus & last_bit:
-            distance -= 1
-        horizontal_plus = horizontal_plus << 1 | 1
-        vertical_plus = (horizontal_minus << 1 | ~(diagonal_zero | horizontal_plus)) & all_bits
-        vertical_minus = diagonal_zero & horizontal_plus & all_bits
-        previous_matches = matches
-    return distance
+    return OSA.distance(one, other)

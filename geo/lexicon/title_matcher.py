@@ -11,14 +11,24 @@ and "hardly used" do.
 from __future__ import annotations
 
 import re
+from array import array
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from typing import Final, NamedTuple, Protocol
 
 import numpy as np
+from numpy.typing import NDArray
 
 from passby.geo.lexicon.core_name import core_name
 from passby.geo.lexicon.name_index import LANGUAGES, ROMANCE, UNWRITTEN, NameIndex
-from passby.geo.lexicon.stemming import edit_distance, stem, without_accents, words
+from passby.geo.lexicon.stemming import (
+    TITLES_CACHED,
+    WORDS_CACHED,
+    edit_distance,
+    stem,
+    without_accents,
+    words,
+)
 
 # Brands imply products: "Victorinox with 12 blades" and "Victorinox knife" are both pocket knives.
 
@@ -230,8 +240,9 @@ _THINGS_MAX: Final = 24
 """Maximum number of candidate products for one name. A product has up to a dozen substitutes."""
 _HOMOPHONE_CONFIDENCE: Final = 0.84
 """Minimum confidence in a misspelling that sounds like a lexicon name: "skrews", "bycicle"."""
-_SOUNDS: Final = str.maketrans("czy", "ksi")
-_REPEATED_LETTER: Final = re.compile(r"(.)\1+")
+_SOUNDS: Final = {"ph": "f", "c": "k", "z": "s", "y": "i"}
+_FIRST_SOUNDS: Final = {spelling[0]: sound for spelling, sound in _SOUNDS.items()}
+_REPEATED_LETTER: Final = re.compile(r"(.)(?=\1)")
 _EXTRA_TYPO_PENALTY: Final = 0.08
 """Extra confidence penalty for each typo after the first, since few people make two."""
 _MISSPELT_LETTERS_MAX: Final = 36
@@ -239,8 +250,11 @@ _MISSPELT_LETTERS_MAX: Final = 36
 
 Longer text is a whole advert, not a misspelt product name.
 """
+_MISSPELT_CONFIDENCE_MIN: Final = 0.5
+"""Confidence in a misspelling at or below which it is ignored."""
+_ANAGRAM_BONUS: Final = 0.08
 _MISSPELT_MAX: Final = 16
-"""Maximum number of candidates per fuzzy search to compare by edit distance, at 5 µs each."""
+"""Maximum number of candidates per fuzzy search to compare by edit distance."""
 
 
 class Word(NamedTuple):
@@ -287,6 +301,10 @@ class TitleMatcher:
         self.index = listed
         self.vocabulary = listed.vocabulary
         self.beside = beside | {maker for maker in self._makers.names if stem(maker) not in listed}
+        self._word = lru_cache(maxsize=WORDS_CACHED)(self._word_uncached)
+        self._log_likelihoods = lru_cache(maxsize=WORDS_CACHED)(self._log_likelihoods_uncached)
+        self._ends_in_name = lru_cache(maxsize=WORDS_CACHED)(self._ends_in_name_uncached)
+        self._tokenise = lru_cache(maxsize=TITLES_CACHED)(self._tokenise_uncached)
 
     def read(self, name: str) -> Found:
         """Return the candidate products and the most likely category for the title `name`."""
@@ -328,33 +346,33 @@ class TitleMatcher:
         ranked = sorted(confidences.items(), key=lambda item: -item[1])[:_THINGS_MAX]
         return {listed.things[thing]: confidence for thing, confidence in ranked}
 
-    def _tokenise(self, text: str) -> list[Word]:
-        listed = self._listed
+    def _word_uncached(self, written: str) -> Word:
+        word_stem = stem(written)
+        is_filler = (
+            len(written) == 1
+            or without_accents(written) in self.beside
+            or any(map(str.isdigit, written))
+        )
+        return Word(word_stem, written, is_filler, array("d", self._listed.shares(word_stem)))
+
+    def _tokenise_uncached(self, text: str) -> tuple[Word, ...]:
         title_words: list[Word] = []
         # only the head noun (last word) is split: "Aerotwin" before "wipers" is a brand
         is_head = True
         next_word = ""
         for written in reversed(words(text)[:_WORDS_MAX]):
-            word_stem, unaccented = stem(written), without_accents(written)
-            is_unlisted = bool(word_stem) and word_stem not in listed.vocabulary
-            is_filler = (
-                len(written) == 1
-                or unaccented in self.beside
-                or any(map(str.isdigit, written))
-                or (
-                    is_unlisted
-                    and len(written) <= _NUMBER_LABEL_LENGTH_MAX
-                    and next_word[:1].isdigit()
-                )
-            )
-            if is_head and not is_filler and is_unlisted:
+            word = self._word(written)
+            is_unlisted = bool(word.stem) and not word.shares
+            if is_unlisted and len(written) <= _NUMBER_LABEL_LENGTH_MAX and next_word[:1].isdigit():
+                word = word._replace(beside=True)
+            if is_head and not word.beside and is_unlisted:
                 is_hyphenated = f"-{written}" in text.lower()
-                parts = self._split_compound(word_stem, written, is_hyphenated=is_hyphenated)
+                parts = self._split_compound(word.stem, written, is_hyphenated=is_hyphenated)
                 title_words += reversed(parts)
             else:
-                title_words.append(Word(word_stem, written, is_filler, listed.shares(word_stem)))
-            is_head, next_word = is_head and is_filler, written
-        return title_words[::-1]
+                title_words.append(word)
+            is_head, next_word = is_head and word.beside, written
+        return tuple(reversed(title_words))
 
     def _split_compound(self, word_stem: str, written: str, *, is_hyphenated: bool) -> list[Word]:
         """Split a compound into a known word and a lexicon name, or else return it whole."""
@@ -412,7 +430,8 @@ class TitleMatcher:
             name = re.sub(rf"\b{brand_pattern}\b", " ", name, count=1)
         if self._search_purpose(name, confidences):
             return
-        self._search_within(name, confidences)
+        core = core_name(name, self.beside).name
+        self._search_within(name, core, confidences)
         name_words = words(name)
         is_named = any(without_accents(word) not in self.beside for word in name_words)
         # "Fence paint" consists of product names, so it is not a misspelling of "face paint".
@@ -423,7 +442,7 @@ class TitleMatcher:
         top = max(confidences.values(), default=0.0)
         if brand_match is not None and top < brand_match.sure:
             _add_candidate(confidences, brand_match.thing, brand_match.sure)
-        elif top < _STOP_CONFIDENCE and (core := core_name(name, self.beside).name):
+        elif top < _STOP_CONFIDENCE and core:
             self._search_composite(core[-1], confidences)
 
     def _search_purpose(self, name: str, confidences: dict[int, float]) -> bool:
@@ -432,10 +451,12 @@ class TitleMatcher:
         For example, "leather collar for a medium dog" is a dog collar.
         """
         product_text, *purposes = _PURPOSE.split(name, maxsplit=1)
+        if not purposes:
+            return False
         heads = [
             word for word in self._tokenise(_PREPOSITION.split(product_text)[0]) if not word.beside
         ]
-        if not purposes or len(heads) != 1:
+        if len(heads) != 1:
             return False
         purpose = next(
             filter(None, map(str.strip, _PREPOSITION.split(_CLAUSE_BREAK.split(purposes[0])[0]))),
@@ -450,11 +471,10 @@ class TitleMatcher:
                     _add_candidate(confidences, owner.thing, owner.sure * _PURPOSE_FACTOR)
         return bool(confidences)
 
-    def _search_within(self, name: str, confidences: dict[int, float]) -> None:
+    def _search_within(self, name: str, core: Sequence[str], confidences: dict[int, float]) -> None:
         clause_factor = 1.0
         # After a clause that names a product, the rest is a remark: "Boat varnish, gloss" is not
         # lip gloss. A colon ends a heading instead, as in "Garden sale: ladder".
-        core = core_name(name, self.beside).name
         last_word = core[-1] if core and ":" not in name and self._ends_in_name(core[-1]) else None
         for clause in _CLAUSE_BREAK.split(name.lower()):
             factor = clause_factor
@@ -470,10 +490,10 @@ class TitleMatcher:
                 if not all(word.beside for word in phrase_words):
                     factor = clause_factor * _AFTER_PREPOSITION_FACTOR
                     clause_factor = min(clause_factor, _LATER_CLAUSE_FACTOR)
-            if last_word in words(clause):
+            if last_word and last_word in words(clause):
                 clause_factor = _LATER_CLAUSE_FACTOR * _AFTER_PREPOSITION_FACTOR
 
-    def _ends_in_name(self, written: str) -> bool:
+    def _ends_in_name_uncached(self, written: str) -> bool:
         """Return whether a word is a lexicon name, or a compound that ends in one."""
         word_stem = stem(written)
         return word_stem in self._listed or any(
@@ -501,15 +521,16 @@ class TitleMatcher:
         return not (word.shares or word.is_joined or self._ends_in_name(word.written))
 
     def _search_windows(
-        self, phrase_words: list[Word], factor: float, confidences: dict[int, float]
+        self, phrase_words: Sequence[Word], factor: float, confidences: dict[int, float]
     ) -> None:
         listed = self._listed
+        stems = [word.stem for word in phrase_words]
         for start in range(len(phrase_words)):
             for end in range(len(phrase_words), start, -1):
-                window = phrase_words[start:end]
-                key = "".join([word.stem for word in window])
+                key = "".join(stems[start:end])
                 if key not in listed:
                     continue
+                window = phrase_words[start:end]
                 is_filler = all(word.beside for word in window)
                 owners = listed.owners(key, "".join([word.written for word in window]))
                 # "iPhone" is also a French name, but French word order would make "iPhone Hülle" an
@@ -538,7 +559,7 @@ class TitleMatcher:
 
     @staticmethod
     def _penalty(
-        other_words: list[Word], category: int | None, foreign_share: float = 1.0
+        other_words: Sequence[Word], category: int | None, foreign_share: float = 1.0
     ) -> float:
         cost = 0.0
         has_unknown = False
@@ -561,37 +582,39 @@ class TitleMatcher:
 
     def _search_misspelt(self, name_words: list[str], confidences: dict[int, float]) -> None:
         key, unstemmed = "".join(map(stem, name_words)), "".join(map(without_accents, name_words))
-        candidates = dict.fromkeys(self._listed.near.search(key, _MISSPELT_MAX))
-        if unstemmed != key:
-            candidates |= dict.fromkeys(self._listed.near.search(unstemmed, _MISSPELT_MAX))
-        for candidate in candidates:
+        keys = dict.fromkeys((key, unstemmed))
+        for candidate, spellings in self._listed.similar(keys, _MISSPELT_MAX).items():
             confidence = _spelling_confidence(key, candidate)
             if unstemmed != key:
                 # A typo in the ending changes the stem, so also compare the full spellings.
-                spellings = map(without_accents, self._listed.spellings(candidate))
-                confidence = max(
-                    confidence,
-                    *(_spelling_confidence(unstemmed, spelling) for spelling in spellings),
-                )
-            if confidence > 0.5:
+                for spelling in map(without_accents, spellings):
+                    confidence = max(confidence, _spelling_confidence(unstemmed, spelling))
+            if confidence > _MISSPELT_CONFIDENCE_MIN:
                 for owner in self._listed.owners(candidate, ""):
                     _add_candidate(
                         confidences, owner.thing, min(confidence, 1.0) * owner.sure / UNWRITTEN
                     )
 
+    def _log_likelihoods_uncached(self, word_stem: str) -> NDArray[np.float64]:
+        """Return the log-likelihood of a stem from the vocabulary in each category."""
+        listed = self._listed
+        row = listed.counts[listed.vocabulary[word_stem]]
+        likelihoods: NDArray[np.float64] = np.log((row + 0.3) / (listed.totals + 100))
+        return likelihoods
+
     def _guess_category(self, name: str) -> tuple[str | None, float]:
         listed = self._listed
-        title_words = self._tokenise(name)
+        title_words = self._tokenise(name.lower())
         rows = [
-            listed.counts[word_number]
+            self._log_likelihoods(word.stem)
             for word in title_words
-            if not word.beside and (word_number := listed.vocabulary.get(word.stem)) is not None
+            if word.shares and not word.beside
         ]
         if not rows:
             return None, 0.0
-        score = sum(np.log((row + 0.3) / (listed.totals + 100)) for row in rows)
+        score = sum(rows[1:], rows[0])
         if _describes_service(title_words):
-            score -= [
+            score = score - [
                 _NON_SERVICE_PENALTY * (category not in _SERVICE_CATEGORIES)
                 for category in listed.categories
             ]
@@ -617,24 +640,32 @@ def _add_candidate(confidences: dict[int, float], thing: int, confidence: float)
 def _spelling_confidence(first: str, second: str) -> float:
     """Return the confidence that one name is a misspelling of the other.
 
-    Identical names score about 1, and very different names score 0 or less.
+    Identical names score about 1. The result is exact only above `_MISSPELT_CONFIDENCE_MIN`.
     """
     size = max(len(first), len(second))
     typos = edit_distance(first, second)
     confidence = 1 - typos / size - _EXTRA_TYPO_PENALTY * max(0, typos - 1)
-    if first[:1] != second[:1]:
-        confidence -= 0.1
-    if size < 6:
-        confidence -= 0.12
-    if sorted(first) == sorted(second):
-        confidence += 0.08
-    return (
-        max(confidence, _HOMOPHONE_CONFIDENCE)
-        if _phonetic_key(first) == _phonetic_key(second)
-        else confidence
-    )
+    if confidence + _ANAGRAM_BONUS > _MISSPELT_CONFIDENCE_MIN:
+        if first[:1] != second[:1]:
+            confidence -= 0.1
+        if size < 6:
+            confidence -= 0.12
+        if sorted(first) == sorted(second):
+            confidence += _ANAGRAM_BONUS
+    return max(confidence, _HOMOPHONE_CONFIDENCE) if _sound_alike(first, second) else confidence
 
 
+def _sound_alike(first: str, second: str) -> bool:
+    # The first letters rule out most pairs at a fraction of the cost.
+    start, other_start = first[:1], second[:1]
+    if _FIRST_SOUNDS.get(start, start) != _FIRST_SOUNDS.get(other_start, other_start):
+        return False
+    return _phonetic_key(first) == _phonetic_key(second)
+
+
+@lru_cache(maxsize=TITLES_CACHED)
 def _phonetic_key(key: str) -> str:
     """Return a rough phonetic key, which is the same for spellings that sound alike."""
-    return _REPEATED_LETTER.sub(r"\1", key.replace("ph", "f").translate(_SOUNDS))
+    for spelling, sound in _SOUNDS.items():
+        key = key.replace(spelling, sound)
+    return _REPEATED_LETTER.sub("", key)
