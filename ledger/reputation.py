@@ -20,6 +20,8 @@ propagate trust but earn none: an author without a completed trade has no reputa
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import groupby
+from operator import attrgetter
 from typing import Final
 
 import msgspec
@@ -188,6 +190,8 @@ class Dealings:
         self._dealings_by_trade: dict[bytes, tuple[Dealing, ...]] = {}
         self._ratings: dict[bytes, dict[bytes, int]] = {}
         """Maps trade id -> rater -> stars."""
+        self._stars: dict[tuple[bytes, bytes], dict[bytes, int]] = {}
+        """Maps (rater, rated) -> trade id -> stars."""
 
     def __len__(self) -> int:
         return len(self._dealings_by_trade)
@@ -197,6 +201,7 @@ class Dealings:
         new_dealings, old_dealings = tuple(found), self._dealings_by_trade.get(trade, ())
         if new_dealings == old_dealings:
             return False
+        self._unlink_ratings(trade)
         for dealing in old_dealings:
             for author, partner in _both_directions(dealing):
                 partners = self._of[author]
@@ -208,6 +213,7 @@ class Dealings:
             self._dealings_by_trade[trade] = new_dealings
             for author, partner in _both_directions(dealing):
                 self._of.setdefault(author, {}).setdefault(partner, {})[trade] = dealing.at_ms
+        self._link_ratings(trade)
         return True
 
     def rate(self, trade: bytes, stars: Mapping[bytes, int]) -> bool:
@@ -218,23 +224,45 @@ class Dealings:
         """
         if self._ratings.get(trade, {}) == stars:
             return False
+        self._unlink_ratings(trade)
         self._ratings.pop(trade, None)
         if stars:
             self._ratings[trade] = dict(stars)
+        self._link_ratings(trade)
         return True
+
+    def _rated_pairs(self, trade: bytes) -> set[tuple[bytes, bytes]]:
+        raters = self._ratings.get(trade, ())
+        dealings = self._dealings_by_trade.get(trade, ())
+        return {
+            pair for dealing in dealings for pair in _both_directions(dealing) if pair[0] in raters
+        }
+
+    def _link_ratings(self, trade: bytes) -> None:
+        for pair in self._rated_pairs(trade):
+            self._stars.setdefault(pair, {})[trade] = self._ratings[trade][pair[0]]
+
+    def _unlink_ratings(self, trade: bytes) -> None:
+        for pair in self._rated_pairs(trade):
+            del self._stars[pair][trade]
+            if not self._stars[pair]:
+                del self._stars[pair]
+
+    def involves(self, trade: bytes, authors: Collection[bytes]) -> bool:
+        """Return whether any of `authors` has completed a transfer of goods in `trade`."""
+        dealings = self._dealings_by_trade.get(trade, ())
+        return any(dealing.giver in authors or dealing.receiver in authors for dealing in dealings)
 
     def ratings_between(self, rater: bytes, rated: bytes) -> dict[bytes, int]:
         """Return the stars that `rater` gave `rated`, by trade id."""
-        trades = self._of.get(rater, {}).get(rated, {})
-        ratings = ((trade, self._ratings.get(trade, {}).get(rater)) for trade in trades)
-        return {trade: stars for trade, stars in ratings if stars is not None}
+        return dict(self._stars.get((rater, rated), ()))
 
     def regard(self, rater: bytes, rated: bytes) -> int:
         """Return the share of trust, in thousandths, that propagates from `rater` to `rated`.
 
         The share depends on the ratings that `rater` gave `rated`, and is 1000 if there are none.
         """
-        stars = self.ratings_between(rater, rated).values()
+        stars = self._stars.get((rater, rated), {}).values()
         if not stars:
             return _FULL_REGARD
         # Linear from nothing at one star to everything at four stars.
@@ -380,8 +408,9 @@ def reputation(
     ]  # fmt: skip
     partners.sort(key=lambda partner: (-partner.trust, partner.first_ms, partner.author))
     ratings = [
-        Rated(partner.author, trade, stars, trust_in(partner.author))
+        Rated(partner.author, trade, stars, trust)
         for partner in partners
+        for trust in [trust_in(partner.author)]
         for trade, stars in sorted(dealings.ratings_between(partner.author, author).items())
     ]
     return Reputation(
@@ -464,6 +493,8 @@ def by_kind(
     for trade in trades:
         for kind in kinds_in(trade):
             trades_by_kind.setdefault(kind, set()).add(trade)
+    included = set().union(*trades_by_kind.values())
+    ratings = [rating for rating in ratings if rating.trade in included]
     summaries = [
         GivenKind(
             kind,
@@ -480,9 +511,9 @@ def _mean_milli(
 ) -> int | None:
     """Return the trust-weighted mean of each rater's average, in thousandths of a star."""
     by_rater: dict[bytes, list[Rated]] = {}
-    for rated in ratings:
-        if rated.trust:
-            by_rater.setdefault(person_of(rated.rater), []).append(rated)
+    for (rater, trust), run in groupby(ratings, attrgetter("rater", "trust")):
+        if trust:
+            by_rater.setdefault(person_of(rater), []).extend(run)
     weight = sum(rater_ratings[0].trust for rater_ratings in by_rater.values())
     if not weight:
         return None

@@ -13,13 +13,11 @@ from typing import Final
 
 from passby.geo.lexicon.classify import SURE
 from passby.ledger.open_lots import said_in
-from passby.ledger.store_types import until_ms
 from passby.node.api.fuzzy_name_matching import telling_words
 from passby.node.api.listing_types import RestingOffer
 from passby.node.market.listing_edit_entries import paused_amount
 from passby.node.parsing.unavailable_goods_detection import tells_no_longer_good
 from passby.node.participant import Participant
-from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import Trade
 
@@ -54,15 +52,13 @@ def _paused_offers(node: Participant) -> Iterator[RestingOffer]:
     for author in others[:_PEOPLE_MAX]:
         if node.blocking.has(author):
             continue
-        for record in reader.log(author, None, _ENTRIES_MAX):
-            is_offer = record.entry.body.type == EntryType.OFFER
-            stock = reader.lot(record.entry.id) if is_offer else None
-            if stock is None or stock.closed or stock.remaining or until_ms(record.entry) < now_ms:
+        from_seq = node.chains.head_seq(author) - _ENTRIES_MAX + 1
+        for stock in reader.emptied_lots(author, from_seq, now_ms):
+            if not paused_amount(node.chains, author, stock):
                 continue
-            payload = said_in(record)
-            if payload is not None and paused_amount(node.chains, author, stock):
+            if (payload := said_in(reader.record(stock.lot_id))) is not None:
                 yield {
-                    "id": record.entry.id.hex(),
+                    "id": stock.lot_id.hex(),
                     "name": payload.name,
                     "author": author.hex(),
                     "author_name": node.names.of(author),

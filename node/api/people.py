@@ -10,7 +10,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from passby.geo.cells import topics_around
-from passby.ledger.reputation import WHOLE, Reputation
+from passby.ledger.reputation import WHOLE, GivenKind, Partner, Rated, Reputation
 from passby.node.api.common_types import PersonJson
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.people_types import (
@@ -75,11 +75,6 @@ def _count_marks(marks: Sequence[Mark]) -> list[IncidentCount]:
         for kind in MarkKind
         if kinds[kind]
     ]
-
-
-def _count_weighted(reputation: Reputation) -> int:
-    """Return the number of ratings that count towards a person's average."""
-    return sum(1 for rating in reputation.ratings if rating.trust)
 
 
 class PeopleApi(ApiComponent):
@@ -157,7 +152,10 @@ class PeopleApi(ApiComponent):
         reputation = self._node.reputations.of(key)
         if reputation.stars_milli is None or self._node.chains.is_frozen(key):
             return {"stars": None, "ratings": 0}
-        return {"stars": reputation.stars_milli / 1000, "ratings": _count_weighted(reputation)}
+        return {
+            "stars": reputation.stars_milli / 1000,
+            "ratings": self._node.reputations.counted_ratings(key),
+        }
 
     @route("POST /v1/vouches")
     async def vouch(self, author: str, *, stands: bool = True) -> VouchChange:
@@ -296,6 +294,28 @@ class PeopleApi(ApiComponent):
         """
         node = self._node
         reputation = node.reputations.of(self._stored_author(author))
+        given = node.reputations.given_by(reputation.author, node.market.meanings.category_of)
+        return self._reputation_json(reputation, reputation.partners, reputation.ratings, given)
+
+    def reputation_summary(self, author: str) -> ReputationJson:
+        """Return `reputation` without the long lists, which the web app does not show.
+
+        `ratings` and `given` are empty, and `partners` has only the user and the contacts in
+        `through`.
+        """
+        reputation = self._node.reputations.of(self._stored_author(author))
+        shown = self._node.circle.own.union(reputation.through)
+        partners = [partner for partner in reputation.partners if partner.author in shown]
+        return self._reputation_json(reputation, partners, (), ())
+
+    def _reputation_json(
+        self,
+        reputation: Reputation,
+        partners: Sequence[Partner],
+        ratings: Sequence[Rated],
+        given: Sequence[GivenKind],
+    ) -> ReputationJson:
+        node, own = self._node, self._node.circle.own
         return {
             "author": reputation.author.hex(),
             "name": node.names.of(reputation.author),
@@ -308,27 +328,27 @@ class PeopleApi(ApiComponent):
             "partners": [
                 {
                     **self._author_json(partner.author),
-                    "you": partner.author in node.circle.own,
+                    "you": partner.author in own,
                     "trades": partner.trades,
                     "first_ms": partner.first_ms,
                     "last_ms": partner.last_ms,
                     "trust": partner.trust / WHOLE,
                 }
-                for partner in reputation.partners[:API_LIST_MAX]
+                for partner in partners[:API_LIST_MAX]
             ],
             "stars": None if reputation.stars_milli is None else reputation.stars_milli / 1000,
             "ratings": [
                 {
                     **self._author_json(rating.rater),
-                    "you": rating.rater in node.circle.own,
+                    "you": rating.rater in own,
                     "trade": rating.trade.hex(),
                     "stars": rating.stars,
                     "trust": rating.trust / WHOLE,
                 }
-                for rating in reputation.ratings[:API_LIST_MAX]
+                for rating in ratings[:API_LIST_MAX]
             ],
-            "reviews": len(node.reputations.received_by(reputation)),
-            "counted_reviews": _count_weighted(reputation),
+            "reviews": node.reputations.rating_count(reputation.author),
+            "counted_reviews": node.reputations.counted_ratings(reputation.author),
             "vouched": reputation.author in node.circle.vouched_for(),
             "given": [
                 {
@@ -338,9 +358,7 @@ class PeopleApi(ApiComponent):
                     if category_stats.stars_milli is None
                     else category_stats.stars_milli / 1000,
                 }
-                for category_stats in node.reputations.given_by(
-                    reputation.author, node.market.meanings.category_of
-                )
+                for category_stats in given
             ],
             "called_off": [
                 {"trade": call_off.trade.hex(), "before_ms": call_off.before_ms}

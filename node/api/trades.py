@@ -754,24 +754,38 @@ class TradesApi(ApiComponent):
         listing = first_id(self._node.chains, self._find_entry_id(lot)) if lot else None
         if state == "open":
             await self.read_other_devices()
-        page = islice(self._matching(state, side, offset, listing), limit)
-        return {"trades": await collect_in_slices(map(self._list_json, page))}
+        steps = await collect_in_slices(self._page(state, side, offset, limit, listing))
+        return {"trades": list(filter(None, steps))}
 
     def trades(
         self, state: str = "", side: str = "", offset: int = 0, limit: int = API_LIST_MAX
     ) -> TradeList:
         """List trades like `list_trades`, without yielding to the event loop. For short lists."""
-        page = islice(self._matching(state, side, offset), limit)
-        return {"trades": [self._list_json(trade) for trade in page]}
+        return {"trades": list(filter(None, self._page(state, side, offset, limit, None)))}
 
     def newest(self, limit: int = API_LIST_MAX, *, only_open: bool = False) -> list[TradeJson]:
         """Return up to `limit` trades of all the user's devices as JSON, newest first."""
         return self.trades("open" if only_open else "", limit=limit)["trades"]
 
-    def _matching(
-        self, state: str, side: str, offset: int, listing: bytes | None = None
+    def _page(
+        self, state: str, side: str, offset: int, limit: int, listing: bytes | None
+    ) -> Iterator[TradeJson | None]:
+        """Yield a page of trades, and None after each trade that was read but is not on it."""
+        is_filtered = state == "finished"
+        # Unless it takes a trade's state to tell whether it counts, skip it without reading it.
+        position = 0 if is_filtered else offset
+        for trade in self._candidates(state, side, position, listing):
+            if is_filtered and self._node.desk.is_open(trade):
+                yield None
+                continue
+            position += 1
+            yield self._list_json(trade) if position > offset else None
+            if position >= offset + limit:
+                return
+
+    def _candidates(
+        self, state: str, side: str, offset: int, listing: bytes | None
     ) -> Iterator[Trade]:
-        """Yield the trades that `list_trades` selects, reading only as many as are consumed."""
         node, own = self._node, self._node.circle.own
 
         def is_on_side(buyer: bytes) -> bool:
@@ -794,14 +808,7 @@ class TradesApi(ApiComponent):
             for trade in (index.of_listings([listing]) if listing else index.of_parties(own))
             if is_on_side(trade.buyer) and not own.isdisjoint(trade.parties)
         )
-        if state != "finished":
-            return folded_trades(node.chains, islice(candidates, offset, None), node.clock())
-        trades = (
-            trade
-            for trade in folded_trades(node.chains, candidates, node.clock())
-            if not node.desk.is_open(trade)
-        )
-        return islice(trades, offset, None)
+        return folded_trades(node.chains, islice(candidates, offset, None), node.clock())
 
     def _list_json(self, trade: Trade) -> TradeJson:
         return {**shown_trade(self._node, trade), "queued": self._node.waiting_list.has(trade.id)}

@@ -8,8 +8,9 @@ full-text index, and `lots_by_meaning` looks up the product type of the search t
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from itertools import islice, takewhile
+from itertools import islice, permutations, takewhile
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -28,6 +29,7 @@ from passby.geo.match_score import DISTANCE_HALF_M
 from passby.geo.order_book import Book
 from passby.geo.product_kinds import CategoryFilter, is_unknown, name_of, triples
 from passby.ledger.open_lots import said_in
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.market.fulltext import WordSearch
 from passby.node.market.name_classifier import OTHER, NameClassifier
 from passby.node.market.passing_requests import nearest_copy_filter
@@ -120,6 +122,8 @@ def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
         slots = book.near([EVERYTHING], seen.home, query.radius_m)
     else:
         slots = slots_in(book, query.cell, seen.now_ms)
+    if query.own is False:
+        slots = _by_others(book, slots, seen.own)
     if query.category is not None:
         rows = book.other_rows(slots)
         slots = slots[in_category(rows, query.category, book.categories, book.kinds)]
@@ -145,6 +149,13 @@ def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
         within_m, take = query.within_m, takewhile if is_by_distance else filter
         results = take(lambda result: result[1] <= within_m, results)
     return list(islice(results, query.limit))
+
+
+def _by_others(book: Book, slots: Slots, own: Iterable[bytes]) -> Slots:
+    """Drop the user's own listings, so that a shop's stock does not use up the scan."""
+    for number in filter(None, map(book.authors.find, own)):
+        slots = slots[book.authors_at(slots) != number]
+    return slots
 
 
 def _copy_filter(book: Book, query: LotQuery, seen: Viewpoint) -> Callable[[BookLot], bool]:
@@ -289,7 +300,7 @@ def _eligible(
             yield lot, away_m
 
 
-def _lots_by_spelling(
+async def _lots_by_spelling(
     meanings: NameClassifier, book: Book, text: str, query: LotQuery, seen: Viewpoint
 ) -> list[FoundLot]:
     """Return the listings whose name is spelt like `text`, ranked by similarity and distance."""
@@ -299,8 +310,18 @@ def _lots_by_spelling(
     slots = book.near([EVERYTHING], seen.home, query.radius_m)
     kinds = book.other_rows(slots)["kind"]
     nearby = filter(None, map(book.kinds.word, np.unique(kinds).tolist()))
-    similarities = _similar_kinds(text, filter(is_unknown, nearby) if is_listed_name else nearby)
-    slots = slots[np.isin(kinds, [*map(book.kinds.find, similarities)])]
+    candidates = list(filter(is_unknown, nearby) if is_listed_name else nearby)
+    compared = await collect_in_slices(
+        _similar_kinds(text, candidates[start : start + LOAD_SLICE])
+        for start in range(0, len(candidates), LOAD_SLICE)
+    )
+    similarities = {kind: similarity for part in compared for kind, similarity in part.items()}
+    if not similarities:
+        return []
+    # The book may have changed in the meantime.
+    slots = book.near([EVERYTHING], seen.home, query.radius_m)
+    kinds = book.other_rows(slots)["kind"]
+    slots = slots[np.isin(kinds, [*filter(None, map(book.kinds.find, similarities))])]
     similar = _eligible(book, map(book.lot_at, slots.tolist()), query, seen, ())
 
     def rank(result: FoundLot) -> tuple[float, bytes]:
@@ -350,7 +371,7 @@ async def lots_by_text(
     for correction in meanings.names.corrections(text) if books[side] else ():
         if lots := await matching(correction):
             return TextMatches(in_order(lots), correction)
-    return TextMatches(in_order(_lots_by_spelling(meanings, books[side], text, query, seen)))
+    return TextMatches(in_order(await _lots_by_spelling(meanings, books[side], text, query, seen)))
 
 
 def _probe_lot(classifier: NameClassifier, book: Book, text: str, viewpoint: Viewpoint) -> BookLot:
@@ -382,11 +403,19 @@ def _similar_kinds(text: str, kinds: Iterable[str]) -> dict[str, float]:
     typed = folded(text)
     text_trigrams, initials = triples(typed), {word[0] for word in typed.split()}
     similarities: dict[str, float] = {}
+    if not text_trigrams:
+        return similarities
+    # A regular expression rules out most names ten times as fast as computing their trigrams.
+    spellings = {"".join(letters) for gram in text_trigrams for letters in permutations(gram)}
+    shared_trigram = re.compile("|".join(map(re.escape, sorted(spellings))))
     for kind in kinds:
-        # Typos rarely change the first letter, whereas rhymes do: "money" is not "honey".
-        if not is_unknown(kind) and initials.isdisjoint(word[0] for word in name_of(kind).split()):
+        name = name_of(kind)
+        if not shared_trigram.search(f" {name} "):
             continue
-        kind_trigrams = triples(name_of(kind))
+        # Typos rarely change the first letter, whereas rhymes do: "money" is not "honey".
+        if not is_unknown(kind) and initials.isdisjoint(word[0] for word in name.split()):
+            continue
+        kind_trigrams = triples(name)
         similarity = len(text_trigrams & kind_trigrams) / max(
             1, min(len(text_trigrams), len(kind_trigrams))
         )

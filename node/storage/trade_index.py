@@ -81,6 +81,11 @@ class TradeIndex:
         self.update()
         return self._trades.get(trade_id)
 
+    def ids(self) -> list[bytes]:
+        """Return the ids of all trades, in arbitrary order."""
+        self.update()
+        return list(self._trades)
+
     def of_parties(self, devices: Iterable[bytes]) -> Iterator[IndexedTrade]:
         """Yield the trades to which any of the devices is a party, newest first."""
         self.update()

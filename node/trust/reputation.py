@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
+from itertools import islice
 from typing import Final, Literal, NamedTuple
 
 import trio
@@ -34,6 +36,7 @@ from passby.node.storage.callbacks import Forgotten
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import BULK_PAUSE_S
 from passby.node.storage.trade_queries import fold_of, marks_in
+from passby.node.trust.device_owners import DeviceOwners
 from passby.node.trust.web_of_trust import WebOfTrust
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import STARS_MAX, TRADE_TYPES, EntryType, trade_of
@@ -51,7 +54,7 @@ REPUTATION_SLICE: Final = 8
 GIVEN_TRADES_MAX: Final = 100
 """Maximum number of trades read to summarise what a person has supplied.
 
-Each takes about half a millisecond.
+Each takes about 0.1 ms.
 """
 DEALINGS_MAX: Final = 200_000
 """Maximum number of fulfilled trades indexed in memory for reputations: about 60 MiB."""
@@ -62,6 +65,8 @@ MARKED_MAX: Final = 10_000
 
 Each takes about 500 bytes.
 """
+_PROFILES_MAX: Final = 256
+"""Maximum number of cached reputations, enough for the sellers on a few pages of results."""
 _UNSETTLED_RATED_MAX: Final = 10_000
 """Maximum number of rated but unsettled trades indexed in memory: about 5 MiB."""
 _UNSETTLED_STATES: Final = (TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.DISPUTED)
@@ -104,6 +109,15 @@ class _Marked(NamedTuple):
     at_ms: int
     is_own: bool
     marks: tuple[Mark, ...]
+
+
+@dataclass(slots=True)
+class _Profile:
+    """A person's cached reputation. `received` is computed on first use."""
+
+    reputation: Reputation
+    counted_ratings: int
+    received: list[Received] | None = None
 
 
 class CalledOff(NamedTuple):
@@ -205,6 +219,10 @@ class Reputations:
         self._is_stale = True
         self._computed_ms = 0
         self._trust: Mapping[bytes, float] = {}
+        self._profiles: dict[bytes, _Profile] = {}
+        """The reputations computed since trust, a rating or a device's owner last changed."""
+        self.owners = DeviceOwners(chains)
+        self.owners.on_changed(self._profiles.clear)
         chains.on_records(self._on_records)
         chains.on_bulk(self._on_bulk)
         chains.on_frozen(self._set_stale)
@@ -214,7 +232,7 @@ class Reputations:
 
     async def run(self) -> None:
         """Index all stored trades, and then each trade that changes, until cancelled."""
-        self._enqueue(self._chains.reader.trades(0))
+        self._enqueue(self._chains.trade_index.ids())
         while True:
             while self._pending:
                 for __ in range(min(REPUTATION_SLICE, len(self._pending))):
@@ -231,17 +249,45 @@ class Reputations:
 
     def of(self, author: bytes) -> Reputation:
         """Return the reputation of the person who owns the device `author`, with its evidence."""
+        return self._profile(author).reputation
+
+    def counted_ratings(self, author: bytes) -> int:
+        """Return the number of ratings that count towards the average of `author`'s owner."""
+        return self._profile(author).counted_ratings
+
+    def rating_count(self, author: bytes) -> int:
+        """Return the number of stored ratings of `author`'s owner, counted or not."""
+        devices = self._devices_of(author)
+        unsettled = sum(len(self._unsettled_by_rated.get(device, ())) for device in devices)
+        return len(self.of(author).ratings) + unsettled
+
+    def _profile(self, author: bytes) -> _Profile:
         trust_view, own = self._current_view(), self._web_of_trust.own
-        return of_person(
-            [
-                reputation(device, self._dealings, trust_view, own)
-                for device in self._devices_of(author)
-            ],
-            self._chains.reader.person_of,
-        )
+        profile = self._profiles.pop(author, None)
+        if profile is None:
+            person = of_person(
+                [
+                    reputation(device, self._dealings, trust_view, own)
+                    for device in self._devices_of(author)
+                ],
+                self.owners.person_of,
+            )
+            profile = _Profile(person, sum(1 for rating in person.ratings if rating.trust))
+        self._profiles[author] = profile
+        if len(self._profiles) > _PROFILES_MAX:
+            del self._profiles[next(iter(self._profiles))]
+        return profile
 
     def received_by(self, person: Reputation) -> list[Received]:
         """Return every stored rating of a person, counted or not, newest trade first."""
+        profile = self._profiles.get(person.author)
+        if profile is None or profile.reputation is not person:
+            return self._received_by(person)
+        if profile.received is None:
+            profile.received = self._received_by(person)
+        return profile.received.copy()
+
+    def _received_by(self, person: Reputation) -> list[Received]:
         devices = self._devices_of(person.author)
         received = [
             rating for device in devices for rating in self._unsettled_by_rated.get(device, ())
@@ -250,9 +296,17 @@ class Reputations:
         for device in devices:
             for rater, trades in self._dealings.partners(device).items():
                 for trade, stars in self._dealings.ratings_between(rater, device).items():
-                    rating = Received(trades[trade], trade, rater, device, stars, "untrusted")
                     is_counted = (rater, trade) in weighted
-                    received.append(rating._replace(status="counted") if is_counted else rating)
+                    received.append(
+                        Received(
+                            trades[trade],
+                            trade,
+                            rater,
+                            device,
+                            stars,
+                            "counted" if is_counted else "untrusted",
+                        )
+                    )
         return sorted(received, reverse=True)
 
     def given_by(self, author: bytes, kind_of: Callable[[Offer], str]) -> list[GivenKind]:
@@ -263,33 +317,23 @@ class Reputations:
             kind_of: returns the product type of an offer.
         """
         devices = self._devices_of(author)
-        time_by_trade = {
-            trade_id: at_ms
-            for device in devices
-            for trades in self._dealings.partners(device).values()
-            for trade_id, at_ms in trades.items()
-        }
+        reader = self._chains.reader
+        fulfilled = (
+            trade.id
+            for trade in self._chains.trade_index.of_parties(devices)
+            if self._dealings.involves(trade.id, devices)
+        )
 
         def kinds_in(trade_id: bytes) -> set[str]:
-            with suppress(RefusedError):  # ignore a trade that is no longer stored
-                legs = fold_of(self._chains, trade_id, self._clock()).legs
-                lots = (leg.lot for leg in legs if leg.lister in devices)
-                payloads = (said_in(self._chains.reader.record(lot)) for lot in lots)
-                return {kind_of(offer) for offer in payloads if isinstance(offer, Offer)}
-            return set()
+            propose = reader.record(trade_id)
+            lots = map(reader.record, propose.entry.body.refs if propose else ())
+            payloads = (said_in(lot) for lot in lots if lot and lot.entry.author in devices)
+            return {kind_of(offer) for offer in payloads if isinstance(offer, Offer)}
 
-        newest = sorted(time_by_trade, key=lambda trade_id: (-time_by_trade[trade_id], trade_id))
-        return by_kind(newest[:GIVEN_TRADES_MAX], self.of(author).ratings, kinds_in)
+        return by_kind(islice(fulfilled, GIVEN_TRADES_MAX), self.of(author).ratings, kinds_in)
 
     def _devices_of(self, author: bytes) -> list[bytes]:
-        """Return `author`, followed by its owner's other devices."""
-        reader = self._chains.reader
-        person = reader.person_of(author)
-        devices = reader.devices(person) if person != author else ()
-        return [
-            author,
-            *(device.key for device in devices if device.begun and device.key != author),
-        ]
+        return self.owners.devices_of(author)
 
     def _active_devices(self, author: bytes) -> list[bytes]:
         """Return the devices of `author`'s owner that are not revoked or frozen for cheating."""
@@ -366,6 +410,7 @@ class Reputations:
             reached = view(
                 own, self._dealings, self._chains.reader.vouched_by, self._chains.is_frozen
             )
+            self._profiles.clear()
             self._view = with_devices(reached, self._active_devices, own)
             self._trust = {author: trust / WHOLE for author, trust in self._view.trust.items()}
         return self._view
@@ -396,6 +441,7 @@ class Reputations:
             return
         is_new = self._dealings.note(trade_id, dealings)
         if self._dealings.rate(trade_id, stars_by_author if dealings else {}) or is_new:
+            self._profiles.clear()
             self._set_stale()
 
     def _index_unsettled(self, trade: Trade) -> None:
@@ -415,12 +461,14 @@ class Reputations:
             if rating.author == rater != rated
         ]
         if ratings and len(self._unsettled) < _UNSETTLED_RATED_MAX:
+            self._profiles.clear()
             self._unsettled[trade.id] = ratings
             for rating in ratings:
                 self._unsettled_by_rated.setdefault(rating.rated, set()).add(rating)
 
     def _drop_unsettled(self, trade_id: bytes) -> None:
         for rating in self._unsettled.pop(trade_id, ()):
+            self._profiles.clear()
             self._unsettled_by_rated[rating.rated].remove(rating)
             if not self._unsettled_by_rated[rating.rated]:
                 del self._unsettled_by_rated[rating.rated]

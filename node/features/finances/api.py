@@ -21,7 +21,7 @@ class FinancesFeature(NodeFeature):
         self._sums = TotalsApi(node.participant)
         vars(node)["sums"] = self._sums  # for backward compatibility
         self.deals_of = node.deals_of = self._sums.deals_of
-        self.all_time_sums = self._sums.sums
+        self.summary = self._sums.summary
         node.tasks["trading totals"] = self._sums.prepare
 
     @route("GET /v1/totals")

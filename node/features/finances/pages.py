@@ -172,16 +172,16 @@ def _figures(sums: DealSumsJson) -> Iterator[tuple[str, str]]:
 async def _year_figures(visit: RequestContext) -> list[tuple[str, str]]:
     year = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone).year
     from_ms = int(datetime(year, 1, 1, tzinfo=visit.zone).timestamp() * 1000)
-    totals = await visit.node.feature(FinancesFeature).totals(from_ms)
-    if not (partner_count := len(totals["people"])):
+    sums, partner_count = await visit.node.feature(FinancesFeature).summary(from_ms)
+    if not partner_count:
         return []
     people = gettext_plural(partner_count, "neighbour met", "neighbours met")
-    return [*_figures(totals["sums"]), (str(partner_count), people)]
+    return [*_figures(sums), (str(partner_count), people)]
 
 
 async def _inventory_slot(visit: RequestContext) -> Markup:
     """Render the user's all-time totals, with a link to the money page."""
-    sums = await visit.node.feature(FinancesFeature).all_time_sums()
+    sums, __ = await visit.node.feature(FinancesFeature).summary()
     return visit.piece("money_brought", sums=list(_figures(sums)))
 
 

@@ -86,6 +86,7 @@ class TotalsApi(ApiComponent):
         """Read all trades while the node is idle, so that the first request need not."""
         with suppress(DamagedError):  # reported to the user by the next request
             await collect_when_idle(self._watcher.catch_up())
+            await self._period(0, None)
 
     def _note_trade(self, trade_id: bytes, trade: Trade | None) -> None:
         node = self._node
@@ -120,17 +121,23 @@ class TotalsApi(ApiComponent):
         await collect_in_slices(period.add_pending())
         return period
 
-    async def sums(self) -> DealSumsJson:
-        """Return only the `sums` of `totals`, for all time."""
-        return _totals_json((await self._period(0, None)).sums)
+    async def summary(self, from_ms: int = 0) -> tuple[DealSumsJson, int]:
+        """Return the `sums` of `totals` since `from_ms`, and the number of its `people`."""
+        period = await self._period(from_ms, None)
+        people = set(await self._people_in(period))
+        return _totals_json(period.sums), min(len(people), API_LIST_MAX)
+
+    async def _people_in(self, period: _Period) -> list[bytes]:
+        """Return the owner of each device in `period.by_device`."""
+        person_of = self._node.reputations.owners.person_of
+        return await collect_in_slices(map(person_of, list(period.by_device)))
 
     async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> TradingTotalsJson:
         period = await self._period(from_ms, until_ms)
-        devices = list(period.by_device)
-        people = await collect_in_slices(map(self._node.chains.reader.person_of, devices))
         by_person: defaultdict[bytes, _Group] = defaultdict(_Group)
-        for device, person in zip(devices, people, strict=True):
-            by_person[person].merge(period.by_device[device])
+        groups = list(period.by_device.values())
+        for group, person in zip(groups, await self._people_in(period), strict=True):
+            by_person[person].merge(group)
         by_month = period.by_month
         return {
             "from_ms": from_ms,

@@ -207,6 +207,8 @@ class LearningFeature(NodeFeature):
         from passby.node.features.learning.poor_ratings import poorly_rated_sellers
         from passby.node.features.learning.report_text import kind_words
 
+        if not self._parts.learner.can_recommend:
+            return {"offers": []}
         owned_kinds, node = self._parts.kinds_at_home(), self._node.participant
         avoided = cache(lambda: poorly_rated_sellers(node))
         scores: dict[str, tuple[float, tuple[str, ...]]] = {}

@@ -358,6 +358,11 @@ class Learner:
         """
         return self._prices.get((kind, coin))
 
+    @property
+    def can_recommend(self) -> bool:
+        """Whether any product type is known. Until then, `suits` returns 0 for all of them."""
+        return bool(self._kind_indexes)
+
     def suits(self, kind: str, has: Collection[str] = ()) -> tuple[float, tuple[str, ...]]:
         """Estimate the probability that the user wants a product type within a week.
 

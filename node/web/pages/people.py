@@ -239,7 +239,7 @@ async def seal(visit: RequestContext) -> Response:
 async def person(visit: RequestContext) -> Response:
     """Render a person's profile: their rating, listings and reviews."""
     try:
-        reputation = visit.node.people.reputation(author=visit.part("author"))
+        reputation = visit.node.people.reputation_summary(author=visit.part("author"))
     except LocalError:
         message = _("This profile isn’t available yet.")
         raise RefusedError(message, _("Try again in a minute.")) from None
@@ -313,7 +313,7 @@ def _last_seen_text(visit: RequestContext, head: ChainHead) -> str:
 
 def _person_row(visit: RequestContext, vouch: TrustedPerson) -> KnownPerson:
     try:
-        reputation = visit.node.people.reputation(author=vouch["author"])
+        reputation = visit.node.people.reputation_summary(author=vouch["author"])
     except LocalError:  # a new peer whose chain has not been synced yet
         return KnownPerson(vouch["author"], _("a neighbour"), _("Just joined"))
     why = _("Caught falsifying records") if reputation["frozen"] else connection(reputation)

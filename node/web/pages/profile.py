@@ -48,7 +48,7 @@ async def _profile(visit: RequestContext) -> Response:
     author = visit.node.health.identity()["author"]
     return await visit.page(
         "profile",
-        rating=rating_line(visit.node.people.reputation(author=author)),
+        rating=rating_line(visit.node.people.reputation_summary(author=author)),
         reviews=review_page(visit, author, _REVIEWS_ON_TAB),
         has_words=visit.node.own_home.words()["kept"],
         links=await visit.render_slot("home_links"),

@@ -30,8 +30,10 @@ async def _trades(visit: RequestContext) -> Response:
     side, state = side if side in sides else "", state if state in states else ""
     page = int(typed_page) if re.fullmatch(r"[1-9][0-9]{0,5}", typed_page) else 1
     # The extra trade shows whether there is another page.
-    trades = visit.node.trading.trades(
-        state=state, side=side, offset=(page - 1) * _TRADES_PER_PAGE, limit=_TRADES_PER_PAGE + 1
+    trades = (
+        await visit.node.trading.list_trades(
+            state=state, side=side, offset=(page - 1) * _TRADES_PER_PAGE, limit=_TRADES_PER_PAGE + 1
+        )
     )["trades"]
     if page > 1 and not trades:
         return visit.redirect(_path(side, state))
