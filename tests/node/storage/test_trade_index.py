@@ -1,0 +1,62 @@
+"""Queries about trades read only the trades that they return, and follow ledger changes."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+
+import pytest
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import Street, street
+from tests.node.trust.test_reputation import traded
+
+from passby.node.features.finances.totals import TotalsApi
+from passby.node.storage.trade_queries import pending_proposals
+from passby.protocol.entry import Record
+
+
+@pytest.fixture
+async def lane() -> AsyncIterator[Street]:
+    async with street(MemoryMaker()) as here:
+        yield here
+
+
+async def test_trades_are_found_by_party_and_by_listing(lane: Street) -> None:
+    ann, ben = await lane.settle("ann", "ben")
+    chains = ann.participant.chains
+    settled = await traded(ann, ben)
+    lot = await ann.list()
+    await eventually(lambda: ben.has_lot(lot))
+    proposed = (await ben.participant.desk.propose(lot, None)).id
+    await eventually(lambda: chains.trade_index.get(proposed) is not None)
+    both = [trade.id for trade in chains.trade_index.of_parties([ann.author, ben.author])]
+    assert both == chains.reader.trades(0)
+    assert sorted(both) == sorted([settled, proposed])
+    assert [trade.id for trade in chains.trade_index.of_listings([lot])] == [proposed]
+    assert [trade.id for trade in pending_proposals(chains, lot, chains.now_ms())] == [proposed]
+    await ann.participant.desk.accept(proposed)
+    assert not any(pending_proposals(chains, lot, chains.now_ms()))
+    assert not any(chains.trade_index.unanswered(lot))
+
+
+async def test_totals_and_reputation_follow_new_trades_without_reading_old_ones(
+    lane: Street, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ann, ben = await lane.settle("ann", "ben")
+    node, totals = ann.participant, TotalsApi(ann.participant)
+    old = await traded(ann, ben)
+    assert len((await totals.totals())["deals"]) == 1
+    new = await traded(ann, ben)
+    await eventually(lambda: [p.trades for p in node.reputations.of(ben.author).partners] == [2])
+    read_ids: list[bytes] = []
+    read = node.chains.reader.record
+
+    def counting_read(entry_id: bytes) -> Record | None:
+        read_ids.append(entry_id)
+        return read(entry_id)
+
+    monkeypatch.setattr(node.chains.reader, "record", counting_read)
+    result = await totals.totals()
+    assert new in read_ids
+    assert old not in read_ids
+    assert len(result["deals"]) == 2
+    assert result == await TotalsApi(node).totals()
