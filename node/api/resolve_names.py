@@ -272,10 +272,11 @@ class ResolveApi(ApiComponent):
         namesakes = [candidate for candidate in rest if folded(candidate.name) in shown_names]
         detailed = await collect_in_slices(map(self._with_details, shown + namesakes))
         shown = (await _compare(told_apart, detailed))[: len(shown)]
+        ask = partial(question, typed=text)
         is_sure = len(shown) == 1 and not match.is_guess
         return {
             "found": [candidate.as_json() for candidate in shown],
-            "question": None if is_sure else question(shown + rest, text),
+            "question": None if is_sure else await _compare(ask, shown + rest),
             "now": now,
         }
 

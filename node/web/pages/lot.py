@@ -84,7 +84,7 @@ async def _fraud_warning(visit: RequestContext) -> WitnessIndicator | None:
         entry = visit.node.entries.entry(visit.part("id"))
     except LocalError:
         return None  # this node has never seen the listing
-    reputation = visit.node.people.reputation(author=entry["author"])
+    reputation = visit.node.people.reputation_summary(author=entry["author"])
     if not reputation["frozen"]:
         return None
     name = reputation["name"] or _("a neighbour")
@@ -301,7 +301,7 @@ def _without_shown_recall(text: str | None, warnings: Markup) -> str | None:
 
 async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
     view = thing_view(lot, visit.now_ms, visit.zone)
-    reputation = visit.node.people.reputation(author=lot["author"])
+    reputation = visit.node.people.reputation_summary(author=lot["author"])
     quotes = visit.node.talking.quotes()["quotes"] if not view.is_own else []
     minor = lot["price"]["minor"]
     trades = visit.node.trading.trades(state="open")["trades"]

@@ -6,6 +6,7 @@ from collections.abc import Container, Mapping
 from contextlib import suppress
 from typing import Any, Final
 
+import trio
 from starlette.responses import Response
 
 from passby.node.api.limits import API_LIST_MAX
@@ -58,6 +59,7 @@ async def _listings(visit: RequestContext, done: str) -> Response:
     }
     paused = []
     for lot_id in paused_until_by_id:
+        await trio.lowlevel.checkpoint()
         # A closed offer stays in the list of pauses until the next background cleanup.
         with suppress(RefusedError):
             paused.append(visit.node.lots.lot(lot_id))
