@@ -195,11 +195,11 @@ class OwnListingIndex:
         lot = node.market.offers.get(lot_id) or node.market.requests.get(lot_id)
         if lot is None and lot_id in self._paused_versions:
             lot = resting_lot(node, lot_id)
-        new = lot and OwnListing(lot.at_ms, lot_id, lot.side, brief_candidate(node, lot))
         if (old := self._versions.pop(lot_id, None)) is not None:
             self._versions_by_id.remove(old, [old.candidate.id])
             self._choose_version(old.candidate.id)
-        if new is not None:
+        if lot is not None:
+            new = OwnListing(lot.at_ms, lot_id, lot.side, brief_candidate(node, lot))
             self._versions[lot_id] = new
             self._versions_by_id.add(new, [new.candidate.id])
             self._choose_version(new.candidate.id)

@@ -432,5 +432,7 @@ class SentenceApi(RunningApiComponent):
         if self._own_index is None:
             return situation
         await self._own_index.refresh_meanings()
-        own_listings = partial(trio.from_thread.run_sync, self._own_index.for_clause)
-        return situation._replace(own_listings=own_listings)
+        for_clause = self._own_index.for_clause
+        return situation._replace(
+            own_listings=lambda clause: trio.from_thread.run_sync(for_clause, clause)
+        )

@@ -272,9 +272,10 @@ class OwnOffers:
         return paused
 
     def _pausable_first(self, lot: bytes) -> bytes | None:
+        first = None
         with _skip_refused(lot):
-            return self._first_of_own_offer(lot)
-        return None
+            first = self._first_of_own_offer(lot)
+        return first
 
     def _first_of_own_offer(self, lot: bytes) -> bytes:
         record = self._own(lot)
