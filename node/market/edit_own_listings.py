@@ -272,10 +272,11 @@ class OwnOffers:
         return paused
 
     def _pausable_first(self, lot: bytes) -> bytes | None:
-        first = None
-        with _skip_refused(lot):
-            first = self._first_of_own_offer(lot)
-        return first
+        try:
+            return self._first_of_own_offer(lot)
+        except RefusedError as error:
+            log.info("left listing %s unchanged: %s", lot.hex()[:12], error)
+            return None
 
     def _first_of_own_offer(self, lot: bytes) -> bytes:
         record = self._own(lot)
