@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+import trio
 from starlette.responses import Response
 
 from passby.node.api.message_types import ThreadJson
@@ -66,11 +67,11 @@ async def _render_inbox(visit: RequestContext, opened: ThreadJson | None) -> Res
     inbox = visit.node.threads.all(text=text, limit=SHOWN_THREADS, requests=True)
     blocked = (visit.node.people.vouches()["blocked"] or ()) if inbox["threads"] else ()
     # For a blocked person, only messages that an open trade needs count as unread.
-    rows = {
-        conversation["id"]: await _row(visit, conversation)
-        for conversation in inbox["threads"]
-        if conversation["unread"] or conversation["other"] not in blocked
-    }
+    rows: dict[str, _InboxRow] = {}
+    for conversation in inbox["threads"]:
+        if conversation["unread"] or conversation["other"] not in blocked:
+            await trio.lowlevel.checkpoint()  # a row may read a whole trade
+            rows[conversation["id"]] = await _row(visit, conversation)
     # A wide screen shows the first conversation beside the list. A phone does not, so the
     # conversation is not marked as read.
     beside = visit.query.get("beside", "")
