@@ -31,11 +31,11 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Mapping, Sequence
 from dataclasses import replace
 from itertools import starmap
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
 import msgspec
 
@@ -44,7 +44,7 @@ from passby.ledger.open_lots import cell_until, said_in
 from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ListedRow, NoteChanges, RowKey
 from passby.node.api.listing_types import PublishResult
-from passby.node.features.imports.limits import STOCK_ROWS_MAX
+from passby.node.features.imports.limits import ROWS_PER_COMMIT, STOCK_ROWS_MAX
 from passby.node.features.imports.readers.lot_draft import UNSAID_CATEGORY
 from passby.node.features.imports.row_tracking import (
     ListedRows,
@@ -60,7 +60,6 @@ from passby.node.features.imports.row_tracking import (
 from passby.node.features.imports.title_category import title_category
 from passby.node.home.backup import ListedFile
 from passby.node.idle_scheduling import collect_when_idle
-from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.listing_edit_entries import (
     Lister,
@@ -91,6 +90,7 @@ Enough for a price that changes daily and a buyer who collects within a week.
 """
 _ZERO_AMOUNT: Final[Json] = {"amount": 0}
 _NO_ROW: Final = ListedRow(b"", "", 0, 0)
+_T = TypeVar("_T")
 
 
 class FileComparison(NamedTuple):
@@ -104,6 +104,16 @@ class FileComparison(NamedTuple):
 
     follows: list[str]
     missing: list[str]
+
+
+class _Resumable(NamedTuple):
+    """The tracking records as a call of `StockFiles.sync` left them, for the next batch of rows.
+
+    They are valid while this device's chain ends at `head_seq` and none of them has expired.
+    """
+
+    book: TrackedRows
+    head_seq: int
 
 
 class StockFiles:
@@ -120,6 +130,7 @@ class StockFiles:
         self._node = participant
         self._successors = Successors(participant.chains)
         self._content_index = SameLots(participant.chains)
+        self._resumable: _Resumable | None = None
         self.watched: frozenset[str] = frozenset()
         """Paths of the files in the watched folder. No other file can take over their rows."""
 
@@ -157,36 +168,56 @@ class StockFiles:
             RefusedError: too many rows would be tracked, or another of the user's devices already
                 offers one of the rows.
         """
-        async with self._node.chains.moving_stock:
-            book = TrackedRows(await self.rows())
-            moved = book.move(follows, source)
+        chains = self._node.chains
+        async with chains.moving_stock:
+            book, head_seq = await self._resume()
+            moved = await self._in_thread(lambda: book.move(follows, source)) if follows else {}
             self._check_capacity(book.rows, source, [key for key, _ in rows])
             if len(self._node.market.own_devices()) > 1:
-                for key, _ in rows:
-                    if (row := book.rows.get((source, key))) is not None:
-                        self._check_device(self._node.chains.reader.record(row.lot))
-            if any(
-                not self._is_active((book.rows.get((source, key)) or _NO_ROW).lot)
-                for key, _ in rows
-            ):
-                await self._content_index.read_on(
-                    self._node.market.own_devices(), self._node.clock()
-                )
+                tracked = (book.rows.get((source, key)) for key, _ in rows)
+                records = (chains.reader.record(row.lot) for row in tracked if row is not None)
+                await collect_when_idle(map(self._check_device, records))
             if moved and not is_dry:
-                changes = taken_over(moved, source, book, run, self._node.clock())
-                await self._node.chains.call(lambda store: store.note(changes))
+                now_ms = self._node.clock()
+                await chains.call(
+                    lambda store: store.note(taken_over(moved, source, book, run, now_ms))
+                )
             results: list[PublishResult] = []
-            for start in range(0, len(rows), API_LOTS_MAX):
-                batch = rows[start : start + API_LOTS_MAX]
-                results += await self._sync_rows(source, batch, book, run, is_dry=is_dry)
+
+            async def sync_in_batches(all_rows: Sequence[tuple[str, Json]]) -> None:
+                nonlocal head_seq
+                for start in range(0, len(all_rows), ROWS_PER_COMMIT):
+                    batch = all_rows[start : start + ROWS_PER_COMMIT]
+                    batch_results, appended = await self._sync_rows(
+                        source, batch, book, run, is_dry=is_dry
+                    )
+                    results.extend(batch_results)
+                    head_seq += appended
+
+            await sync_in_batches(rows)
             if whole:
                 missing = sorted(book.keys(source) - {key for key, _ in rows} - set(still))
-                for start in range(0, len(missing), API_LOTS_MAX):
-                    gone_rows = [
-                        (key, _ZERO_AMOUNT) for key in missing[start : start + API_LOTS_MAX]
-                    ]
-                    results += await self._sync_rows(source, gone_rows, book, run, is_dry=is_dry)
+                await sync_in_batches([(key, _ZERO_AMOUNT) for key in missing])
+            elif not is_dry:
+                self._resumable = _Resumable(book, head_seq)
             return results
+
+    async def _resume(self) -> _Resumable:
+        """Return the current tracking records, without reading them again if they are unchanged.
+
+        Reading them for each batch would make an import take quadratic time.
+        """
+        kept, self._resumable = self._resumable, None
+        chains = self._node.chains
+        head_seq = chains.head_seq(chains.author)
+        if kept and kept.head_seq == head_seq and kept.book.first_expiry_ms >= self._node.clock():
+            return kept
+        rows = await self.rows()
+        return _Resumable(await self._in_thread(lambda: TrackedRows(rows)), head_seq)
+
+    async def _in_thread(self, work: Callable[[], _T]) -> _T:
+        """Run `work` off the event loop, unless the ledger is simulated and has no threads."""
+        return await self._node.chains.read(lambda _: work())
 
     async def follow(self, listed: Mapping[bytes, bytes]) -> None:
         """Relink imported rows to the replacement listings that this device has published.
@@ -217,17 +248,22 @@ class StockFiles:
             RefusedError: the file would take the number of tracked rows above `STOCK_ROWS_MAX`.
         """
         async with self._node.chains.moving_stock:
-            book = TrackedRows(await self.rows())
-            follows = book.followed(source, keys, self.watched)
-            book.move(follows, source)
-            self._check_capacity(book.rows, source, keys)
-            missing = [book.rows[source, key].lot for key in book.keys(source) - set(keys)]
-            records = map(self._node.chains.reader.record, missing)
-            payloads = [
-                said_in(record)
-                for record in records
-                if record is not None and self._is_open(record)
-            ]
+            rows = await self.rows()
+
+            def compare() -> tuple[list[str], list[bytes]]:
+                book = TrackedRows(rows)
+                follows = book.followed(source, keys, self.watched)
+                book.move(follows, source)
+                self._check_capacity(book.rows, source, keys)
+                return follows, [
+                    book.rows[source, key].lot for key in book.keys(source) - set(keys)
+                ]
+
+            follows, missing = await self._in_thread(compare)
+            payloads = await collect_when_idle(
+                said_in(record) if record is not None and self._is_open(record) else None
+                for record in map(self._node.chains.reader.record, missing)
+            )
             return FileComparison(
                 follows, sorted(payload.name for payload in payloads if payload is not None)
             )
@@ -240,7 +276,7 @@ class StockFiles:
         return 2 * len(tracked_keys) > len(keys), STOCK_ROWS_MAX - len(rows)
 
     def _check_capacity(self, tracked: ListedRows, source: str, keys: Sequence[str]) -> None:
-        count = len(tracked.keys() | {(source, key) for key in keys})
+        count = len(tracked) + len({key for key in keys if (source, key) not in tracked})
         if count > STOCK_ROWS_MAX:
             raise RefusedError(
                 _(
@@ -259,6 +295,7 @@ class StockFiles:
         `Chains.moving_stock`.
         """
         chains = self._node.chains
+        self._resumable = None  # the caller may go on to change the stored records
         if legacy_rows := self._file.read():
             migrated = {row_key: self._moved(row, row.lot) for row_key, row in legacy_rows.items()}
             # A crash before the file is removed is safe, because no row is published until then.
@@ -266,10 +303,14 @@ class StockFiles:
         self._file.remove()
         tracked = await chains.read(lambda reader: reader.listed_rows())
         replaced = self._successors.replaced()
-        for row_key, row in tracked.items():
-            # The user may have edited the listing since, or it may have been published again.
-            if row.lot in replaced and (successor := self._successors.of(row.lot)) is not None:
-                tracked[row_key] = self._moved(row, successor)
+
+        def update(row_key: RowKey) -> None:
+            if (successor := self._successors.of(tracked[row_key].lot)) is not None:
+                tracked[row_key] = self._moved(tracked[row_key], successor)
+
+        # The user may have edited a listing since, or it may have been published again.
+        if outdated := [row_key for row_key, row in tracked.items() if row.lot in replaced]:
+            await collect_when_idle(map(update, outdated))
         now_ms = self._node.clock()
         return {row_key: row for row_key, row in tracked.items() if row.until_ms >= now_ms}
 
@@ -310,8 +351,15 @@ class StockFiles:
         run: str,
         *,
         is_dry: bool,
-    ) -> list[PublishResult]:
-        closable_keys = book.keys(source) - {key for key, row in rows if row.get("amount")}
+    ) -> tuple[list[PublishResult], int]:
+        """Sync one batch of rows, and return their results and the number of entries appended."""
+        has_sold_out = any(row.get("amount") == 0 for _, row in rows)
+        closable_keys = book.keys(source) if has_sold_out else set()
+        closable_keys -= {key for key, row in rows if row.get("amount")}
+        tracked_lots = [book.rows.get((source, key), _NO_ROW).lot for key, _ in rows]
+        active_lots = {lot for lot in tracked_lots if self._is_active(lot)}
+        if not active_lots.issuperset(tracked_lots):
+            await self._content_index.read_on(self._node.market.own_devices(), self._node.clock())
         plans: list[tuple[RowKey, RowPlan, PublishResult]] = []
 
         def plan_row(key: str, row: Json) -> PublishResult:
@@ -321,14 +369,14 @@ class StockFiles:
                     row_key = (source, held_key(key, row, closable_keys) or key)
                     plan = self._ended(row_key, row, book)
                 else:
-                    plan = self._plan_update(row_key, row, book)
+                    plan = self._plan_update(row_key, row, book, active_lots)
             except UsageError as error:
                 return {"error": {"message": error.message, "hint": error.hint}}
             lot = (plan.row or plan.before or _NO_ROW).lot or (plan.before or _NO_ROW).lot
             result: PublishResult = {"id": lot.hex(), "done": plan.done}
             if plan.done == "gone" and plan.drafts:
                 result["ended"] = True
-            if plan.done == "same" and not self._is_active(lot):
+            if plan.done == "same" and lot not in active_lots and not self._is_active(lot):
                 result["off"] = True
             if plan.row is not None and not row.get("category"):
                 result["category"] = title_category(row["name"], self._node.market.meanings)
@@ -338,23 +386,24 @@ class StockFiles:
             return result
 
         names = [row.get("name") for _, row in rows]
-        await self._node.chains.read(lambda _: self._node.market.meanings.read_ahead(names))
+        await self._in_thread(lambda: self._node.market.meanings.read_ahead(names))
         results = await collect_when_idle(starmap(plan_row, rows))
-        if plans and not is_dry:
-            await self._write(plans, book, run)
-        return results
+        return results, await self._write(plans, book, run) if plans and not is_dry else 0
 
     async def _write(
         self, plans: Sequence[tuple[RowKey, RowPlan, PublishResult]], book: TrackedRows, run: str
-    ) -> None:
+    ) -> int:
         """Write the ledger entries and row-to-listing records planned for imported rows.
 
-        Adds the IDs of new listings to the rows' results.
+        Adds the IDs of new listings to the rows' results, and returns the number of entries.
         """
         now_ms = self._node.clock()
+        changes = NoteChanges()
 
         def note(records: Sequence[Record]) -> NoteChanges:
-            return tracking_changes(plans, records, run, now_ms)
+            nonlocal changes
+            changes = tracking_changes(plans, records, run, now_ms)
+            return changes
 
         records: Sequence[Record] = ()
         if drafts := [draft for _, plan, _ in plans for draft in plan.drafts]:
@@ -362,12 +411,13 @@ class StockFiles:
         else:
             await self._node.chains.call(lambda store: store.note(note(())))
         seqs = {record.entry.id: record.entry.seq for record in records}
-        rows = note(records).rows
+        self._content_index.follow(records, now_ms)
         for row_key, __, result in plans:
-            row = rows[row_key]
+            row = changes.rows[row_key]
             book.put(row_key, row)
             if row is not None and row.lot in seqs:
                 result |= {"id": row.lot.hex(), "seq": seqs[row.lot]}
+        return len(records)
 
     def _ended(self, place: RowKey, row: Json, book: TrackedRows) -> RowPlan:
         """Plan to close the listing of a sold-out or removed row of an imported file.
@@ -385,11 +435,16 @@ class StockFiles:
         drafts = self.closing(old.lot)
         return RowPlan("gone", None, drafts, old, left, None if drafts else left)
 
-    def _plan_update(self, row_key: RowKey, row: Json, book: TrackedRows) -> RowPlan:
-        """Plan the changes that make a published listing match its row in the imported file."""
+    def _plan_update(
+        self, row_key: RowKey, row: Json, book: TrackedRows, active_lots: Container[bytes]
+    ) -> RowPlan:
+        """Plan the changes that make a published listing match its row in the imported file.
+
+        `active_lots` must contain the row's tracked listing if that is active.
+        """
         draft, new = self._draft(row)
         tracked = book.rows.get(row_key)
-        old = tracked if tracked and self._is_active(tracked.lot) else None
+        old = tracked if tracked and tracked.lot in active_lots else None
         if old is None:
             # The user may have closed the listing manually and then published it again.
             find_existing = self._find_existing if tracked is None else self._find_same_content

@@ -7,13 +7,12 @@ the changes for one row. `SameLots` finds existing listings for rows that have n
 from __future__ import annotations
 
 import hashlib
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from math import gcd
 from typing import Any, Final, NamedTuple
 
 import msgspec
-import trio
 
 from passby.geo.cells import parent_at, resolution_of
 from passby.ledger.entry_drafts import Draft
@@ -22,7 +21,8 @@ from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
 from passby.node.api.listing_types import PublishResult
 from passby.node.features.imports.readers.api_payloads import keys_of
-from passby.node.market.limits import FILES_FOLLOWED_MAX
+from passby.node.idle_scheduling import collect_when_idle
+from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
 from passby.node.market.listing_edit_entries import paused_amount
 from passby.node.parsing.json_value import Json
 from passby.node.storage.chains import Chains
@@ -45,7 +45,11 @@ class TrackedRows:
     def __init__(self, rows: Mapping[RowKey, ListedRow]) -> None:
         self.rows = dict(rows)
         self._rows_per_lot = Counter(row.lot for row in rows.values())
-        self._sources = {source for source, _ in rows}
+        self._keys_by_source: defaultdict[str, set[str]] = defaultdict(set)
+        for source, key in rows:
+            self._keys_by_source[source].add(key)
+        self.first_expiry_ms = min((row.until_ms for row in rows.values()), default=UNTIL_MAX)
+        """A time until which none of the records expires, in Unix milliseconds."""
 
     def put(self, place: RowKey, row: ListedRow | None) -> None:
         """Set the record that links an imported row to its listing, or remove it if `row` is None.
@@ -54,16 +58,19 @@ class TrackedRows:
         """
         if (old := self.rows.pop(place, None)) is not None:
             self._rows_per_lot[old.lot] -= 1
+            self._keys_by_source[place[0]].remove(place[1])
         if row is not None:
             self.rows[place] = row
             self._rows_per_lot[row.lot] += 1
-            self._sources.add(place[0])
+            self._keys_by_source[place[0]].add(place[1])
+            if row.lot:  # a planned listing has no expiry yet
+                self.first_expiry_ms = min(self.first_expiry_ms, row.until_ms)
 
     def uses(self, lot: bytes) -> int:
         return self._rows_per_lot[lot]
 
     def keys(self, source: str) -> set[str]:
-        return {key for name, key in self.rows if name == source}
+        return set(self._keys_by_source.get(source, ()))
 
     def followed(self, source: str, keys: Collection[str], watched: Collection[str]) -> list[str]:
         """Return the previously imported files that the file `source` replaces, newest first.
@@ -107,7 +114,7 @@ class TrackedRows:
 
         `place` is the `(source file, row key)` of the row to compare with.
         """
-        for source in sorted(self._sources - {place[0]}):
+        for source in sorted(self._keys_by_source.keys() - {place[0]}):
             if (row := self.rows.get((source, place[1]))) is not None:
                 yield row
 
@@ -216,6 +223,8 @@ class SameLots:
         self._lots: dict[bytes, list[bytes]] = {}
         """Maps a content digest to the IDs of the listings that have that content."""
         self._read_to: dict[bytes, int] = {}
+        self._digest_by_payload: dict[bytes | None, bytes] = {}
+        """The digests that `find` computed, for `follow` to reuse once the rows are published."""
 
     def find(self, row: Json, draft: Draft, now_ms: int) -> Iterator[Record]:
         """Yield the user's open listings that match a row, whatever their remaining quantity.
@@ -226,7 +235,10 @@ class SameLots:
             now_ms: the current time, in Unix milliseconds.
         """
         wanted = _decode_draft(draft)
-        for lot in self._lots.get(_digest(wanted), ()):
+        if len(self._digest_by_payload) >= API_LOTS_MAX:
+            self._digest_by_payload.clear()
+        digest = self._digest_by_payload[draft.payload] = _digest(wanted)
+        for lot in self._lots.get(digest, ()):
             record = self._chains.reader.record(lot)
             payload = said_in(record)
             if (
@@ -237,6 +249,21 @@ class SameLots:
                 and is_open(self._chains, record, now_ms)
             ):
                 yield record
+
+    def follow(self, records: Sequence[Record], now_ms: int) -> None:
+        """Index consecutive entries that were just appended, so that `read_on` can skip them."""
+        known, self._digest_by_payload = self._digest_by_payload, {}
+        for record in records:
+            entry = record.entry
+            if entry.seq != self._read_to.get(entry.author, 0) + 1:
+                return
+            self._read_to[entry.author] = entry.seq
+            if record.payload is not None and record.payload in known:
+                digests: Iterable[tuple[bytes, bytes]] = [(known[record.payload], entry.id)]
+            else:
+                digests = _listing_digests([record], now_ms)
+            for digest, lot in digests:
+                self._lots.setdefault(digest, []).append(lot)
 
     async def read_on(self, listers: Collection[bytes], now_ms: int) -> None:
         """Index the listings that the devices `listers` have published since the last call.
@@ -253,8 +280,7 @@ class SameLots:
                 if not records:
                     break
                 before_seq = records[-1].entry.seq
-                digests += _listing_digests(records, now_ms)
-                await trio.lowlevel.checkpoint()
+                digests += await collect_when_idle(_listing_digests(records, now_ms))
             self._read_to[lister] = head
             for digest, lot in reversed(digests):
                 self._lots.setdefault(digest, []).append(lot)
