@@ -74,6 +74,7 @@ def peer_category(text: str) -> str:
     return text
 
 
+@lru_cache(maxsize=CATEGORIES_REMEMBERED)
 def parse_category(text: str) -> str:
     """Normalise a category typed by the user: "Fluids / Brake fluid" becomes "fluids/brake-fluid".
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import lru_cache
 from typing import Final
 
 import msgspec
@@ -23,6 +24,14 @@ from passby.protocol.keys import verify
 from passby.protocol.limits import RUN_MAX
 from passby.protocol.payloads import Offer, Request, decode_payload
 from passby.protocol.stock_accounting import LotStock, Reserve, StockBreach, apply, carries_stock
+
+_OFFERS_CACHED: Final = 256
+"""Number of decoded offers to cache. After a commit, several subscribers decode each new one."""
+
+
+@lru_cache(maxsize=_OFFERS_CACHED)
+def _decode_offer(payload: bytes) -> Offer:
+    return decode_payload(payload, Offer)
 
 
 class OpenLot(msgspec.Struct, frozen=True, gc=False):
@@ -76,7 +85,7 @@ def open_lot(record: Record, stock: LotStock) -> OpenLot | None:
         at_ms=entry.at_ms,
         topic_cell=cell,
         until_ms=until_ms,
-        offer=decode_payload(record.payload, Offer),
+        offer=_decode_offer(record.payload),
         remaining=stock.remaining,
         reserved=stock.reserved,
     )
@@ -141,7 +150,7 @@ def said_in(record: Record | None) -> Offer | Request | None:
     try:
         match record.entry.body.type:
             case EntryType.OFFER:
-                return decode_payload(record.payload, Offer)
+                return _decode_offer(record.payload)
             case EntryType.REQUEST:
                 return decode_payload(record.payload, Request)
             case _:

@@ -57,6 +57,7 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
         [
             "answers",
             "guests",
+            "import",
             "ledger",
             "learn",
             "sync",
@@ -106,6 +107,12 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     help="For `guests`: number of guests hosted on one machine.",
 )
 @click.option(
+    "--against",
+    type=EXISTING_FILE,
+    metavar="FILE",
+    help="For `import`: another passby executable to compare with.",
+)
+@click.option(
     "--things",
     type=EXISTING_FILE,
     metavar="FILE",
@@ -128,6 +135,7 @@ def bench_command(
     processes: int,
     guest_count: int,
     things: Path | None,
+    against: Path | None,
     rate: int | None,
     churn: bool,
 ) -> None:
@@ -138,6 +146,7 @@ def bench_command(
         item_histories,
         learn,
         ledger,
+        listing_import,
         matching_speed_and_quality,
         mesh,
         mesh_churn,
@@ -154,6 +163,7 @@ def bench_command(
     runs: dict[str, Callable[[Callable[[str], None]], dict[str, Any]]] = {
         "answers": api_latency.run,
         "guests": partial(guest_hosting.run, count=guest_count),
+        "import": partial(listing_import.run, data=data, against=against),
         "ledger": ledger.run,
         "learn": partial(learn.run, data=data),
         "sync": sync.run,

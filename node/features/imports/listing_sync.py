@@ -302,6 +302,7 @@ class StockFiles:
             await chains.call(lambda store: store.note(NoteChanges(rows=migrated)))
         self._file.remove()
         tracked = await chains.read(lambda reader: reader.listed_rows())
+        await self._successors.catch_up()
         replaced = self._successors.replaced()
 
         def update(row_key: RowKey) -> None:
@@ -412,6 +413,7 @@ class StockFiles:
             await self._node.chains.call(lambda store: store.note(note(())))
         seqs = {record.entry.id: record.entry.seq for record in records}
         self._content_index.follow(records, now_ms)
+        self._successors.follow(records)
         for row_key, __, result in plans:
             row = changes.rows[row_key]
             book.put(row_key, row)

@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from datetime import date, timedelta
 from decimal import Decimal
+from functools import lru_cache
 from itertools import chain
 from typing import Final, NamedTuple
 
@@ -60,6 +61,7 @@ _RENT: Final = re.compile(
 )
 
 
+@lru_cache(maxsize=4096)
 def plain_price(text: str) -> str:
     """Remove haggling remarks from a price cell, and reduce a range to its higher price.
 
@@ -114,6 +116,7 @@ def _is_unit(word: str) -> bool:
     return word in CONTAINERS or code_of(word) not in (None, "LBR") or word in ("lb", "lbs")
 
 
+@lru_cache(maxsize=4096)
 def joined(text: str) -> str:
     """Insert "per" between a price and a unit that follows it: "2 € kg" becomes "2 € per kg"."""
     match = _BARE_PRICE.fullmatch(text)
@@ -122,6 +125,7 @@ def joined(text: str) -> str:
     return f"{text[: match.start(1)].rstrip()} per {text[match.start(1) :]}"
 
 
+@lru_cache(maxsize=4096)
 def rent_in(text: str) -> tuple[str, str] | None:
     """Split a rental price such as "5 € a day" into ("5 €", "1 day"). None for a sale price."""
     match = _RENT.fullmatch(text.strip())
