@@ -92,7 +92,7 @@ def _measure(
             return True
 
         passby("init", "--name", "shop", "--at", CELL)
-        config = home.path / "config.toml"
+        config = home.config_path
         config.write_text(
             f'name = "shop"\ncell = "{CELL}"\n{_SETTINGS}'
             f'listen = ["/ip4/127.0.0.1/tcp/{free_ports(1)[0]}"]\n'
@@ -139,8 +139,8 @@ def _write_table(path: Path, products: Sequence[tuple[str, str]], *, has_changes
 
 def _signature_check_s() -> float:
     key, message = SigningKey(bytes(32)), bytes(200)
-    signature = key.sign(message)
+    signed = key.sign(message) + message
     began_s = time.perf_counter()
     for _ in range(_SIGNATURE_CHECKS):
-        verify(key.public, message, signature)
+        verify(key.public, signed)
     return (time.perf_counter() - began_s) / _SIGNATURE_CHECKS

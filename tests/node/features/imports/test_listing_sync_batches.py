@@ -1,0 +1,64 @@
+"""An import in many batches reads its tracking records once, and never uses outdated ones."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from passby.ledger.reader_sqlite import SqliteReader
+from passby.node.features.imports.limits import ROWS_PER_COMMIT
+from passby.node.features.imports.listing_sync import StockFiles
+from passby.node.participant import Participant
+from tests.node.features.imports.test_listing_sync import EGGS, MILK, Shop
+
+
+async def _node() -> Participant:
+    shop = Shop()
+    await shop.open()
+    return shop.node
+
+
+async def _sync(stock: StockFiles, row: dict[str, Any], *, is_dry: bool = False) -> str:
+    (result,) = await stock.sync("shop.csv", [(row["name"], row)], is_dry=is_dry)
+    return result["done"]
+
+
+async def test_consecutive_batches_read_the_tracking_records_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    reads: list[None] = []
+    listed_rows = SqliteReader.listed_rows
+
+    def counted(reader: SqliteReader) -> object:
+        reads.append(None)
+        return listed_rows(reader)
+
+    monkeypatch.setattr(SqliteReader, "listed_rows", counted)
+    stock = StockFiles(None, await _node())
+    done = [await _sync(stock, row) for row in (EGGS, MILK, EGGS)]
+    assert (done, len(reads)) == (["listed", "listed", "same"], 1)
+
+
+async def test_a_dry_run_leaves_no_trace_in_the_next_batch() -> None:
+    stock = StockFiles(None, await _node())
+    await _sync(stock, EGGS)
+    assert await _sync(stock, EGGS | {"amount": 9}, is_dry=True) == "amount"
+    assert await _sync(stock, EGGS | {"amount": 9}) == "amount"
+
+
+async def test_a_batch_sees_what_was_appended_since_the_previous_one() -> None:
+    node = await _node()
+    stock = StockFiles(None, node)
+    await _sync(stock, EGGS)
+    await _sync(StockFiles(None, node), EGGS | {"amount": 9})
+    assert await _sync(stock, EGGS) == "amount"
+
+
+async def test_a_long_file_is_published_in_small_commits() -> None:
+    node = await _node()
+    sizes: list[int] = []
+    node.chains.on_records(lambda records: sizes.append(len(records)))
+    rows = [(str(row), EGGS | {"text": f"Box {row}"}) for row in range(ROWS_PER_COMMIT + 1)]
+    await StockFiles(None, node).sync("shop.csv", rows)
+    assert max(sizes) == ROWS_PER_COMMIT
