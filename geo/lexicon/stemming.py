@@ -259,8 +259,8 @@ class NearNames:
         if not any(sizes):
             return []
         weights = self._weights.take(trigrams).astype(np.float64).repeat(sizes)
-        similarity = np.bincount(np.concatenate(postings, dtype=np.intp), weights)
-        similarity /= self._norms[: len(similarity)]
+        sums = np.bincount(np.concatenate(postings, dtype=np.intp), weights)
+        similarity = sums / self._norms[: len(sums)]
         (candidates,) = (similarity > similarity.max() / 2).nonzero()
         best: list[int] = candidates[
             (-similarity[candidates]).argsort(kind="stable")[:most]

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from tests.node.features.imports.test_listing_sync import EGGS, MILK, Shop
 
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.features.imports.limits import ROWS_PER_COMMIT
 from passby.node.features.imports.listing_sync import StockFiles
 from passby.node.participant import Participant
-from tests.node.features.imports.test_listing_sync import EGGS, MILK, Shop
 
 
 async def _node() -> Participant:
