@@ -117,6 +117,13 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     metavar="N",
     help="For `mesh`: run once, at this many entries per second.",
 )
+@click.option(
+    "--compare",
+    "other_python",
+    type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path),
+    metavar="PYTHON",
+    help="For `mesh`: also measure the passby release that is installed for this Python.",
+)
 @click.option("--churn", is_flag=True, help="For `mesh`: stop and freeze nodes, for five minutes.")
 @with_cleanup
 def bench_command(
@@ -129,6 +136,7 @@ def bench_command(
     guest_count: int,
     things: Path | None,
     rate: int | None,
+    other_python: Path | None,
     churn: bool,
 ) -> None:
     """Measure how fast passby is on this computer."""
@@ -168,9 +176,11 @@ def bench_command(
         "words": partial(name_classification.run, things=things),
         "mesh": partial(mesh_churn.run, nodes=nodes)
         if churn
-        else partial(mesh.run, nodes=nodes, processes=processes)
+        else partial(mesh.run, nodes=nodes, processes=processes, other_python=other_python)
         if rate is None
-        else partial(mesh.run_at, rate, nodes=nodes, processes=processes),
+        else partial(
+            mesh.run_at, rate, nodes=nodes, processes=processes, other_python=other_python
+        ),
     }
     figures = runs[what](lambda part: session.note(f"measuring: {part}"))
     session.out(

@@ -9,7 +9,8 @@ The baseline is py-libp2p's unmodified GossipSub with the same hosts, processes 
 carries messages of the size of an entry, and neither validates them as entries nor stores them.
 
 The rate is increased until it is no longer sustained: a delivery is still missing `DRAIN_S` seconds
-after the load ends, or the p99 latency exceeds `P99_MAX_MS`.
+after the load ends, or the p99 latency exceeds `P99_MAX_MS`. Each load is also reported
+relative to the time of a signature check, measured just before and after it (see `mesh_rates`).
 """
 
 from __future__ import annotations
@@ -23,14 +24,23 @@ import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
 from passby.node.lab.bench.harness import Progress, children, cpu_s, memory_mib, stolen_cpu_s
 from passby.node.lab.bench.mesh_harness import mesh_edges, outcome
-from passby.protocol.errors import LocalError
+from passby.node.lab.bench.mesh_rates import (
+    next_rate,
+    ratios,
+    signature_check_s,
+    signature_limit_per_s,
+    usable_cores,
+)
+from passby.protocol.errors import LocalError, UsageError
 
-OURS_PER_S: Final = (15, 30, 60, 100, 150, 200, 300, 450, 600, 900)
+OURS_PER_S: Final = (15, 100)
+"""The first rates for passby nodes. `mesh_rates.next_rate` chooses the later ones."""
 STOCK_PER_S: Final = (3, 5, 8, 12, 15, 20, 30)
 FEED_PER_S: Final = (4000, 8000, 10_000, 12_000)
 FEED_SECONDS: Final = 4.0
@@ -42,34 +52,51 @@ DRAIN_S: Final = 5.0
 IDLE_S: Final = 10.0
 SETTLE_S: Final = 4.0
 TRIES: Final = 3
-"""Maximum attempts at each rate, as other processes may briefly take over the CPU."""
+"""Failed loads that end a search. One is not enough, as other processes may take over the CPU."""
 REST_S: Final = 15.0
-"""Seconds to wait before retrying a rate, so nodes can finish deferred signature checks."""
+"""Seconds to wait after a failed load, so nodes can finish deferred signature checks."""
 P99_MAX_MS: Final = 1500
 _SEED: Final = 1
+_NODE_MODULES: Final = ("passby.node.lab.bench.mesh_nodes", "passby.node.bench.mesh_nodes")
+"""The names that the worker module has had in releases of passby, newest first."""
+
+
+@dataclass(frozen=True)
+class _Worker:
+    """A program that speaks the worker protocol of `mesh_harness`."""
+
+    name: str
+    command: tuple[str, ...]
+
+
+_OURS: Final = _Worker("passby", (sys.executable, "-m", _NODE_MODULES[0]))
+_STOCK: Final = _Worker("py-libp2p", (sys.executable, "-m", "passby.node.lab.bench.mesh_baseline"))
 
 
 def run(
-    progress: Progress, nodes: int = 30, processes: int = 6, seconds: float = SECONDS
+    progress: Progress,
+    nodes: int = 30,
+    processes: int = 6,
+    seconds: float = SECONDS,
+    other_python: Path | None = None,
 ) -> dict[str, Any]:
     """Find the highest entry rates that a passby mesh and a plain GossipSub mesh sustain.
 
-    Returns all results. `seconds` is the duration of the load at each rate.
+    Returns all results. `seconds` is the duration of the load at each rate. `other_python` is the
+    interpreter of another passby installation, whose results are returned under `other`.
     """
+    other = _other_release(other_python) if other_python else None
     figures: dict[str, Any] = {
         "nodes": nodes,
         "processes": processes,
+        "cores": usable_cores(),
         "load_before": round(os.getloadavg()[0], 2),
     }
-    with _mesh("mesh_nodes", nodes, processes, progress) as mesh:
-        figures |= mesh.rest(IDLE_S)
-        tried = mesh.climb(OURS_PER_S, seconds)
-        figures["at_15_per_s"] = tried[0]
-        figures["ours"] = _best_sustained(tried)
-        figures["ours_tried"] = tried
-        figures["memory_mib_busy"] = round(mesh.memory_mib() / nodes, 1)
+    figures |= _search_passby(_OURS, nodes, processes, seconds, progress)
+    if other:
+        figures["other"] = _search_passby(other, nodes, processes, seconds, progress)
     figures["two_process_live"] = two_process_live(progress)
-    with _mesh("mesh_baseline", nodes, processes, progress) as mesh:
+    with _mesh(_STOCK, nodes, processes, progress) as mesh:
         time.sleep(SETTLE_S)
         tried = mesh.climb(STOCK_PER_S, seconds)
         figures["stock"] = _best_sustained(tried)
@@ -79,13 +106,68 @@ def run(
 
 
 def run_at(
-    rate_per_s: float, progress: Progress, nodes: int = 30, processes: int = 6
+    rate_per_s: float,
+    progress: Progress,
+    nodes: int = 30,
+    processes: int = 6,
+    other_python: Path | None = None,
 ) -> dict[str, Any]:
-    """Load the mesh once at `rate_per_s` and return the result. Takes under a minute."""
-    with _mesh("mesh_nodes", nodes, processes, progress) as mesh:
-        at_rest = mesh.rest(IDLE_S / 2)
-        progress(f"{rate_per_s} entries a second in all")
-        return {**mesh.load(rate_per_s, SECONDS_ALONE), **at_rest}
+    """Load the mesh once at `rate_per_s` and return the result. Takes under a minute per mesh.
+
+    `other_python` is the interpreter of another passby installation, whose result for the same load
+    is returned under `other`.
+    """
+
+    def measure(worker: _Worker) -> dict[str, Any]:
+        with _mesh(worker, nodes, processes, progress) as mesh:
+            at_rest = mesh.rest(IDLE_S / 2)
+            return {**mesh.load(rate_per_s, SECONDS_ALONE), **at_rest}
+
+    other = _other_release(other_python) if other_python else None
+    figures = {**measure(_OURS), "cores": usable_cores()}
+    if other:
+        figures["other"] = measure(other)
+    return figures
+
+
+def _search_passby(
+    worker: _Worker, nodes: int, processes: int, seconds: float, progress: Progress
+) -> dict[str, Any]:
+    with _mesh(worker, nodes, processes, progress) as mesh:
+        at_rest = mesh.rest(IDLE_S)
+        tried = mesh.search(OURS_PER_S, seconds)
+        best = _best_sustained(tried)
+        return {
+            **at_rest,
+            "at_15_per_s": tried[0],
+            "at_100_per_s": next(
+                (load for load in tried if load["asked_per_s"] == OURS_PER_S[1]), None
+            ),
+            "ours": best,
+            "ours_tried": tried,
+            "memory_mib_busy": round(mesh.memory_mib() / nodes, 1),
+            "signature_check_us": best["signature_check_us"],
+            "share_of_limit": best["share_of_limit"] if holds(best) else 0.0,
+        }
+
+
+def _other_release(python: Path) -> _Worker:
+    """Return the worker of the passby release that is installed for the interpreter `python`.
+
+    Raises:
+        UsageError: `python` cannot be run, or has no passby with a mesh benchmark.
+    """
+    # -E and -P keep PYTHONPATH and the working directory from supplying a different passby.
+    interpreter = (str(python.absolute()), "-E", "-P")
+    for module in _NODE_MODULES:
+        with suppress(OSError, subprocess.CalledProcessError):
+            probe = [*interpreter, "-c", f"import {module}"]
+            subprocess.run(probe, check=True, capture_output=True)  # noqa: S603 - the user's choice
+            return _Worker(str(python), (*interpreter, "-m", module))
+    raise UsageError(
+        f"Could not load passby's mesh benchmark with {python}.",
+        "Pass the Python of another passby installation, such as OTHER/.venv/bin/python.",
+    )
 
 
 def two_process_live(progress: Progress) -> dict[str, Any]:
@@ -95,7 +177,7 @@ def two_process_live(progress: Progress) -> dict[str, Any]:
     the lowest rate if none was sustained. All attempts are listed under `tried`.
     """
     tried: list[dict[str, Any]] = []
-    with _mesh("mesh_nodes", 2, 2, progress, fed=FED_AUTHORS) as mesh:
+    with _mesh(_OURS, 2, 2, progress, fed=FED_AUTHORS) as mesh:
         progress("making entries of a hundred authors")
         mesh.make(round(sum(FEED_PER_S) * FEED_SECONDS), FED_AUTHORS)
         for rate_per_s in FEED_PER_S:
@@ -112,22 +194,22 @@ def holds(tried: dict[str, Any]) -> bool:
 
 
 def _best_sustained(tried: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return the last load test that sustained its rate, or the first one if none did."""
-    return next(filter(holds, reversed(tried)), tried[0])
+    """Return the fastest load test that sustained its rate, or the first one if none did."""
+    return max(filter(holds, tried), key=lambda load: load["asked_per_s"], default=tried[0])
 
 
 class _Mesh:
-    """Controls the worker processes of a mesh, each of which runs the module named `kind`."""
+    """Controls the worker processes of a mesh."""
 
-    def __init__(self, kind: str, nodes: int, processes: int, progress: Progress) -> None:
+    def __init__(self, worker: _Worker, nodes: int, processes: int, progress: Progress) -> None:
         self._nodes = nodes
         self._progress = progress
-        self._name = kind
+        self._name = worker.name
         self._folder = Path(tempfile.mkdtemp(prefix="passby-bench-"))
         self._node_numbers = [list(range(nodes))[offset::processes] for offset in range(processes)]
         self._children = [
-            subprocess.Popen(  # noqa: S603  # our own interpreter and module
-                [sys.executable, "-m", f"passby.node.lab.bench.{kind}"],
+            subprocess.Popen(  # noqa: S603  # one of the benchmark's workers
+                worker.command,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 text=True,
@@ -175,7 +257,6 @@ class _Mesh:
         for rate_per_s in rates_per_s:
             for attempt in range(TRIES):
                 time.sleep(REST_S if attempt else 0)
-                self._progress(f"{rate_per_s} entries a second in all ({self._name})")
                 tried.append(self.load(rate_per_s, seconds))
                 if holds(tried[-1]):
                     break
@@ -183,13 +264,32 @@ class _Mesh:
                 break
         return tried
 
+    def search(self, first_per_s: Sequence[float], seconds: float) -> list[dict[str, Any]]:
+        """Load the mesh at the rates that `next_rate` chooses, and return all results."""
+        limit_per_s = signature_limit_per_s(self._nodes, usable_cores(), signature_check_s())
+        tried: list[dict[str, Any]] = []
+        attempts: list[tuple[float, bool]] = []
+        while rate_per_s := next_rate(attempts, first_per_s, limit_per_s, TRIES):
+            if tried and not holds(tried[-1]):
+                time.sleep(REST_S)
+            tried.append(self.load(rate_per_s, seconds))
+            attempts.append((rate_per_s, holds(tried[-1])))
+        return tried
+
     def load(self, rate_per_s: float, seconds: float) -> dict[str, Any]:
+        self._progress(f"{rate_per_s} entries a second in all ({self._name})")
+        check_before_s = signature_check_s()
         start_s, initial_cpu_s, stolen_s = time.time() + 0.5, self.cpu_s(), stolen_cpu_s()
         per_s = rate_per_s / self._nodes
         self._broadcast(do="load", start_s=start_s, per_s=per_s, seconds=seconds)
         stolen_s = stolen_cpu_s() - stolen_s
         result = self._collect_result(rate_per_s, start_s, seconds, initial_cpu_s)
-        return {**result, "stolen_cpu_s": round(stolen_s, 2)}
+        check_s = (check_before_s + signature_check_s()) / 2
+        return {
+            **result,
+            "stolen_cpu_s": round(stolen_s, 2),
+            **ratios(result, self._nodes, usable_cores(), check_s),
+        }
 
     def feed(self, rate_per_s: float, seconds: float) -> dict[str, Any]:
         """Feed prepared entries into the first node, and measure their delivery to the others."""
@@ -267,9 +367,9 @@ class _Mesh:
 
 @contextmanager
 def _mesh(
-    kind: str, nodes: int, processes: int, progress: Progress, fed: int = 0
+    worker: _Worker, nodes: int, processes: int, progress: Progress, fed: int = 0
 ) -> Iterator[_Mesh]:
-    mesh = _Mesh(kind, nodes, processes, progress)
+    mesh = _Mesh(worker, nodes, processes, progress)
     try:
         mesh.join(fed)
         yield mesh
