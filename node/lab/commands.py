@@ -124,6 +124,11 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     metavar="PYTHON",
     help="For `mesh`: also measure the passby release that is installed for this Python.",
 )
+@click.option(
+    "--no-js",
+    is_flag=True,
+    help="For `mesh`: skip js-libp2p, whose npm packages are otherwise downloaded on first use.",
+)
 @click.option("--churn", is_flag=True, help="For `mesh`: stop and freeze nodes, for five minutes.")
 @with_cleanup
 def bench_command(
@@ -137,6 +142,7 @@ def bench_command(
     things: Path | None,
     rate: int | None,
     other_python: Path | None,
+    no_js: bool,
     churn: bool,
 ) -> None:
     """Measure how fast passby is on this computer."""
@@ -176,7 +182,9 @@ def bench_command(
         "words": partial(name_classification.run, things=things),
         "mesh": partial(mesh_churn.run, nodes=nodes)
         if churn
-        else partial(mesh.run, nodes=nodes, processes=processes, other_python=other_python)
+        else partial(
+            mesh.run, nodes=nodes, processes=processes, other_python=other_python, with_js=not no_js
+        )
         if rate is None
         else partial(
             mesh.run_at, rate, nodes=nodes, processes=processes, other_python=other_python

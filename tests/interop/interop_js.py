@@ -5,12 +5,15 @@ from __future__ import annotations
 import json
 import subprocess
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 from tests.node.cli.neighbours import AWAIT_S, Capture, Neighbour, until
+
+from passby.node.lab.bench import mesh, mesh_js
 
 HERE = Path(__file__).parent
 
@@ -93,3 +96,11 @@ def test_a_stranger_joins_reads_an_offer_and_publishes_one_that_a_node_books(
     anna.says(capsys, "offer", "Fresh eggs", "--price", "1EUR", "--category", "food")
     juno.hears("heard" if juno.way == "gossip" else "read", name="Fresh eggs")
     juno.end()
+
+
+def test_the_js_baseline_of_the_mesh_benchmark_delivers_every_message() -> None:
+    command, _versions = mesh_js.prepare(print)
+    with mesh._mesh(mesh._Worker("js-libp2p", command), 6, 2, print) as nodes:
+        time.sleep(mesh.SETTLE_S)
+        load = nodes.load(30, 1.0)
+    assert load["delivery"] == 1.0

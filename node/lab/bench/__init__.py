@@ -14,9 +14,9 @@ the results.
 - `api_latency`: API response times under load. `event_loop_monitor` records which functions block
   the event loop.
 - `web_latency`: response times and page sizes of the web app.
-- `mesh`: propagation of entries among 30 nodes, compared with py-libp2p's own GossipSub.
-  `mesh_churn` keeps killing and freezing daemons. The other `mesh_*` modules provide the nodes and
-  the load.
+- `mesh`: propagation of entries among 30 nodes, compared with GossipSub in py-libp2p and js-libp2p.
+  `mesh_churn` keeps killing and freezing daemons. The other `mesh_*` modules provide the nodes, the
+  load and the ratios.
 - `guest_hosting`: the cost of hosting many guests.
 - `item_histories`: verifying an item history, and minting serial numbers.
 - `sensor_readings`: processing and storing sensor readings.

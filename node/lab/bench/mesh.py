@@ -7,6 +7,7 @@ just before an entry is written until the receiver has verified and stored it.
 
 The baseline is py-libp2p's unmodified GossipSub with the same hosts, processes and topology. It
 carries messages of the size of an entry, and neither validates them as entries nor stores them.
+Where Node.js is installed, js-libp2p's GossipSub is a second baseline of the same shape.
 
 The rate is increased until it is no longer sustained: a delivery is still missing `DRAIN_S` seconds
 after the load ends, or the p99 latency exceeds `P99_MAX_MS`. Each load is also reported
@@ -28,6 +29,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from passby.node.lab.bench import mesh_js
 from passby.node.lab.bench.harness import Progress, children, cpu_s, memory_mib, stolen_cpu_s
 from passby.node.lab.bench.mesh_harness import mesh_edges, outcome
 from passby.node.lab.bench.mesh_rates import (
@@ -40,7 +42,7 @@ from passby.node.lab.bench.mesh_rates import (
 from passby.protocol.errors import LocalError, UsageError
 
 OURS_PER_S: Final = (15, 100)
-"""The first rates for passby nodes. `mesh_rates.next_rate` chooses the later ones."""
+"""The first rates for passby and js-libp2p. `mesh_rates.next_rate` chooses the later ones."""
 STOCK_PER_S: Final = (3, 5, 8, 12, 15, 20, 30)
 FEED_PER_S: Final = (4000, 8000, 10_000, 12_000)
 FEED_SECONDS: Final = 4.0
@@ -79,11 +81,14 @@ def run(
     processes: int = 6,
     seconds: float = SECONDS,
     other_python: Path | None = None,
+    *,
+    with_js: bool = True,
 ) -> dict[str, Any]:
     """Find the highest entry rates that a passby mesh and a plain GossipSub mesh sustain.
 
     Returns all results. `seconds` is the duration of the load at each rate. `other_python` is the
-    interpreter of another passby installation, whose results are returned under `other`.
+    interpreter of another passby installation, whose results are returned under `other`. If
+    `with_js` is true, `js` holds js-libp2p's results, or the reason why it was `skipped`.
     """
     other = _other_release(other_python) if other_python else None
     figures: dict[str, Any] = {
@@ -101,6 +106,8 @@ def run(
         tried = mesh.climb(STOCK_PER_S, seconds)
         figures["stock"] = _best_sustained(tried)
         figures["stock_tried"] = tried
+    if with_js:
+        figures |= _search_js(nodes, processes, seconds, progress)
     figures["load_after"] = round(os.getloadavg()[0], 2)
     return figures
 
@@ -149,6 +156,19 @@ def _search_passby(
             "signature_check_us": best["signature_check_us"],
             "share_of_limit": best["share_of_limit"] if holds(best) else 0.0,
         }
+
+
+def _search_js(nodes: int, processes: int, seconds: float, progress: Progress) -> dict[str, Any]:
+    try:
+        command, versions = mesh_js.prepare(progress)
+        with _mesh(_Worker("js-libp2p", command), nodes, processes, progress) as mesh:
+            time.sleep(SETTLE_S)
+            tried = mesh.search(OURS_PER_S, seconds)
+    except LocalError as error:
+        reason = f"{error.message} {error.hint}"
+        progress(f"skipping js-libp2p. {reason}")
+        return {"js": {"skipped": reason}}
+    return {"js": _best_sustained(tried), "js_tried": tried, "js_versions": versions}
 
 
 def _other_release(python: Path) -> _Worker:
@@ -342,6 +362,8 @@ class _Mesh:
             except subprocess.TimeoutExpired:
                 child.kill()
                 child.wait()
+            assert child.stdout is not None
+            child.stdout.close()
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def _broadcast(self, **command: Any) -> list[Any]:

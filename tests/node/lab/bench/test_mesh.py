@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
+from pathlib import Path
 
-from passby.node.lab.bench.mesh import holds
+import pytest
+
+from passby.node.lab.bench.mesh import holds, run_at
 from passby.node.lab.bench.mesh_harness import mesh_edges, outcome
+from passby.protocol.errors import UsageError
 
 
 def test_each_node_of_a_mesh_has_four_neighbours_and_reaches_all() -> None:
@@ -37,3 +41,10 @@ def test_entries_that_were_said_late_do_not_count_as_a_higher_rate() -> None:
 
 def test_a_mesh_in_which_nothing_moves_holds_no_rate() -> None:
     assert not holds(outcome(2, 0.0, 1.0, [], {}, cpu_s=1))
+
+
+def test_an_unusable_python_to_compare_with_is_rejected_before_measuring(tmp_path: Path) -> None:
+    notes: list[str] = []
+    with pytest.raises(UsageError, match="Could not load passby's mesh benchmark"):
+        run_at(1, notes.append, nodes=2, processes=1, other_python=tmp_path / "python")
+    assert not notes
