@@ -36,7 +36,7 @@ from passby.node.home.data_directory import Home
 from passby.node.home.follow_list import FollowedAuthors
 from passby.node.home.initialize import create_home
 from passby.node.lab.bench.growth_ledger import Size, shop_records
-from passby.node.lab.bench.harness import Progress, children, cpu_s
+from passby.node.lab.bench.harness import Progress, children, cpu_s, thread_states
 from passby.node.lab.bench.large_ledger_startup import CENTRE, UP_WITHIN_S
 from passby.node.lab.demo.local_cluster import STOP_WITHIN_S, wait_for
 from passby.node.trust.own_device_identity import Identity
@@ -49,6 +49,10 @@ _SCRIPTS: Final = Path(__file__).parent
 _IDLE_FOR_S: Final = 0.5
 _IDLE_CPU_S: Final = 0.025
 """A daemon is idle if it uses less CPU time than this in `_IDLE_FOR_S` seconds."""
+_QUIET_POLL_S: Final = 0.002
+_QUIET_POLLS: Final = 3
+_QUIET_WITHIN_S: Final = 1.0
+"""Limit on the wait between actions. A user would not wait for longer background work either."""
 
 
 class Release(msgspec.Struct, frozen=True):
@@ -63,12 +67,14 @@ class Release(msgspec.Struct, frozen=True):
 
     @classmethod
     def of_executable(cls, executable: Path) -> Self:
-        """Return the installation in the virtual environment that contains `executable`.
+        """Return the installation to which a Python interpreter or `passby` executable belongs.
 
         Raises:
             UsageError: there is no interpreter beside the executable.
         """
-        python = executable.resolve().with_name("python")
+        # An interpreter is not resolved, because it is a link that leaves its virtual environment.
+        is_interpreter = executable.name.startswith("python")
+        python = executable.absolute() if is_interpreter else executable.resolve().with_name("python")
         if not python.exists():
             raise UsageError(
                 f"There is no Python interpreter beside {executable}.",
@@ -97,16 +103,25 @@ class Daemon:
     def post(self, path: str, body: dict[str, Any] | None = None) -> Any:
         return self._client.call("POST", path, body=body or {})
 
-    def is_loaded(self, size: Size) -> bool:
-        """Return whether all listings are in the order book. Raises if the daemon has exited."""
-        if self._process.poll() is not None:
-            log = self.home.log_path.read_text(errors="replace")
-            raise LocalError(f"The node in {self.home.path} has stopped.", log[-500:])
-        try:
-            open_listings: int = self.get("/v1/status")["lots_open"]
-        except LocalError:
-            return False
-        return open_listings >= size.own_listings + size.foreign_listings
+    def wait_until_loaded(self, size: Size) -> None:
+        """Wait until all listings are in the order book. Raises `LocalError` if the node exits."""
+
+        def is_loaded() -> object:
+            if self._process.poll() is not None:
+                log = self.home.log_path.read_text(errors="replace")
+                raise LocalError(f"The node in {self.home.path} has stopped.", log[-500:])
+            try:
+                status = self.get("/v1/status")
+            except LocalError:
+                return False
+            listings = size.own_listings + size.foreign_listings
+            return status["is_read"] and status["lots_open"] >= listings
+
+        wait_for("all listings", is_loaded, UP_WITHIN_S)
+
+    def is_working(self) -> bool:
+        """Return whether any of the daemon's threads is running or waiting for the disk."""
+        return not {"R", "D"}.isdisjoint(thread_states(self._process.pid))
 
     def cpu_s(self) -> float:
         """Return the CPU seconds that the daemon and its running subprocesses have used."""
@@ -127,6 +142,14 @@ def wait_until_idle(*daemons: Daemon) -> None:
     wait_for("idle nodes", are_idle, UP_WITHIN_S)
 
 
+def wait_until_quiet(*daemons: Daemon) -> None:
+    """Wait briefly until `daemons` have finished the work that the last request caused."""
+    deadline_s, quiet_polls = time.monotonic() + _QUIET_WITHIN_S, 0
+    while quiet_polls < _QUIET_POLLS and time.monotonic() < deadline_s:
+        time.sleep(_QUIET_POLL_S)
+        quiet_polls = 0 if any(daemon.is_working() for daemon in daemons) else quiet_polls + 1
+
+
 def prepare(data: Path, release: Release, size: Size, progress: Progress) -> Path:
     """Return the folder in `data` with both data directories, and build it if it is missing."""
     folder = data / "-".join(map(str, msgspec.structs.astuple(size)))
@@ -143,8 +166,8 @@ def prepare(data: Path, release: Release, size: Size, progress: Progress) -> Pat
             subprocess.run(release.command(*ingest), check=True)  # noqa: S603  # our own script
             shutil.copy(shop.database_path, customer.database_path)
             with _running(release, shop) as first, _running(release, customer) as second:
-                wait_for("all listings", lambda: first.is_loaded(size), UP_WITHIN_S)
-                wait_for("all listings", lambda: second.is_loaded(size), UP_WITHIN_S)
+                first.wait_until_loaded(size)
+                second.wait_until_loaded(size)
                 wait_until_idle(first, second)
     return prepared
 

@@ -57,6 +57,15 @@ def cpu_s(pid: int) -> float:
     return 0.0
 
 
+def thread_states(pid: int) -> list[str]:
+    """Return the state of each thread of a process, such as "R" (running) or "S" (sleeping)."""
+    states = []
+    for stat in Path(f"/proc/{pid}/task").glob("*/stat"):
+        with suppress(OSError, IndexError):
+            states.append(stat.read_text().rpartition(")")[2].split()[0])
+    return states
+
+
 def stolen_cpu_s() -> float:
     """Return the steal time since boot: CPU seconds the hypervisor gave to other VMs."""
     with suppress(OSError, IndexError):
