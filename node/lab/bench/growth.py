@@ -167,7 +167,7 @@ def _measure(
 
 
 def _play(scenario: Scenario, user: ShopUser) -> ActionError | None:
-    """Play a scenario and return its failure. An error outside an action gets the scenario's name."""
+    """Play a scenario and return its failure, under its own name if no action caused it."""
     try:
         scenario.play(user)
     except ActionError as error:

@@ -74,7 +74,9 @@ class Release(msgspec.Struct, frozen=True):
         """
         # An interpreter is not resolved, because it is a link that leaves its virtual environment.
         is_interpreter = executable.name.startswith("python")
-        python = executable.absolute() if is_interpreter else executable.resolve().with_name("python")
+        python = (
+            executable.absolute() if is_interpreter else executable.resolve().with_name("python")
+        )
         if not python.exists():
             raise UsageError(
                 f"There is no Python interpreter beside {executable}.",

@@ -170,7 +170,9 @@ def _new_listing_commands(user: ShopUser) -> None:
     }.items():
         user.command(action, *arguments, check=_appends(user, EntryType.OFFER))
     name = user.new_name()
-    user.command("request", "request", name, "--price", "9EUR", check=_appends(user, EntryType.REQUEST))
+    user.command(
+        "request", "request", name, "--price", "9EUR", check=_appends(user, EntryType.REQUEST)
+    )
     user.command("close request by name", "close", name, check=_appends(user, EntryType.WITHDRAW))
 
 
@@ -218,7 +220,9 @@ def _purchase_commands(user: ShopUser, by: _By) -> None:
 
 def _cancel_commands(user: ShopUser, by: _By) -> None:
     trade = _propose(user, user.customer)
-    user.command(f"cancel by {by}", "cancel", trade.typed(by), check=_appends(user, EntryType.CANCEL))
+    user.command(
+        f"cancel by {by}", "cancel", trade.typed(by), check=_appends(user, EntryType.CANCEL)
+    )
 
 
 def _negotiation_commands(user: ShopUser) -> None:
@@ -248,7 +252,10 @@ def _stored_commands(user: ShopUser) -> None:
     lot, trade = _stored(user)
     user.command("show neighbour's by id", "book", lot.typed("id"), shows=lot.name)
     user.command("trade show finished", "trade", "show", trade.typed("id"), shows="EUR")
-    user.command("trade receipt", "trade", "receipt", trade.typed("id"))
+    receipt = user.shop.home.path.with_name("receipt.html")
+    receipt.unlink(missing_ok=True)
+    arguments = ("trade", "receipt", trade.typed("id"), "--html", str(receipt))
+    user.command("trade receipt", *arguments, check=receipt.exists)
     user.command("ledger show", "ledger", "show", trade.typed("id"), shows="propose")
 
 
@@ -301,7 +308,9 @@ def _sale_pages(user: ShopUser) -> None:
     user.submit("post: accept", page, f"{path}/yes", _appends(user, EntryType.RESERVE))
     code = _pickup_code(user, user.customer, trade)
     page = user.open("page: agreed trade", path, trade.name)
-    user.submit("post: handover", page, f"{path}/hand-over", _appends(user, EntryType.HANDOVER), code=code)
+    user.submit(
+        "post: handover", page, f"{path}/hand-over", _appends(user, EntryType.HANDOVER), code=code
+    )
     _customer_receives(user, trade)
     page = user.browser.request(path)
     user.submit("post: paid", page, f"{path}/paid", _in_state(user.shop, trade, "SETTLED"))
