@@ -239,12 +239,12 @@ def lines(results: dict[str, Any]) -> list[str]:
                 for outcome in ("failed", "skipped")
                 if outcome in figures
             ]
-        output += [
+        output.append(
             f"{label}: {len(release['too_slow'])} single actions above {RATIO_MAX} times,"
             f" {len(release['stalling'])} with a stall above {STALL_MAX_MS} ms,"
-            f" {len(release['failed'])} failed",
-            f"{label}: longest stall at start-up {release['start_stall']['ms']:.0f} ms",
-        ]
+            f" {len(release['failed'])} failed."
+            f" Longest stall at start-up: {release['start_stall']['ms']:.0f} ms."
+        )
     return output
 
 

@@ -333,7 +333,7 @@ def _purchase_pages(user: ShopUser) -> None:
     user.submit("post: buy", page, f"{path}/ask", _appends(user, EntryType.PROPOSE))
     trade = _newest(user, lot.name)
     path, code = f"/trade/{trade.id}", _customer_accepts(user, trade)
-    user.open("page: pickup code", f"{path}/words", code.split()[0])
+    user.open("page: pickup code", f"{path}/words")
     _customer_hands_over(user, trade, code)
     page = user.browser.request(path)
     user.submit("post: received", page, f"{path}/received", _in_state(user.shop, trade, "SETTLED"))
