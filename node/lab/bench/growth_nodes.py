@@ -49,6 +49,8 @@ _SCRIPTS: Final = Path(__file__).parent
 _IDLE_FOR_S: Final = 0.5
 _IDLE_CPU_S: Final = 0.025
 """A daemon is idle if it uses less CPU time than this in `_IDLE_FOR_S` seconds."""
+_IDLE_WITHIN_S: Final = 1_800.0
+"""A first start classifies every listing name in the background, which takes minutes."""
 _QUIET_POLL_S: Final = 0.002
 _QUIET_POLLS: Final = 3
 _QUIET_WITHIN_S: Final = 1.0
@@ -137,11 +139,11 @@ def wait_until_idle(*daemons: Daemon) -> None:
         before = [daemon.cpu_s() for daemon in daemons]
         time.sleep(_IDLE_FOR_S)
         return all(
-            abs(daemon.cpu_s() - used_s) < _IDLE_CPU_S
+            abs(daemon.cpu_s() - used_s) < _IDLE_CPU_S and not daemon.is_working()
             for daemon, used_s in zip(daemons, before, strict=True)
         )
 
-    wait_for("idle nodes", are_idle, UP_WITHIN_S)
+    wait_for("idle nodes", are_idle, _IDLE_WITHIN_S)
 
 
 def wait_until_quiet(*daemons: Daemon) -> None:
