@@ -108,6 +108,8 @@ class _FormParser(HTMLParser):
                 self._fields[self._select] = value
             case "textarea":
                 self._textarea, self._fields[name] = name, ""
+            case _:
+                pass
 
     def handle_data(self, data: str) -> None:
         if self._textarea:

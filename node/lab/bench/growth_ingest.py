@@ -13,7 +13,7 @@ from typing import Final
 
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
-from passby.protocol.entry import read_record
+from passby.protocol.entry import Record, read_record
 
 _RECORDS_PER_COMMIT: Final = 5_000
 
@@ -22,7 +22,7 @@ def _ingest(encoded: bytes, database: Path) -> None:
     offset = 0
     with closing(SqliteStore(database)) as store:
         while offset < len(encoded):
-            group = []
+            group: list[Record] = []
             while offset < len(encoded) and len(group) < _RECORDS_PER_COMMIT:
                 record, offset = read_record(encoded, offset)
                 group.append(record)
