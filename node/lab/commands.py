@@ -56,6 +56,7 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     type=click.Choice(
         [
             "answers",
+            "growth",
             "guests",
             "import",
             "ledger",
@@ -129,12 +130,32 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     "other_python",
     type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path),
     metavar="PYTHON",
-    help="For `mesh`: also measure the passby release that is installed for this Python.",
+    help="For `mesh` and `growth`: also measure the passby release that is installed for this"
+    " Python.",
 )
 @click.option(
     "--no-js",
     is_flag=True,
     help="For `mesh`: skip js-libp2p, whose npm packages are otherwise downloaded on first use.",
+)
+@click.option(
+    "--runs",
+    type=click.IntRange(1),
+    default=3,
+    show_default=True,
+    help="For `growth`: how often to time each action.",
+)
+@click.option(
+    "--only",
+    multiple=True,
+    metavar="TEXT",
+    help="For `growth`: run only the scenarios whose name or group contains TEXT.",
+)
+@click.option(
+    "--keep",
+    type=click.Path(path_type=Path, file_okay=False),
+    metavar="FOLDER",
+    help="For `growth`: keep the prepared data in this folder, and reuse it next time.",
 )
 @click.option("--churn", is_flag=True, help="For `mesh`: stop and freeze nodes, for five minutes.")
 @with_cleanup
@@ -151,11 +172,15 @@ def bench_command(
     rate: int | None,
     other_python: Path | None,
     no_js: bool,
+    runs: int,
+    only: tuple[str, ...],
+    keep: Path | None,
     churn: bool,
 ) -> None:
     """Measure how fast passby is on this computer."""
     from passby.node.lab.bench import (
         api_latency,
+        growth,
         guest_hosting,
         item_histories,
         learn,
@@ -174,8 +199,9 @@ def bench_command(
         web_latency,
     )
 
-    runs: dict[str, Callable[[Callable[[str], None]], dict[str, Any]]] = {
+    benchmarks: dict[str, Callable[[Callable[[str], None]], dict[str, Any]]] = {
         "answers": api_latency.run,
+        "growth": partial(growth.run, runs=runs, only=only, keep=keep, other_python=other_python),
         "guests": partial(guest_hosting.run, count=guest_count),
         "import": partial(listing_import.run, data=data, against=against),
         "ledger": ledger.run,
@@ -200,7 +226,10 @@ def bench_command(
             mesh.run_at, rate, nodes=nodes, processes=processes, other_python=other_python
         ),
     }
-    figures = runs[what](lambda part: session.note(f"measuring: {part}"))
+    figures = benchmarks[what](lambda part: session.note(f"measuring: {part}"))
+    if what == "growth":
+        session.out(figures, partial(growth.lines, figures))
+        return
     session.out(
         figures,
         lambda: [f"{clean(key)}  {_format_figure(value)}" for key, value in figures.items()],

@@ -17,6 +17,8 @@ the results.
 - `mesh`: propagation of entries among 30 nodes, compared with GossipSub in py-libp2p and js-libp2p.
   `mesh_churn` keeps killing and freezing daemons. The other `mesh_*` modules provide the nodes, the
   load and the ratios.
+- `growth`: how commands and pages slow down at ten times the listings and trades. The other
+  `growth_*` modules provide the data, the nodes and the actions.
 - `guest_hosting`: the cost of hosting many guests.
 - `item_histories`: verifying an item history, and minting serial numbers.
 - `sensor_readings`: processing and storing sensor readings.
