@@ -20,7 +20,6 @@ instead. Records are always committed before any callback runs.
 from __future__ import annotations
 
 import logging
-from abc import ABC, abstractmethod
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
@@ -50,7 +49,7 @@ class Forgotten:
     """The ids of the offers and requests in the evicted chains."""
 
 
-class ChainCallbacks(ABC):
+class ChainCallbacks:
     """Registries of callbacks for ledger changes. They run in trio's thread and must be quick."""
 
     def __init__(self) -> None:
@@ -94,9 +93,9 @@ class ChainCallbacks(ABC):
         self.on_repaired(lambda repair: index.note_repaired(repair.author))
 
     @property
-    @abstractmethod
     def reader(self) -> SqliteReader:
-        """The ledger reader for use in trio's thread."""
+        """The ledger reader for `trade_index`, which a subclass provides."""
+        raise NotImplementedError
 
 
 def call_all(callbacks: Iterable[Callable[[T], None]], news: T) -> None:

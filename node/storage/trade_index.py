@@ -4,7 +4,7 @@ The ledger indexes proposals only by time and by buyer. Without this index, find
 trades means decoding every proposal. It is built on first use, takes about 600 bytes per trade and
 is bounded by the ledger's storage quotas.
 
-The index may still list a trade that has been pruned, so callers must expect a missing proposal.
+A deletion reaches the index only after its commit, so callers must expect a missing proposal.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from passby.protocol.entry_types import TRADE_TYPES, EntryType, trade_of
 from passby.protocol.trade_model import uint_fact
 
 _BULK_TRADES: Final = 64
-"""Number of trades indexed between yields to the event loop after a bulk transfer: about 3 ms."""
+"""Number of trades indexed between yields to the event loop after a bulk change: about 3 ms."""
 
 
 class IndexedTrade(NamedTuple):
@@ -117,7 +117,7 @@ class TradeIndex:
     # --- changes -----------------------------------------------------------------------
 
     def note_answered(self, trade_id: bytes) -> None:
-        """Leave a trade out of the results of `unanswered`."""
+        """Leave a trade out of the results of `unanswered`, until it is next re-indexed."""
         if (trade := self._trades.get(trade_id)) is not None:
             _remove(self._unanswered, trade.listings, trade)
 
@@ -143,6 +143,14 @@ class TradeIndex:
         for start in range(0, len(missing), HELD_ASKED_MAX):
             for offer_id in self._reader().may_hold(missing[start : start + HELD_ASKED_MAX]):
                 self._note_offer(offer_id)
+        await self._update_in_slices()
+
+    async def note_pruned(self, author: bytes) -> None:
+        """Re-index the trades of an author whose old entries were pruned."""
+        self.note_authors([author])
+        await self._update_in_slices()
+
+    async def _update_in_slices(self) -> None:
         while self._pending:
             for _ in range(min(_BULK_TRADES, len(self._pending))):
                 self._index(self._pending.popitem()[0])
@@ -180,17 +188,20 @@ class TradeIndex:
 
     def _index(self, trade_id: bytes) -> None:
         old, new = self._trades.get(trade_id), self._read(trade_id)
+        if old is not None:
+            _remove(self._unanswered, old.listings, old)
+        if new is not None:
+            # The answer may have been deleted, for example with the abandoned branch of a fork.
+            _insert(self._unanswered, new.listings, new)
         if old is not None and old != new:
             del self._trades[trade_id]
             _remove(self._by_party, old.parties, old)
             _remove(self._by_listing, old.listings, old)
-            _remove(self._unanswered, old.listings, old)
             self._notify(old)
         if new is not None and old != new:
             self._trades[trade_id] = new
             _insert(self._by_party, new.parties, new)
             _insert(self._by_listing, new.listings, new)
-            _insert(self._unanswered, new.listings, new)
         if old is not None:
             self._missing_offers -= {lot for lot in old.listings if lot not in self._by_listing}
         if new is not None:

@@ -10,6 +10,7 @@ from tests.node.street import Street, street
 from tests.node.trust.test_reputation import traded
 
 from passby.node.features.finances.totals import TotalsApi
+from passby.node.storage.callbacks import ChainCallbacks
 from passby.node.storage.trade_queries import pending_proposals
 from passby.protocol.entry import Record
 
@@ -36,6 +37,10 @@ async def test_trades_are_found_by_party_and_by_listing(lane: Street) -> None:
     await ann.participant.desk.accept(proposed)
     assert not any(pending_proposals(chains, lot, chains.now_ms()))
     assert not any(chains.trade_index.unanswered(lot))
+    # After a fork resolution or a repair, only the ledger knows whether the answer still exists.
+    chains.trade_index.note_authors([ann.author])
+    assert [trade.id for trade in chains.trade_index.unanswered(lot)] == [proposed]
+    assert not any(pending_proposals(chains, lot, chains.now_ms()))
 
 
 async def test_totals_and_reputation_follow_new_trades_without_reading_old_ones(
@@ -60,3 +65,9 @@ async def test_totals_and_reputation_follow_new_trades_without_reading_old_ones(
     assert old not in read_ids
     assert len(result["deals"]) == 2
     assert result == await TotalsApi(node).totals()
+
+
+def test_callbacks_work_without_a_ledger() -> None:
+    callbacks = ChainCallbacks()
+    for callback in callbacks.on_records:
+        callback([])
