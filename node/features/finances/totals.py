@@ -72,7 +72,7 @@ class TotalsApi(ApiComponent):
         self._missing_terms: set[bytes] = set()
         """Ids of the settled trades whose terms cannot be read."""
         self._may_owe: set[bytes] = set()
-        """Ids of the trades that have a debt, or can get one just because time passes."""
+        """Ids of the trades that have a debt, or are open and so can get one as time passes."""
         self._periods: dict[tuple[int, int | None], _Period] = {}
         self._watcher = TradeWatcher(
             participant.chains,
@@ -97,7 +97,7 @@ class TotalsApi(ApiComponent):
             deals = [(deal, self._category_of(deal)) for deal in self.deals_in(trade)]
             if not deals and trade.state is TradeState.SETTLED and not terms_in(node.chains, trade):
                 self._missing_terms.add(trade_id)
-            if self._debts_in(trade) or node.follow_ups.is_unfinished(trade):
+            if self._debts_in(trade) or node.desk.is_open(trade):
                 self._may_owe.add(trade_id)
         previous = self._deals.pop(trade_id, [])
         if deals:
@@ -340,7 +340,7 @@ class Totals:
 
 @dataclass(slots=True)
 class _Group:
-    """The totals of the deals with one person or in one category, and the outermost deals."""
+    """The totals of the deals with one person or in one category, and two of those deals."""
 
     sums: Totals = field(default_factory=Totals)
     ends: list[TradeDeal] = field(default_factory=list)

@@ -6,8 +6,10 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
+from tests.node.networks import eventually
 from tests.node.trade.two_traders import Pair, Trader, two_traders
 
+from passby.node.features.finances.totals import TotalsApi
 from passby.node.messages import message_filter, message_store
 from passby.node.storage.trade_queries import offer_of
 from passby.protocol.direct_messages import DepositUpdate, MessageKind, MessageText, Status, compose
@@ -55,6 +57,24 @@ async def test_a_deposit_is_tracked_from_the_request_until_it_is_paid_back(pair:
     await ben.step(trade, "deposit-returned")
     assert await _sees_deposit(anna, trade, "returned", confirmed=True) == []
     assert anna.open_trades() == ben.open_trades() == []
+
+
+async def test_a_deposit_is_owed_once_a_rescheduled_pickup_is_missed(pair: Pair) -> None:
+    anna, ben, lane = pair
+    day_ms, totals = 86_400_000, TotalsApi(anna.node)
+    lot = await pair.listed(0, lent_s=86_400, deposit_minor=2000)
+    trade = await pair.agreed(
+        lot, seen=[{"deposit_minor": 2000}], handover_until_ms=lane.clock() + day_ms
+    )
+    await anna.step(trade, "deposit-paid")
+    state, until_ms = anna.node.desk.trade(bytes.fromhex(trade)), lane.clock() + 60 * day_ms
+    for trader in (anna, ben):
+        trader.node.another_day.ask(state, until_ms, "Later?")
+    await eventually(lambda: anna.node.another_day.agreed_until_ms(state) == until_ms)
+    lane.pass_time(59 * day_ms)
+    assert (await totals.owed())["debts"] == []
+    lane.pass_time(day_ms + 1000)
+    assert [debt["minor"] for debt in (await totals.owed())["debts"]] == [2000]
 
 
 async def test_a_request_fails_if_a_lower_deposit_was_shown(pair: Pair) -> None:
