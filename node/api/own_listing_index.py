@@ -1,8 +1,8 @@
 """An in-memory index of the user's listings, for finding one by name without reading them all.
 
 The index covers the listings of all the user's devices that are in the order books, and this
-device's paused offers. A change only queues the listing's ID. The queue is worked off in time
-slices, by a background task or by the next query, so publishing a listing costs nothing extra.
+device's paused offers. A change only queues the listing's ID. A background task or the next query
+processes the queue in time slices, so indexing does not slow down publishing.
 """
 
 from __future__ import annotations
@@ -93,6 +93,8 @@ class OwnListingIndex:
         self._by_id_start = InvertedIndex[str]()
         node.market.on_added(self._on_added)
         node.market.on_removed(self._on_removed)
+        # A paused offer may be in no order book, and then the market does not report its erasure.
+        node.chains.on_erased(lambda entry: self._on_removed(entry.id))
 
     async def run(self) -> None:
         """Index changed listings ahead of the next query, until cancelled."""
@@ -188,6 +190,8 @@ class OwnListingIndex:
                     self._pending.update(dict.fromkeys(book.ids_by(device)))
         paused_versions = node.own_offers.paused_versions()
         self._pending.update(dict.fromkeys(paused_versions ^ self._paused_versions))
+        # After a restore, a pause can be known before its offer has been synced.
+        self._pending.update(dict.fromkeys(paused_versions.difference(self._versions)))
         self._paused_versions = paused_versions
 
     def _read(self, lot_id: bytes) -> None:

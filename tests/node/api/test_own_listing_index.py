@@ -66,3 +66,14 @@ async def test_the_index_rereads_only_changed_listings(ann: Household) -> None:
     await index.refresh()
     assert set(index.names) == {"Honey", "Saw", "Tent"}
     assert index.matching(["honey"]) == {jam.hex()}
+
+
+async def test_an_erased_paused_offer_leaves_the_index(ann: Household) -> None:
+    index, saw = OwnListingIndex(ann.node), await ann.list(name="Saw")
+    await ann.node.own_offers.pause(saw)
+    ann.node.market.take_off(saw)  # as after a restart
+    await index.refresh()
+    assert set(index.names) == {"Saw"}
+    await ann.node.chains.erase(saw)
+    await index.refresh()
+    assert not index.every()
