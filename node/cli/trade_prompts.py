@@ -302,7 +302,7 @@ def _has_cancelled_before(session: Session, trade: TradeJson) -> bool:
     return any(
         earlier["taker"] == trade["taker"]
         for lot_id in lot_ids
-        for earlier in api.list_trades(session, state="finished", lot=lot_id)["trades"]
+        for earlier in api.list_trades(session, lot=lot_id)["trades"]
         if earlier["state"] in {"WITHDRAWN", "CANCELLED"}
     )
 
