@@ -67,7 +67,7 @@ _OFFERS: Final = (Side.OFFER,)
 _REQUESTS: Final = (Side.REQUEST,)
 _BOTH: Final = (Side.OFFER, Side.REQUEST)
 _INLINE_CANDIDATES_MAX: Final = 32
-"""Most candidates that are compared on the event loop, at up to a millisecond each."""
+"""Maximum number of candidates to compare on the event loop, at up to a millisecond each."""
 
 
 class _Listings(NamedTuple):

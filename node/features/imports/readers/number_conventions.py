@@ -61,7 +61,11 @@ _RENT: Final = re.compile(
 )
 
 
-@lru_cache(maxsize=4096)
+_PRICES_CACHED: Final = 4096
+"""Maximum number of cached results per function. The rows of a file repeat the same few prices."""
+
+
+@lru_cache(maxsize=_PRICES_CACHED)
 def plain_price(text: str) -> str:
     """Remove haggling remarks from a price cell, and reduce a range to its higher price.
 
@@ -116,7 +120,7 @@ def _is_unit(word: str) -> bool:
     return word in CONTAINERS or code_of(word) not in (None, "LBR") or word in ("lb", "lbs")
 
 
-@lru_cache(maxsize=4096)
+@lru_cache(maxsize=_PRICES_CACHED)
 def joined(text: str) -> str:
     """Insert "per" between a price and a unit that follows it: "2 € kg" becomes "2 € per kg"."""
     match = _BARE_PRICE.fullmatch(text)
@@ -125,7 +129,7 @@ def joined(text: str) -> str:
     return f"{text[: match.start(1)].rstrip()} per {text[match.start(1) :]}"
 
 
-@lru_cache(maxsize=4096)
+@lru_cache(maxsize=_PRICES_CACHED)
 def rent_in(text: str) -> tuple[str, str] | None:
     """Split a rental price such as "5 € a day" into ("5 €", "1 day"). None for a sale price."""
     match = _RENT.fullmatch(text.strip())
