@@ -42,6 +42,7 @@ _LOOK: Final = Access(
     api_methods=(
         "health.identity",
         "people.reputation",
+        "people.reputation_summary",
         "people.vouches",
         "people.stars",
         "people.reviews",
@@ -50,6 +51,7 @@ _LOOK: Final = Access(
         "own_home.devices",
         "lots.lot",
         "lots.book",
+        "lots.own_status",
         "lots.by_author",
         "lots.on_map",
         "entries.heads",
@@ -89,6 +91,7 @@ _DOOR: Final = Access(
     events=("trades", "messages", "news"),
     api_methods=(
         "trading.trades",
+        "trading.list_trades",
         "trading.trade",
         "trading.agreed_trade",
         "trading.step",

@@ -104,6 +104,13 @@ def test_every_page_shows_each_browser_what_the_table_says(
 
 
 @pytest.mark.e2e
+def test_a_door_session_sees_the_list_of_trades(
+    both: tuple[Browser, Browser], ids: dict[str, list[str]]
+) -> None:
+    assert ids["trade"][0] in Browser(both[0].home, "door").get("/trades").page
+
+
+@pytest.mark.e2e
 def test_a_phone_hears_only_of_what_it_sees(both: tuple[Browser, Browser]) -> None:
     heard = {scope: ask_missed(Browser(both[0].home, scope)) for scope in ("look", "door", "whole")}
     assert heard["look"] == {"neighbours", "offers"}
