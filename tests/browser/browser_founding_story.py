@@ -16,6 +16,7 @@ from tests.browser.street import browsing
 from tests.node.founding_story import (
     ADDRESS,
     DRIVE,
+    PICKUP_PRICE,
     departure,
     invite,
     notifications,
@@ -182,7 +183,7 @@ def _notify_the_driver_once(dana: Phone) -> None:
 
 def _pick_up(dana: Phone, sam: Phone) -> None:
     dana.go_home()
-    dana.press("button", re.compile(r"Request for €6"))
+    dana.press("button", re.compile(f"Request for €{PICKUP_PRICE}"))
     dana.sees("Waiting for Sam to accept or decline")
     directions = dana.page.get_by_role("link", name="Directions in")
     expect(directions).to_have_count(0)
