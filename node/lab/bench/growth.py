@@ -2,12 +2,14 @@
 
 Two shops run side by side: one of the size `SMALL`, and one `FACTOR` times as large. Each run plays
 every scenario of `growth_workload` on one shop and then on the other, so each action is timed once
-per run, between the others, and a change in the machine's speed affects both sizes.
+per run, between the others, and a change in the machine's speed affects both sizes. An action
+that has failed is not tried again, and an overview that took over `_REPEAT_MAX_S` is not repeated.
 
 For each release, the actions are reported in two groups: `single` for those that handle one listing
 or trade, and `overview` for the rest. An action has these fields, or only `failed` or `skipped`
 with the reason:
 
+- `runs`: how often it was timed at each size.
 - `small_ms`, `large_ms`: the median ("p50") and "worst" time. For a command, this is the lifetime
   of its process. For a page or form, it lasts until the last byte, without following redirects.
 - `ratio`: the large median divided by the small one. `worst_ratio` is the highest in any one run.
@@ -17,9 +19,10 @@ with the reason:
   that follows it, as the median and worst of the runs. Stalls under 10 ms count as 0. `stall_by`
   names the functions that caused the worst.
 
-`start_stall` is the large shop's longest stall from its launch until it is idle. The lists
-`too_slow`, `stalling` and `failed` name the single actions above `RATIO_MAX`, all actions with a
-stall above `STALL_MAX_MS`, and all failures.
+`start_s` is the time from the large shop's launch until it opens its API socket. `start_stall` is
+its longest stall from the launch until it is idle, and `serving_stall` the longest of those that
+began with the socket open. The lists `too_slow`, `stalling` and `failed` name the single actions
+above `RATIO_MAX`, all actions with a stall above `STALL_MAX_MS`, and all failures.
 """
 
 from __future__ import annotations
@@ -40,8 +43,14 @@ from passby.node.cli.formatting import table
 from passby.node.lab.bench.event_loop_monitor import LoopStall, holds
 from passby.node.lab.bench.growth_clients import timing_relay
 from passby.node.lab.bench.growth_ledger import Size
-from passby.node.lab.bench.growth_nodes import Release, prepare, started_copy, wait_until_idle
-from passby.node.lab.bench.growth_user import ActionError, Sample, ShopUser
+from passby.node.lab.bench.growth_nodes import (
+    Daemon,
+    Release,
+    prepare,
+    started_copy,
+    wait_until_idle,
+)
+from passby.node.lab.bench.growth_user import ActionError, Sample, ScenarioStoppedError, ShopUser
 from passby.node.lab.bench.growth_workload import SCENARIOS, Scenario
 from passby.node.lab.bench.harness import Progress, as_ms
 from passby.protocol.errors import LocalError, UsageError
@@ -51,6 +60,7 @@ FACTOR: Final = 10
 RUNS: Final = 3
 RATIO_MAX: Final = 1.5
 STALL_MAX_MS: Final = 50
+_REPEAT_MAX_S: Final = 10.0
 _GROUPS: Final = ("single", "overview")
 _NO_STALL: Final = LoopStall(0, 0, 0, "")
 
@@ -128,30 +138,21 @@ def _measure(
     users: Sequence[ShopUser], scenarios: Sequence[Scenario], runs: int, progress: Progress
 ) -> dict[str, Any]:
     small, large = users
-    start_stall = _longest(holds(large.shop.stall_log, 0))
-    groups: dict[str, str] = {}
-    errors: dict[str, ActionError] = {}
-    for number in range(runs):
-        progress(f"run {number + 1} of {runs}")
-        for scenario in scenarios:
-            for user in users:
-                if error := _play(scenario, user):
-                    errors.setdefault(error.action, error)
-                for action in (*user.samples, *errors):
-                    groups.setdefault(action, scenario.group)
+    start = _start_figures(large.shop)
+    groups, errors = _play_runs(users, scenarios, runs, progress)
     stalls = holds(large.shop.stall_log, 0)
     results: dict[str, Any] = {group: {} for group in _GROUPS}
     for action, group in groups.items():
         if error := errors.get(action):
             figures = {"skipped" if error.is_skipped else "failed": error.reason}
-        elif len(small.samples[action]) == len(large.samples[action]) == runs:
+        elif len(small.samples[action]) == len(large.samples[action]):
             figures = _figures(small.samples[action], large.samples[action], stalls)
         else:
             figures = {"failed": "an earlier step of its scenario failed in some runs"}
         results[group][action] = figures
     actions = results["single"] | results["overview"]
     return results | {
-        "start_stall": {"ms": as_ms(start_stall.took_s), "by": start_stall.by},
+        **start,
         "too_slow": [
             action
             for action, figures in results["single"].items()
@@ -166,10 +167,47 @@ def _measure(
     }
 
 
-def _play(scenario: Scenario, user: ShopUser) -> ActionError | None:
-    """Play a scenario and return its failure, under its own name if no action caused it."""
+def _start_figures(shop: Daemon) -> dict[str, Any]:
+    figures: dict[str, Any] = {"start_s": round(shop.serving_s - shop.launched_s, 1)}
+    for name, since_s in (("start_stall", 0), ("serving_stall", shop.serving_s)):
+        stall = _longest(holds(shop.stall_log, since_s))
+        figures[name] = {"ms": as_ms(stall.took_s), "by": stall.by}
+    return figures
+
+
+def _play_runs(
+    users: Sequence[ShopUser], scenarios: Sequence[Scenario], runs: int, progress: Progress
+) -> tuple[dict[str, str], dict[str, ActionError]]:
+    """Play all runs. Return the group of each action, and the error of each that failed."""
+    groups: dict[str, str] = {}
+    errors: dict[str, ActionError] = {}
+    action_limits: dict[Scenario, int] = {}
+    for number in range(runs):
+        progress(f"run {number + 1} of {runs}")
+        for scenario in scenarios:
+            slowest_s = 0.0
+            for user in users:
+                if error := _play(scenario, user, action_limits.get(scenario)):
+                    errors.setdefault(error.action, error)
+                    action_limits[scenario] = len(user.played)
+                slowest_s = max([slowest_s, *(sample.took_s for sample in user.played)])
+                for action in (*user.samples, *errors):
+                    groups.setdefault(action, scenario.group)
+            if scenario.group == "overview" and slowest_s > _REPEAT_MAX_S:
+                action_limits[scenario] = 0
+    return groups, errors
+
+
+def _play(scenario: Scenario, user: ShopUser, limit: int | None = None) -> ActionError | None:
+    """Play a scenario, or only its first `limit` actions.
+
+    Returns its failure, under the scenario's name if no action caused it.
+    """
     try:
+        user.begin_scenario(limit)
         scenario.play(user)
+    except ScenarioStoppedError:
+        return None
     except ActionError as error:
         return error
     except LocalError as error:
@@ -201,6 +239,7 @@ def _figures(
         [sample.request_s for sample in size] for size in (small, large)
     )
     return {
+        "runs": len(large),
         "small_ms": _spread_ms(small_s),
         "large_ms": _spread_ms(large_s),
         "ratio": _ratio(small_s, large_s),
@@ -243,7 +282,9 @@ def lines(results: dict[str, Any]) -> list[str]:
             f"{label}: {len(release['too_slow'])} single actions above {RATIO_MAX} times,"
             f" {len(release['stalling'])} with a stall above {STALL_MAX_MS} ms,"
             f" {len(release['failed'])} failed."
-            f" Longest stall at start-up: {release['start_stall']['ms']:.0f} ms."
+            f" Serving after {release['start_s']} s."
+            f" Longest stall at start-up: {release['start_stall']['ms']:.0f} ms,"
+            f" and {release['serving_stall']['ms']:.0f} ms while serving."
         )
     return output
 

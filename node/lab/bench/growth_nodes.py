@@ -6,10 +6,11 @@ storage quota applies. The data folder has this layout:
 
     1000-10000-500/    one folder per size
       source/          the keys and settings of both nodes, and the signed records
-      current/         both data directories, as this release left them after a first start
+      current-HASH/    both data directories, as this release left them after a first start
       other-HASH/      the same for another executable, whose ledger format may differ
 
-A run never changes these. It works on a copy.
+A run never changes these. It works on a copy. The hash of `current` is the lexicon's version,
+because a node whose lexicon has changed spends minutes on classifying every name again.
 """
 
 from __future__ import annotations
@@ -39,6 +40,7 @@ from passby.node.lab.bench.growth_ledger import Size, shop_records
 from passby.node.lab.bench.harness import Progress, children, cpu_s, thread_states
 from passby.node.lab.bench.large_ledger_startup import CENTRE, UP_WITHIN_S
 from passby.node.lab.demo.local_cluster import STOP_WITHIN_S, wait_for
+from passby.node.market.name_classifier import NameClassifier
 from passby.node.trust.own_device_identity import Identity
 from passby.protocol.entry import encode_record
 from passby.protocol.errors import LocalError, UsageError
@@ -65,7 +67,7 @@ class Release(msgspec.Struct, frozen=True):
 
     @classmethod
     def current(cls) -> Self:
-        return cls("current", Path(sys.executable))
+        return cls(f"current-{NameClassifier().version()[:8]}", Path(sys.executable))
 
     @classmethod
     def of_executable(cls, executable: Path) -> Self:
@@ -98,6 +100,9 @@ class Daemon:
         self.release = release
         self.home = home
         self.stall_log = _stall_log(home)
+        self.launched_s = time.monotonic()
+        self.serving_s = self.launched_s
+        """When the daemon created its API socket, once `wait_until_loaded` has returned."""
         self._process = process
         self._client = Client(home, f"passby up --home {home.path}")
 
@@ -122,6 +127,7 @@ class Daemon:
             return status["is_read"] and status["lots_open"] >= listings
 
         wait_for("all listings", is_loaded, UP_WITHIN_S)
+        self.serving_s = time.monotonic() - (time.time() - self.home.socket_path.stat().st_mtime)
 
     def is_working(self) -> bool:
         """Return whether any of the daemon's threads is running or waiting for the disk."""

@@ -53,6 +53,10 @@ class ActionError(Exception):
         self.is_skipped = is_skipped
 
 
+class ScenarioStoppedError(Exception):
+    """A scenario has performed as many actions as it was allowed."""
+
+
 class ShopUser:
     """The owner of the shop. Each action adds a `Sample` under its name, or raises `ActionError`.
 
@@ -67,9 +71,26 @@ class ShopUser:
         self.customer = customer
         self.browser = FormBrowser(shop.post("/v1/page")["link"])
         self.samples: defaultdict[str, list[Sample]] = defaultdict(list)
+        self.played: list[Sample] = []
+        """The samples of the current scenario."""
+        self._limit: int | None = None
         self._requests = requests
         self._may_skip = shop.release != Release.current()
         self._rng = random.Random(0)  # noqa: S311  # a workload, not a secret
+
+    def begin_scenario(self, limit: int | None) -> None:
+        """Begin a scenario, which raises `ScenarioStoppedError` after `limit` actions."""
+        self.played, self._limit = [], limit
+        self._check_limit()
+
+    def _check_limit(self) -> None:
+        if len(self.played) == self._limit:
+            raise ScenarioStoppedError
+
+    def _record(self, action: str, sample: Sample) -> None:
+        self.samples[action].append(sample)
+        self.played.append(sample)
+        self._check_limit()
 
     def new_name(self) -> str:
         """Return a unique listing name: an invented brand, and a product that is common."""
@@ -97,7 +118,7 @@ class ShopUser:
         slowest = max(requests, key=lambda request: request.took_s, default=ApiRequest("", 0))
         request_s = sum(request.took_s for request in requests)
         route = _ID.sub("{id}", slowest.route)
-        self.samples[action].append(Sample(began_s, quiet_s, took_s, request_s, route))
+        self._record(action, Sample(began_s, quiet_s, took_s, request_s, route))
 
     def open(self, action: str, path: str, shows: str = "") -> Page:
         """Load a page, which must contain `shows`."""
@@ -130,7 +151,7 @@ class ShopUser:
             is_skipped = self._may_skip and page.status == HTTPStatus.NOT_FOUND
             raise ActionError(action, f"status {page.status} {alerts}", is_skipped=is_skipped)
         _verify(action, page.text, shows, check)
-        self.samples[action].append(Sample(began_s, quiet_s, took_s, took_s, ""))
+        self._record(action, Sample(began_s, quiet_s, took_s, took_s, ""))
         return page
 
     def _run(self, *arguments: str) -> subprocess.CompletedProcess[str]:

@@ -36,10 +36,22 @@ def test_only_actions_that_succeed_are_timed(tmp_path: Path) -> None:
         trades = user.shop.get("/v1/trades")["trades"]
         assert [trade["state"] for trade in trades] == ["SETTLED"] * size.trades
         errors = [growth._play(scenario, user) for scenario in scenarios]
+        timed = list(user.samples)
 
+        attempts = []
+
+        def fail_second(user: ShopUser) -> None:
+            user.open("works", "/state")
+            attempts.append(user)
+            user.open("broken", "/no-such-page")
+
+        broken = [Scenario("single", "broken", fail_second)]
+        _groups, repeated = growth._play_runs([user], broken, 3, lambda _line: None)
+
+    assert (list(repeated), len(attempts), len(user.samples["works"])) == (["broken"], 1, 3)
     failed = [error.action for error in errors if error and not error.is_skipped]
     assert failed == ["refused", "no effect", "missing"]
-    assert list(user.samples) == ["status", "page: edit form", "post: edit", "post: restock"]
+    assert timed == ["status", "page: edit form", "post: edit", "post: restock"]
     (status,) = user.samples["status"]
     assert 0 < status.request_s < status.took_s
     assert status.route.startswith("GET /v1/")
