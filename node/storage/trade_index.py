@@ -108,11 +108,19 @@ class TradeIndex:
 
     def update(self) -> None:
         """Build the index if necessary, and apply the changes that have been reported."""
+        self._begin_loading()
+        while self._pending:
+            self._index(self._pending.popitem()[0])
+
+    async def load_in_slices(self) -> None:
+        """Like `update`, but yield to the event loop regularly."""
+        self._begin_loading()
+        await self._update_in_slices()
+
+    def _begin_loading(self) -> None:
         if not self._is_loaded:
             self._pending = dict.fromkeys(self._reader().trades(0))
             self._is_loaded = True
-        while self._pending:
-            self._index(self._pending.popitem()[0])
 
     # --- changes -----------------------------------------------------------------------
 

@@ -13,7 +13,7 @@ without prompting the user.
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -60,6 +60,8 @@ _BINDING_TYPES: Final = (EntryType.CONFIRM, EntryType.COMMIT)
 _BEFORE_HANDOVER: Final = frozenset(
     {TradeState.PROPOSED, TradeState.RESERVED, TradeState.CONFIRMED}
 )
+_TRADES_PER_SLICE: Final = 16
+"""Number of trades loaded at start-up between yields to the event loop: about 8 ms."""
 RandomBytes = Callable[[int], bytes]
 log = logging.getLogger(__name__)
 
@@ -104,6 +106,7 @@ class TradeService:
         self._may_confirm = may_confirm
         self._open = OpenTrades(chains, clock, self._steps, is_vouched)
         self._write_lock = chains.moving_stock
+        self._is_preloaded = False
         self.on_trade = Callbacks[Callable[[Trade], None]]()
         """Callbacks that receive each of this device's trades at startup and after every change."""
         self.recalls = RecallGuard(recalls_path, self.recheck_all)
@@ -580,11 +583,30 @@ class TradeService:
 
     # --- automatic steps -------------------------------------------------------------
 
-    async def run(self) -> None:
-        """Take automatic trade steps as entries arrive and deadlines pass, until cancelled."""
-        for trade in reversed(self.trades()):
+    async def load_in_slices(self) -> None:
+        """Report the stored trades to `on_trade` and resume the open ones, ahead of `run`.
+
+        Without this call, `run` does so in one step. Call it before any entry can arrive and any
+        request is served, because the open trades are incomplete until it returns.
+        """
+        await self._chains.trade_index.load_in_slices()
+        for count, _none in enumerate(self._load(), 1):
+            if count % _TRADES_PER_SLICE == 0:
+                await trio.lowlevel.checkpoint()
+        self._is_preloaded = True
+
+    def _load(self) -> Iterator[None]:
+        oldest_first = reversed(list(self._chains.trade_index.of_parties([self.me])))
+        for trade in folded_trades(self._chains, oldest_first, self._clock()):
             self._notify_trade(trade)
             self._open.take_up(trade)
+            yield
+
+    async def run(self) -> None:
+        """Take automatic trade steps as entries arrive and deadlines pass, until cancelled."""
+        if not self._is_preloaded:
+            list(self._load())
+        self._is_preloaded = False  # a restart after a ledger repair loads the trades again
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.recalls.run)
             while True:

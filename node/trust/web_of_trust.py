@@ -176,8 +176,7 @@ class WebOfTrust:
             leg.reserves for leg in trade.legs if leg.lister == own_author
         )
         if trade.state is TradeState.SETTLED and not others <= self._settled.keys():
-            self._settled.update(dict.fromkeys(sorted(others)))
-            self._compute()
+            self._add_partners(sorted(others))
         if is_bound and trade.state in OPEN_STATES:
             self._open_trade_parties[trade.id] = others
         elif self._open_trade_parties.pop(trade.id, None) is None:
@@ -185,6 +184,28 @@ class WebOfTrust:
         previous = self._bound_parties
         self._bound_parties = frozenset().union(*self._open_trade_parties.values())
         self._notify(previous ^ self._bound_parties)
+
+    def _add_partners(self, partners: Sequence[bytes]) -> None:
+        """Trust the partners of a settled trade now, and those they vouch for in the background.
+
+        A recomputation reads the vouches of every partner, and a shop has thousands of them.
+        """
+        self._settled.update(dict.fromkeys(partners))
+        added = [
+            author
+            for author in partners
+            if author not in self._own and self._shares.get(author) != VOUCHED_ENTRIES
+        ]
+        if added:
+            self._shares = {**self._shares, **dict.fromkeys(added, VOUCHED_ENTRIES)}
+            self._notify(added)
+            if any(map(self._chains.reader.vouched_by, added)):
+                self._wakeup.set()
+
+    def catch_up(self) -> None:
+        """Recompute the web of trust now if a background recomputation is due."""
+        if self._wakeup.is_set():
+            self._compute()
 
     def _on_records(self, records: Sequence[Record]) -> None:
         vouchers = [
