@@ -11,11 +11,14 @@ has two kinds of work:
 
 Individual entries are deferred only while more keep arriving, and for at most `BOOKS_LATEST_S`. If
 more than `market.STALE_MAX` positions are queued, bulk sync blocks until the order books catch up.
+
+An import uses the same queue to index a large commit without blocking the event loop.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Sequence
+from collections.abc import AsyncIterator, Callable, Container, Sequence
+from contextlib import asynccontextmanager
 from typing import Final, NamedTuple
 
 import trio
@@ -73,6 +76,8 @@ class Backlog:
         self._waiting_since_s = 0.0
         self._last_entry_s = 0.0
         self._is_draining = False
+        self._slicing_blocks = 0
+        """Number of `in_slices` blocks that are running."""
         self._has_work = trio.Event()
         self._has_shrunk = trio.Event()
 
@@ -82,17 +87,32 @@ class Backlog:
     def try_defer(self, news: Sequence[Record]) -> bool:
         """Try to defer the indexing of new entries, and return whether they were queued.
 
-        Returns False if the node is not catching up or the queue is full. The caller must then
-        index the entries itself.
+        Entries are queued while the node is catching up, and so is a large commit during
+        `in_slices`, unless the queue is full. After False, the caller must index them itself.
         """
         self._last_entry_s = trio.current_time()
-        if not self._is_behind() or len(self._entries) + len(news) > BOOKS_LATER_MAX:
+        is_sliced = self._slicing_blocks > 0 and self._is_draining and len(news) > LOAD_SLICE
+        if not (is_sliced or self._is_behind()) or len(self._entries) + len(news) > BOOKS_LATER_MAX:
             return False
         if not self._entries:
             self._waiting_since_s = self._last_entry_s
         self._entries += news
         self._has_work.set()
         return True
+
+    @asynccontextmanager
+    async def in_slices(self) -> AsyncIterator[None]:
+        """Queue the large commits that are made within the block, and wait for them at its end.
+
+        A node that is catching up does not wait, because it defers all entries.
+        """
+        self._slicing_blocks += 1
+        try:
+            yield
+        finally:
+            self._slicing_blocks -= 1
+        while self._entries and self._is_draining and not self._is_behind():
+            await self._has_shrunk.wait()
 
     async def add(self, places: AffectedRecords, most: int) -> None:
         """Queue bulk-synced listings for indexing, by their positions in their authors' chains.
