@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from itertools import islice
 from pathlib import Path
 from types import MappingProxyType
@@ -218,6 +219,10 @@ class Market:
     async def know_names(self) -> None:
         """Wait until the lexicon is loaded, so that classifying a name no longer blocks."""
         await self._naming.prepare()
+
+    def indexing_in_slices(self) -> AbstractAsyncContextManager[None]:
+        """Return a block whose large commits enter the order books in slices, before it ends."""
+        return self._backlog.in_slices()
 
     def correct(self, name: str, category: str) -> None:
         """Store the user's correction that `name` belongs in `category` on this node."""
