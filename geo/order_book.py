@@ -158,6 +158,11 @@ class Book:
             if slot >= 0 and self._matched["author"][slot] == number
         ]
 
+    def has_version_of(self, first: bytes) -> bool:
+        """Return whether the book has a listing, by any author, whose original ID is `first`."""
+        slot = self._ids.find(first)
+        return bool(self._edited.get(first)) or (slot >= 0 and slot not in self._first_ids)
+
     def slots_by(self, author: bytes) -> Slots:
         """Return the row indexes (slots) of the listings of `author`."""
         if not (number := self.authors.find(author)):

@@ -146,10 +146,12 @@ class OfferReportsFeature(NodeFeature):
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.community_node.offer_moderation import TakenDown
+        from passby.node.features.community_node.reported_offers import ReportedOfferIds
 
         self._service, self._node = node, node.participant
         self._language = node.spoken
         self._taken_down = TakenDown(node.home, self._node)
+        self._reported = ReportedOfferIds(self._node.chains)
         node.tasks["what the host has taken down"] = self._taken_down.follow_host
         self._node.chains.on_records(self._notify_of_reports)
 
@@ -178,22 +180,17 @@ class OfferReportsFeature(NodeFeature):
         if lot:
             original_ids = [_original_id(self._find_lot(lot))]
         else:
-            offers = [offer.id for offer in node.market.offers]
-            records = await collect_when_idle(map(node.chains.reader.record, offers))
-            original_ids = list(
-                dict.fromkeys(
-                    [*taken_down, *(_original_id(record) for record in records if record)]
-                )
-            )
+            reported = filter(node.market.offers.has_version_of, await self._reported.ids())
+            original_ids = list(dict.fromkeys([*taken_down, *reported]))
         flags_by_offer = await collect_when_idle(
             (original_id, flags_of(node, original_id)) for original_id in original_ids
         )
         return {
-            "offers": [
+            "offers": await collect_when_idle(
                 self._offer_json(original_id, flags, taken_down.get(original_id))
                 for original_id, flags in flags_by_offer
                 if flags or original_id in taken_down or lot is not None
-            ]
+            )
         }
 
     def _find_lot(self, lot: str) -> Record:

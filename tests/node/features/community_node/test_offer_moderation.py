@@ -10,6 +10,7 @@ import trio
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Street, street
 
+from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.features.community_node import offer_moderation as taken_down
 from passby.node.features.community_node.offer_moderation import (
     TakenDown,
@@ -17,6 +18,7 @@ from passby.node.features.community_node.offer_moderation import (
     flag,
     flags_of,
 )
+from passby.node.features.community_node.reported_offers import ReportedOfferIds
 from passby.node.trust.limits import WITNESS_CHAINS_MAX
 from passby.protocol.entry_types import FlagReason
 from passby.protocol.errors import RefusedError
@@ -93,3 +95,23 @@ async def test_a_witness_with_a_full_street_makes_room_for_who_is_known(lane: St
     assert witness._has_place(friend)
     assert witness._has_place(bytes([*bytes(31), 5]))
     assert len(witness.served()) == WITNESS_CHAINS_MAX - 1
+
+
+async def test_reported_offers_are_scanned_for_again_only_after_a_new_report(
+    lane: Street, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ann, ben = await lane.settle("ann", "ben")
+    reported, other = await ann.list(), await ann.list()
+    await eventually(lambda: ben.has_lot(reported) and ben.has_lot(other))
+    scans, scan = [], SqliteReader.flagged
+    monkeypatch.setattr(SqliteReader, "flagged", lambda reader: scans.append(1) or scan(reader))
+    index = ReportedOfferIds(ann.participant.chains)
+    assert (await index.ids(), await index.ids(), len(scans)) == ([], [], 1)
+    await flag(
+        ben.participant, ben.participant.chains.reader.record(reported), FlagReason.FRAUD, ""
+    )
+    await eventually(lambda: flags_of(ann.participant, reported))
+    await eventually(lambda: ann.participant.chains.has_told_all)
+    assert await index.ids() == [reported]
+    assert ann.participant.market.offers.has_version_of(reported)
+    assert not ann.participant.market.offers.has_version_of(bytes(32))
