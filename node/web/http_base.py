@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import os
+import re
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -43,16 +44,22 @@ RESTORE: Final = "/node/restore"
 
 FOLDER: Final = Path(__file__).parent
 _RIGHT_TO_LEFT: Final = frozenset({"ar", "fa", "he", "qps", "ur"})
+_REFERENCE: Final = re.compile(r'\{%-? *(?:extends|from|import|include) "([^"]+)"')
 
 
 class _TemplateLoader(BaseLoader):
     """Loads the templates of the web app and the features, unless an upgrade replaced them."""
+
+    def __init__(self) -> None:
+        self.references: dict[str, list[str]] = {}
+        """Maps each template loaded so far to those that it extends, imports or includes."""
 
     def get_source(
         self, environment: Environment, template: str
     ) -> tuple[str, str, Callable[[], bool]]:
         source, path, _is_current = self._file_loader().get_source(environment, template)
         installation.require_unchanged(path)
+        self.references[template] = _REFERENCE.findall(source)
         return source, path, lambda: True  # never reload: the file may be from a newer version
 
     def list_templates(self) -> list[str]:
@@ -93,6 +100,26 @@ def make_environment() -> Environment:
         "direction": direction,
     }
     return environment
+
+
+async def compile_templates(environment: Environment, *names: str) -> None:
+    """Compile templates and all that they refer to in a thread, unless they are compiled already.
+
+    Jinja otherwise does so while it renders, which blocks the event loop for up to 90 ms.
+    """
+    loader = environment.loader
+    if not isinstance(loader, _TemplateLoader):
+        return
+
+    def compile_missing(name: str) -> None:
+        if name not in loader.references:
+            environment.get_template(name)
+            for reference in loader.references[name]:
+                compile_missing(reference)
+
+    for name in names:
+        if name not in loader.references:
+            await trio.to_thread.run_sync(compile_missing, name)
 
 
 def gettext_html(template: str, /, **values: Any) -> Markup:

@@ -12,6 +12,7 @@ from secrets import token_hex
 from typing import Any, Final, TypeVar, overload
 from urllib.parse import quote
 
+import trio
 from jinja2 import Environment
 from markupsafe import Markup
 from starlette.requests import Request
@@ -27,7 +28,7 @@ from passby.node.parsing.times import local_zone
 from passby.node.parsing.typed_text import escape_undecodable
 from passby.node.trust.invite_link import Invite
 from passby.node.web.form_html_rewriting import refill_rejected_form, without_forbidden
-from passby.node.web.http_base import SentForm
+from passby.node.web.http_base import SentForm, compile_templates
 from passby.node.web.security import proof
 from passby.node.web.session_scopes import may, node_for
 from passby.node.web.status_bar import StatusCache
@@ -221,6 +222,7 @@ class RequestContext:
                 request's URL. That happens when a page is rendered in response to a form.
             values: the template variables.
         """
+        await self.compile(template)
         identity = self.node.health.identity()
         chunks = self._templates.get_template(f"{template}.html").generate(
             me=identity,
@@ -314,6 +316,10 @@ class RequestContext:
             )
         await self.call(self.node.own_home.change, key="place", value=typed)
 
+    async def compile(self, *templates: str) -> None:
+        """Compile templates off the event loop. Call this before `piece` for a large template."""
+        await compile_templates(self._templates, *(f"{name}.html" for name in templates))
+
     def piece(self, template: str, **values: Any) -> Markup:
         return Markup(self._templates.get_template(f"{template}.html").render(**values))  # noqa: S704
 
@@ -327,7 +333,11 @@ class RequestContext:
         Keyword arguments are passed on to the hooks.
         """
         fillers = [ui.slots[place] for ui in web_uis() if ui.slots and place in ui.slots]
-        return [await fill(self, **told) for fill in fillers]
+        results = []
+        for fill in fillers:
+            results.append(await fill(self, **told))
+            await trio.lowlevel.checkpoint()  # each may have compiled a template
+        return results
 
     # Deprecated aliases.
     beside = render_slot

@@ -273,6 +273,7 @@ async def _inventory_slot(visit: RequestContext) -> Markup:
     ]
     dated = sorted((item for item in items if item["best_before_ms"]), key=_best_before_ms)
     expiring = [kept_thing(item, now_ms, zone) for item in dated[:SHOWN_SOON]]
+    await visit.compile("kept_things")
     return visit.piece(
         "kept_things",
         here=visit.here,

@@ -54,6 +54,7 @@ _DIGITS_MAX: Final = 15
 
 async def trade(visit: RequestContext) -> Response:
     """Render the page of a trade, with the user's next step, the chat and any payment details."""
+    await visit.compile("terms_main", "terms_more")
     trade_json = await visit.node.trading.agreed_trade(visit.part("id"))
     if replacement := trade_json["replaced_by"]:
         return visit.redirect(f"/trade/{replacement['id']}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import threading
 from collections import Counter
 from collections.abc import Iterator
 from functools import cache
@@ -13,7 +14,7 @@ import pytest
 from jinja2 import meta, nodes
 
 import passby.node
-from passby.node.web.http_base import make_environment
+from passby.node.web.http_base import compile_templates, make_environment
 
 NODE: Final = Path(passby.node.__file__).parent
 PAGES: Final = make_environment()
@@ -155,3 +156,25 @@ def test_no_two_files_of_pages_have_one_name(folder: str) -> None:
     """Those of the core and of all features are found by their names alone."""
     names = [path.name for path in NODE.glob(f"**/{folder}/*") if "lab" not in path.parts]
     assert [name for name, number in Counter(names).items() if number > 1] == []
+
+
+async def test_a_page_and_all_that_it_refers_to_are_compiled_off_the_event_loop(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    environment, threads = make_environment.__wrapped__(), {}
+    compile_source = environment.compile
+
+    def record_thread(source: str, name: str, *rest: str) -> object:
+        threads[name] = threading.current_thread()
+        return compile_source(source, name, *rest)
+
+    monkeypatch.setattr(environment, "compile", record_thread)
+    await compile_templates(environment, "money.html")
+    assert {"money.html", "money_parts.html", "page.html", "parts.html"} <= threads.keys()
+    assert threading.current_thread() not in threads.values()
+
+
+def test_the_loader_finds_every_reference_that_jinja_finds() -> None:
+    for name in NAMES:
+        expected = set(meta.find_referenced_templates(parsed(name)))
+        assert set(PAGES.loader.references[f"{name}.html"]) == expected, name
