@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, Literal, NamedTuple
 
+import msgspec
+
 from passby.ledger.open_lots import cell_until, said_in
-from passby.node.market.listing_edit_entries import first_of, listing_of, paused_amount
+from passby.node.market.listing_edit_entries import listing_of, paused_amount
 from passby.node.market.passing_requests import has_passing_terms
 from passby.node.parsing.json_value import Json
 from passby.node.parsing.lot_fields import MOMENTS
@@ -52,7 +54,7 @@ def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
     seen: set[bytes] = set()
     trips: set[tuple[int, str]] = set()
     for record, stock in _own_listings(chains):
-        first = first_of(record) or record.entry.id
+        first = _original_id(record)
         if first in seen:
             continue  # replaced by a newer version
         seen.add(first)
@@ -69,6 +71,23 @@ def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
         except LocalError:  # the payload was erased
             continue
         yield EndedLot(first, reason, lot)
+
+
+class _Version(msgspec.Struct, gc=False):
+    """The one field of a listing's payload that is needed to skip it."""
+
+    first: bytes | None = None
+
+
+_decode_version = msgspec.msgpack.Decoder(_Version).decode
+
+
+def _original_id(record: Record) -> bytes:
+    """Return an own listing's original ID without validating the payload, which is much slower."""
+    try:
+        return _decode_version(record.payload or b"").first or record.entry.id
+    except msgspec.MsgspecError:
+        return record.entry.id
 
 
 def _own_listings(chains: Chains) -> Iterator[tuple[Record, LotStock | None]]:

@@ -19,6 +19,7 @@ from passby.node.features.finances.responses import (
     TradingTotalsJson,
 )
 from passby.node.features.finances.totals import month_of
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.web import formatting
 from passby.node.web.formatting import owing, sum_of
 from passby.node.web.request_context import Path, RequestContext, Slots
@@ -59,13 +60,16 @@ async def money(visit: RequestContext) -> Response:
     owed, totals = await finances.owed(), await finances.totals()
     debts, this_month = owed["debts"], month_of(visit.now_ms, visit.zone)
     sums = next((month["sums"] for month in totals["months"] if month["month"] == this_month), None)
+    deal_lines = await collect_in_slices(
+        (month_of(deal["at_ms"], visit.zone), _deal_line(visit, deal)) for deal in totals["deals"]
+    )
     return await visit.page(
         "money",
         heading=_balance_sentence(debts),
         due=[_debt_line(debt) for debt in debts if debt["due"]],
         later=[_debt_line(debt) for debt in debts if not debt["due"]],
         sums=list(_figures(sums)) if sums else [],
-        months=list(_months(visit, totals)),
+        months=list(_months(totals, deal_lines)),
         year=await _year_figures(visit),
     )
 
@@ -99,7 +103,9 @@ def _debt_line(debt: OwedPaymentJson) -> MoneyLine:
     return MoneyLine(debt["author"], owing([debt]), text, f"/trade/{debt['trade']}")
 
 
-def _months(visit: RequestContext, totals: TradingTotalsJson) -> Iterator[MoneyMonth]:
+def _months(
+    totals: TradingTotalsJson, deal_lines: list[tuple[str, MoneyLine]]
+) -> Iterator[MoneyMonth]:
     months = totals["months"][:SHOWN_MONTHS]
     earned_and_spent = [
         (month_totals["sums"]["earned"], month_totals["sums"]["spent"]) for month_totals in months
@@ -114,8 +120,8 @@ def _months(visit: RequestContext, totals: TradingTotalsJson) -> Iterator[MoneyM
         return int(-(-_BAR_WIDTH * minor // largest["minor"])) if minor else 0
 
     lines: dict[str, list[MoneyLine]] = {}
-    for deal in totals["deals"]:
-        lines.setdefault(month_of(deal["at_ms"], visit.zone), []).append(_deal_line(visit, deal))
+    for month, line in deal_lines:
+        lines.setdefault(month, []).append(line)
     for month_totals, (earned, spent) in zip(months, earned_and_spent, strict=True):
         year, number = month_totals["month"].split("-")
         parts = (

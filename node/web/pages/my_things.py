@@ -12,6 +12,7 @@ from starlette.responses import Response
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.listing_types import EndedListing, LotJson
 from passby.node.api.trade_types import TradeJson
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.web import formatting
 from passby.node.web.http_base import SHOWN_ENDED, SHOWN_OWN
 from passby.node.web.listing_form_preview import seen_by_others
@@ -80,17 +81,17 @@ async def _listings(visit: RequestContext, done: str) -> Response:
         "things",
         returned=returned,
         up=[
-            *(
+            *await collect_in_slices(
                 _listing_row(visit, lot, paused_from_ms=paused_from_by_id.get(lot["id"]))
                 for lot in sorted(offers, key=lambda lot: int(lot["until_ms"]))
             ),
-            *(
+            *await collect_in_slices(
                 _listing_row(visit, lot, paused_until_ms=paused_until_by_id[lot["id"]])
                 for lot in paused
             ),
         ],
-        wanted=[_listing_row(visit, lot) for lot in requests["lots"]],
-        ended=[
+        wanted=await collect_in_slices(_listing_row(visit, lot) for lot in requests["lots"]),
+        ended=await collect_in_slices(
             {
                 "id": ended_lot["id"],
                 "view": thing_view(seen_by_others(ended_lot["lot"], now_ms), now_ms, zone),
@@ -99,7 +100,7 @@ async def _listings(visit: RequestContext, done: str) -> Response:
                 "is_out": ended_lot["why"] == "gone" and bool(ended_lot["lot"].get("lent_s")),
             }
             for ended_lot in ended
-        ],
+        ),
         below_offers=await visit.render_slot("things-below-offers"),
         above_offers=await visit.render_slot("things-offers"),
         done=done,
