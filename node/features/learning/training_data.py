@@ -110,6 +110,7 @@ class _ListingFields(msgspec.Struct, gc=False):
 
 _decode_listing = msgspec.msgpack.Decoder(_ListingFields).decode
 KindOf = Callable[[Side, str, str], str]
+_KnownKind = Callable[[Side, bytes], str | None]
 
 
 class _SavedHistory(msgspec.Struct, frozen=True):
@@ -150,15 +151,19 @@ class History:
     def of(self, *deeds: MarketEventType) -> NDArray[Any]:
         return self.rows[np.isin(self.rows["deed"], deeds)]
 
-    def read(self, chains: ReadChains, kind_of: KindOf) -> int:
+    def read(
+        self, chains: ReadChains, kind_of: KindOf, known_kind: _KnownKind | None = None
+    ) -> int:
         """Add the ledger entries that have not been read yet, and return the number of new rows.
 
         Args:
             chains: the ledger. Another process may append to it during the call.
             kind_of: returns the product type for a listing's (side, name, category).
+            known_kind: returns the product type for a listing's (side, id) if it has already been
+                classified, and otherwise None.
         """
         person_indexes = {author: number for number, author in enumerate(self.people)}
-        reader = _RowBuilder(self.kinds, self.coins, kind_of)
+        reader = _RowBuilder(self.kinds, self.coins, kind_of, known_kind)
         pending: list[tuple[Any, ...]] = []
         chunks = [self.rows]
         for author, head in chains.heads():
@@ -279,7 +284,14 @@ class History:
 class _RowBuilder:
     """Converts ledger records to table rows, and numbers new product types and currencies."""
 
-    def __init__(self, kinds: Iterable[str], coins: Iterable[str], kind_of: KindOf) -> None:
+    def __init__(
+        self,
+        kinds: Iterable[str],
+        coins: Iterable[str],
+        kind_of: KindOf,
+        known_kind: _KnownKind | None = None,
+    ) -> None:
+        self._known_kind = known_kind
         self.kinds = {kind: number for number, kind in enumerate(kinds)}
         self.coins = {coin: number for number, coin in enumerate(coins)}
         self._kind_of = kind_of
@@ -309,7 +321,7 @@ class _RowBuilder:
             return ()
         until_ms = min(int(body.facts[1]), AT_MS_MAX)
         price = listing.price.minor / max(listing.price.per_amount, 1)
-        kind, coin = self._kind_index(side, listing), self._coin_index(listing)
+        kind, coin = self._kind_index(side, record.entry.id, listing), self._coin_index(listing)
         lot = _id_prefix(record.entry.id)
         return ((body.at_ms, until_ms, listing.cell, lot, price, person, kind, coin, deed),)
 
@@ -319,7 +331,9 @@ class _RowBuilder:
             is_valid = self._valid_cells[cell] = is_peer_cell(cell)
         return is_valid
 
-    def _kind_index(self, side: Side, listing: _ListingFields) -> int:
+    def _kind_index(self, side: Side, lot_id: bytes, listing: _ListingFields) -> int:
+        if self._known_kind and (kind := self._known_kind(side, lot_id)):
+            return self.kinds.setdefault(kind, len(self.kinds))
         key = side, listing.name, listing.category
         index = self._kind_cache.get(key)
         if index is None:

@@ -23,13 +23,16 @@ from typing import Final
 import msgspec
 import numpy as np
 
+from passby.geo.book_lots import Side
 from passby.geo.lexicon.classify import shipped_names
-from passby.geo.product_kinds import kind_of
+from passby.geo.product_kinds import base_kind, kind_of
+from passby.geo.ride_matching import is_way
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.features.learning.recommendations import Recommender
 from passby.node.features.learning.trained_models import Learned, learn
 from passby.node.features.learning.training_data import History
 from passby.node.home.data_directory import Home
+from passby.node.market.book_snapshot import load_snapshot
 from passby.node.market.name_classifier import NameClassifier, trim_heap
 
 HISTORY: Final = "history.npz"
@@ -37,6 +40,8 @@ LEARNED: Final = "learned.json"
 TOGETHER: Final = "together.npz"
 _NICE: Final = 19
 """Niceness of the training process: the lowest priority, so that everything else runs first."""
+_SNAPSHOT_BYTES_MAX: Final = 64 * 2**20
+"""Largest order book snapshot to load, about 280,000 listings, to limit this process's memory."""
 _M_MMAP_THRESHOLD: Final = -3
 """The mallopt(3) option that sets the size from which allocations use mmap instead of the heap."""
 
@@ -76,12 +81,32 @@ def _update_history(home: Home, now_ms: int) -> History:
     history.leave_in(path)
     with closing(SqliteReader.open(home.database_path)) as reader:
         new_rows = history.read(
-            reader, lambda side, name, category: kind_of(side, name, category, names)
+            reader,
+            lambda side, name, category: kind_of(side, name, category, names),
+            # Later runs read too few listings to make up for loading the snapshot.
+            None if history.people else _snapshot_kinds(home.books_path, history.version),
         )
     if history.forget(now_ms) or new_rows:
         _replace(path, history.save)
     history.leave_in(path)
     return history
+
+
+def _snapshot_kinds(path: Path, version: str) -> Callable[[Side, bytes], str | None] | None:
+    """Return a lookup of the product types in the order book snapshot, or None if it is unusable.
+
+    Looking a listing up is about 50 times as fast as classifying its name.
+    """
+    is_loadable = path.exists() and path.stat().st_size <= _SNAPSHOT_BYTES_MAX
+    books = load_snapshot(path, version) if is_loadable else None
+    if books is None:
+        return None
+
+    def known_kind(side: Side, lot_id: bytes) -> str | None:
+        lot = books[side].get(lot_id)
+        return base_kind(lot.kind) if lot and lot.kind and not is_way(lot.kind) else None
+
+    return known_kind
 
 
 def _save_recommender(path: Path, recommender: Recommender, names: list[str]) -> None:

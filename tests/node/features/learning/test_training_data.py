@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from tests.node.features.learning.market import NOW_MS, OldMarket
 
+from passby.geo.book_lots import Side
 from passby.ledger.validation_verdicts import Head
 from passby.node.features.learning.components import is_due
 from passby.node.features.learning.training_data import DAY_MS, LEARN_DAYS, History
@@ -112,3 +113,14 @@ def test_an_empty_market_teaches_nothing() -> None:
     learned = OldMarket().learnt()
     assert [*learned.demand, *learned.prices, *learned.cells, *learned.own] == []
     assert all(one.used == "" for one in learned.judged)
+
+
+def test_a_listing_whose_product_type_is_known_is_not_classified_again() -> None:
+    classified, history = [], History()
+    history.read(
+        lively().store,
+        lambda side, name, _category: classified.append(side) or name,
+        lambda side, _id: "food/honey" if side is Side.OFFER else None,
+    )
+    assert set(classified) == {Side.REQUEST}
+    assert sorted(history.kinds) == ["Honey", "food/honey"]
