@@ -241,6 +241,9 @@ def _resolve_name(old: str, name: str) -> tuple[str, str]:
     Raises:
         AttributeError: the attribute is not a known former name.
     """
+    # Every `from module import name` looks up `__path__`, so this case must be quick.
+    if name.startswith("__"):
+        raise AttributeError(f"module 'passby.{old}' has no attribute {name!r}")
     renames = " ".join(NAMES.get(source, "") for source in (*JOINED.get(old, "").split(), old))
     renamed = dict(pair.split("=") for pair in renames.split())
     # An explicit rename takes precedence: a candidate may have an unrelated object of this name.
@@ -249,7 +252,7 @@ def _resolve_name(old: str, name: str) -> tuple[str, str]:
             if hasattr(import_module(f"passby.{candidate}"), name):
                 return candidate, name
     has_moved = old in MODULES and (old not in PACKAGES or name in PACKAGES[old].split())
-    if name.startswith("__") or not (name in renamed or has_moved):
+    if not (name in renamed or has_moved):
         raise AttributeError(f"module 'passby.{old}' has no attribute {name!r}")
     module, _, new_name = renamed.get(name, name).rpartition(".")
     return module or MODULES.get(old, old), new_name

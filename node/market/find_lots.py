@@ -151,6 +151,15 @@ def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
     return list(islice(results, query.limit))
 
 
+def nearest_ids(book: Book, seen: Viewpoint, radius_m: int, limit: int) -> list[bytes]:
+    """Return the IDs of up to `limit` open listings within reach, nearest first."""
+    slots = book.near([EVERYTHING], seen.home, radius_m)
+    rows = book.rows(slots)
+    slots = slots[(rows["remaining"] > 0) & (rows["until_ms"] >= seen.now_ms)]
+    nearest = islice(_ascending(slots, _squared_chords(book, slots, seen.home)), limit)
+    return book.ids_at(np.fromiter(nearest, np.uint32))
+
+
 def _by_others(book: Book, slots: Slots, own: Iterable[bytes]) -> Slots:
     """Drop the user's own listings, so that a shop's stock does not use up the scan."""
     for number in filter(None, map(book.authors.find, own)):

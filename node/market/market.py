@@ -55,6 +55,7 @@ from passby.node.market.find_lots import (
     apply_offer_terms,
     lots_by_text,
     lots_near,
+    nearest_ids,
 )
 from passby.node.market.fulltext import WordSearch
 from passby.node.market.indexing_backlog import Backlog, BacklogSlice, ChangedLots, LotPlace
@@ -80,6 +81,11 @@ _WITHHELD_MAX: Final = 1024
 """Maximum number of new listings whose notification waits for an outdated chain to catch up.
 
 Any more are shown without a notification, like those of a bulk sync.
+"""
+_SHOP_LOAD_SLICE: Final = 16
+"""Number of listings that a shop loads at start-up between yields to the event loop.
+
+The user's own listings are classified as they are loaded, at about a millisecond each.
 """
 SUGGEST_OWN_MAX: Final = 100
 """Maximum number of the user's listings for which allocations are suggested in one call.
@@ -236,9 +242,14 @@ class Market:
     # --- Loading at start-up ---------------------------------------------------------
 
     async def _load(self) -> None:
+        per_slice = LOAD_SLICE
+        if self._has_long_chain(self._chains.author):
+            per_slice = _SHOP_LOAD_SLICE
+            if self._missing_from_snapshot != ([], []):
+                await self.know_names()
         if self._missing_from_snapshot is None:
             try:
-                await self._load_all()
+                await self._load_all(per_slice)
             except DamagedError as error:
                 # Read the listings one by one instead, which skips the damaged ones.
                 log.warning("%s", error)
@@ -249,26 +260,26 @@ class Market:
                 )
         if self._missing_from_snapshot is not None:
             lots, requests = self._missing_from_snapshot
-            for start in range(0, len(lots), LOAD_SLICE):
-                self._update_lots(lots[start : start + LOAD_SLICE])
+            for start in range(0, len(lots), per_slice):
+                self._update_lots(lots[start : start + per_slice])
                 await trio.lowlevel.checkpoint()
             for count, position in enumerate(requests):
                 self._update_request(position)
-                if count % LOAD_SLICE == 0:
+                if count % per_slice == 0:
                     await trio.lowlevel.checkpoint()
         self._is_loaded = True
 
-    async def _load_all(self) -> None:
+    async def _load_all(self, per_slice: int) -> None:
         reader, now_ms = self._chains.reader, self._clock()
         for count, lot in enumerate(open_lots(reader.open_lots(now_ms), self.skipped)):
             if lot.id not in self.offers:
                 self._insert_offer(lot, tell=True)
-            if count % LOAD_SLICE == 0:
+            if count % per_slice == 0:
                 await trio.lowlevel.checkpoint()
         for count, request in enumerate(open_requests(reader.open_requests(now_ms), self.skipped)):
             if request.id not in self.requests and not self._is_withdrawn(request):
                 self._insert_request(request, tell=True)
-            if count % LOAD_SLICE == 0:
+            if count % per_slice == 0:
                 await trio.lowlevel.checkpoint()
 
     # --- Following the ledger --------------------------------------------------------
@@ -576,6 +587,10 @@ class Market:
         padded_gtin = gtin and gtin14(gtin)
         query = LotQuery(category_filter, padded_gtin, own, radius_m, within_m, limit, cell, newest)
         return lots_near(self._books[side], query._replace(refinement=refinement), self._viewpoint)
+
+    def nearest_offer_ids(self, *, radius_m: int, limit: int) -> list[bytes]:
+        """Return the IDs of the offers that `near` finds without filters, much more quickly."""
+        return nearest_ids(self.offers, self._viewpoint, radius_m, limit)
 
     async def search(
         self,

@@ -30,7 +30,6 @@ from passby.ledger.store_types import Footprint
 from passby.node.callbacks import Callbacks
 from passby.node.network.token_bucket import Bucket
 from passby.node.storage.chains import Chains
-from passby.node.storage.limits import LOAD_SLICE
 from passby.node.trust.web_of_trust import WebOfTrust
 from passby.protocol.entry import Record
 from passby.protocol.errors import LocalError
@@ -202,6 +201,9 @@ def _choose_evictions(
 DAY_MS: Final = 24 * 3600 * 1000
 ENTRY_BYTES: Final = UNVOUCHED_BYTES // UNVOUCHED_ENTRIES
 """Bytes of allowance that an unvouched author gets for each entry of its allowance."""
+_CHAINS_PER_SLICE: Final = 32
+"""Number of chains measured at start-up between yields to the event loop: about 8 ms."""
+
 log = logging.getLogger(__name__)
 
 
@@ -412,7 +414,7 @@ class Quotas:
         for count, author in enumerate(list(self._chains.heads)):
             if author not in self._crowd:
                 self._on_heads([author])
-            if count % LOAD_SLICE == 0:
+            if count % _CHAINS_PER_SLICE == 0:
                 await trio.lowlevel.checkpoint()
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._watch_allowances)

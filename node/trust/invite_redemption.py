@@ -108,7 +108,7 @@ class Joining:
         self._redeemed: dict[bytes, bytes] = {}
         """Maps each redeemed, unexpired token to the author that redeemed it."""
         self._redeem_lock = trio.Lock()
-        for seq in chains.reader.derived(chains.author).vouches:
+        for seq in chains.reader.vouch_entries(chains.author):
             self._load_redeemed_token(chains.reader.record_at(chains.author, seq))
         network.handle(JOIN_PROTOCOL, self._serve)
 

@@ -15,7 +15,6 @@ from typing import Final, NamedTuple
 
 import trio
 
-from passby.geo.book_lots import Side
 from passby.ledger.duplicate_item_claims import (
     Claim,
     are_rivals,
@@ -372,12 +371,10 @@ class DuplicateOfferWatcher:
                     lot: watched for lot, watched in self._watched.items() if lot in market.offers
                 }
                 if market.is_whole:
-                    near = market.near(
-                        Side.OFFER, radius_m=_SCAN_RADIUS_M, limit=OFFERS_WATCHED_MAX
+                    near = market.nearest_offer_ids(
+                        radius_m=_SCAN_RADIUS_M, limit=OFFERS_WATCHED_MAX
                     )
-                    self._new_offers.extend(
-                        lot.id for lot, _ in near if lot.id not in self._watched
-                    )
+                    self._new_offers.extend(lot for lot in near if lot not in self._watched)
             while self._new_offers:
                 self._watch(self._new_offers.popleft())
                 await trio.lowlevel.checkpoint()
