@@ -19,7 +19,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
 from types import MappingProxyType
 from typing import Final
@@ -87,6 +87,8 @@ _SHOP_LOAD_SLICE: Final = 16
 
 The user's own listings are classified as they are loaded, at about a millisecond each.
 """
+_OFFERS_PER_REQUEST: Final = 20
+"""Number of own offers that can be matched in the time it takes to filter them for one request."""
 SUGGEST_OWN_MAX: Final = 100
 """Maximum number of the user's listings for which allocations are suggested in one call.
 
@@ -719,13 +721,17 @@ class Market:
 
     def own_offers_for(self, request: BookLot) -> Iterator[BookLot]:
         """Yield the offers of `own` that are the product that `request` asks for, sorted by ID."""
+        offers = self._lots_by_id(Side.OFFER, self._own_slots_like(request))
+        return (offer for offer in offers if same_product(offer, request))
+
+    def _own_slots_like(self, request: BookLot) -> Slots:
+        """Return the slots of the own offers with the product type or GTIN of `request`."""
         slots = self._own_slots(Side.OFFER)
         rows = self.offers.other_rows(slots)
         may_fit = self.offers.same_kind(rows, request)
         if request.gtin is not None:
             may_fit |= rows["gtin"] == int(request.gtin)
-        offers = self._lots_by_id(Side.OFFER, slots[may_fit])
-        return (offer for offer in offers if same_product(offer, request))
+        return slots[may_fit]
 
     def _each_own(self) -> Iterator[BookLot]:
         for side in (Side.REQUEST, Side.OFFER):
@@ -757,7 +763,22 @@ class Market:
         Covers the listing `lot_id`, or all of this device's listings if it is None. Empty lists
         mark points at which the caller can pause.
         """
-        for lot in self._each_own() if lot_id is None else [self.lot(lot_id)]:
+        lots: Iterable[BookLot]
+        if lot_id is not None:
+            lots = [self.lot(lot_id)]
+        elif len(self.requests) * _OFFERS_PER_REQUEST > len(self._own_slots(Side.OFFER)):
+            lots = self._each_own()
+        else:
+            # A shop has far more offers than there are requests, so most offers need no search.
+            wanted: set[bytes] = set()
+            for request in list(self.requests):
+                wanted.update(self.offers.ids_at(self._own_slots_like(request)))
+                yield []
+            lots = chain(
+                self._lots_by_id(Side.REQUEST, self._own_slots(Side.REQUEST)),
+                (offer for offer in map(self.offers.get, sorted(wanted)) if offer),
+            )
+        for lot in lots:
             yield from self._steps_to_matches(lot, limit)
 
     def matches_of(self, lot: BookLot, limit: int) -> list[Match]:

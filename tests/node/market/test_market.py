@@ -1,0 +1,39 @@
+"""Matching all of a shop's listings at once."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import street
+
+from passby.geo.book_lots import BookLot, Side
+from passby.node.market import market as market_module
+
+
+async def test_a_shop_searches_only_for_the_offers_that_somebody_requests(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with street(MemoryMaker()) as lane:
+        ann, ben = await lane.settle("ann", "ben")
+        ladder = {"name": "Ladder", "category": "tools"}
+        for _ in range(45):
+            await ann.list(name="Honey", category="food")
+        fluid, own_request = await ann.list(), await ann.list(side="request", **ladder)
+        request, offer = await ben.list(side="request"), await ben.list(**ladder)
+        market = ann.participant.market
+        await eventually(lambda: request in market.requests and ann.has_lot(offer))
+        own = market.own(Side.OFFER, Side.REQUEST)
+        expected = market_module.best_matches([market.matches_of(lot, 9) for lot in own], 9)
+        searched, search = [], market_module.matches_in_steps
+
+        def record(book: Any, lot: BookLot, *rest: Any, **options: Any) -> Any:
+            searched.append(lot.id)
+            return search(book, lot, *rest, **options)
+
+        monkeypatch.setattr(market_module, "matches_in_steps", record)
+        pairs = [(match.offer.id, match.request.id) for match in market.matches(None, 9)]
+        assert pairs == [(match.offer.id, match.request.id) for match in expected]
+        assert set(pairs) == {(fluid, request), (offer, own_request)}
+        assert searched == [own_request, fluid]
