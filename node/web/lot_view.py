@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 from passby.geo.cells import parse_cell
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.api.listing_types import LotJson, OfferTerms
-from passby.node.idle_scheduling import collect_when_idle
+from passby.node.idle_scheduling import collect_in_slices, collect_when_idle
 from passby.node.market.name_classifier import listed_names
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import in_user_units
@@ -263,10 +263,10 @@ async def with_stars(visit: RequestContext, lots: Sequence[LotJson]) -> list[Lis
         for author, summary in zip(authors, summaries, strict=True)
         if summary["stars"] is not None
     }
-    return [
+    return await collect_in_slices(
         thing_view(lot, visit.now_ms, visit.zone)._replace(stars=stars.get(lot["author"], ""))
         for lot in lots
-    ]
+    )
 
 
 # The image of a listing: its photo, or else a drawing of that type of product if there is one.
