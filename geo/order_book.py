@@ -393,13 +393,25 @@ class Book:
         radius. The result has every such listing exactly once, and may include listings that are
         farther away.
         """
-        return slots_of(self.marked_near(labels, cell, radius_m))
+        lots = self._indexed_near(labels, cell, radius_m)
+        return self._scan(labels) if lots is None else slots_of(lots)
 
     def marked_near(self, labels: Sequence[str], cell: int, radius_m: int) -> Marked:
         """Return the row indexes of nearby listings like `near`, with unit and price packed in.
 
         Each listing's unit and price are in the upper bits of its index.
         """
+        lots = self._indexed_near(labels, cell, radius_m)
+        if lots is None:
+            slots = self._scan(labels)
+            return marked_rows(self.side, slots, self.rows(slots), self.other_rows(slots))
+        return lots
+
+    def _scan(self, labels: Sequence[str]) -> Slots:
+        return rows_under(labels, self.side, self._rest[: self._high], self.categories, self.kinds)
+
+    def _indexed_near(self, labels: Sequence[str], cell: int, radius_m: int) -> Marked | None:
+        """Look up nearby listings in the index, or return None if the radius is too large."""
         numbers = [number for label in labels if (number := self._labels.find(label))]
         if not numbers:
             return np.empty(0, np.uint64)
@@ -409,9 +421,7 @@ class Book:
                 continue
             cells = cells_in_reach(grid, cell, radius_m)
             if cells is None:
-                rest = self._rest[: self._high]
-                slots = rows_under(labels, self.side, rest, self.categories, self.kinds)
-                return marked_rows(self.side, slots, self.rows(slots), self.other_rows(slots))
+                return None
             for number in numbers:
                 keys.extend((cells | bucket_key(number, grid_number, 0)).tolist())
         lots = self._buckets.gather(keys)
@@ -455,6 +465,11 @@ class Book:
         # `take` copies whole rows and is ten times as fast as indexing, which copies field by
         # field.
         return self._matched.take(slots)
+
+    def column(self, name: str, slots: Slots) -> NDArray[np.float64]:
+        """Return one float field of `rows(slots)`, without copying the other fields."""
+        values: NDArray[np.float64] = self._matched[name][slots]
+        return values
 
     def rows_at(self, slots: Slots, at_ms: int) -> Rows:
         """Return the matching fields of the listings at `slots`, priced as of `at_ms`.

@@ -154,8 +154,8 @@ def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
 def nearest_ids(book: Book, seen: Viewpoint, radius_m: int, limit: int) -> list[bytes]:
     """Return the IDs of up to `limit` open listings within reach, nearest first."""
     slots = book.near([EVERYTHING], seen.home, radius_m)
-    rows = book.rows(slots)
-    slots = slots[(rows["remaining"] > 0) & (rows["until_ms"] >= seen.now_ms)]
+    slots = slots[book.column("remaining", slots) > 0]
+    slots = slots[book.column("until_ms", slots) >= seen.now_ms]
     nearest = islice(_ascending(slots, _squared_chords(book, slots, seen.home)), limit)
     return book.ids_at(np.fromiter(nearest, np.uint32))
 
@@ -183,14 +183,15 @@ def _within(book: Book, slots: Slots, home: int, within_m: int) -> Slots:
 
 
 def _squared_chords(book: Book, slots: Slots, home: int) -> NDArray[np.float64]:
-    rows, (x, y, z) = book.rows(slots), unit_vector(home)
+    axes = zip("xyz", unit_vector(home), strict=True)
+    x, y, z = (book.column(axis, slots) - at_home for axis, at_home in axes)
     # Use the chord length, because in single precision the cosine is 1 for distances up to 2 km.
-    chords: NDArray[np.float64] = (rows["x"] - x) ** 2 + (rows["y"] - y) ** 2 + (rows["z"] - z) ** 2
+    chords: NDArray[np.float64] = x**2 + y**2 + z**2
     return chords
 
 
 def _by_age(book: Book, slots: Slots) -> Iterator[BookLot]:
-    return map(book.lot_at, _ascending(slots, -book.rows(slots)["at_ms"]))
+    return map(book.lot_at, _ascending(slots, -book.column("at_ms", slots)))
 
 
 def _ascending(slots: Slots, sort_keys: NDArray[np.float64]) -> Iterator[int]:

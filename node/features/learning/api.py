@@ -10,7 +10,7 @@ data directory:
 
 from __future__ import annotations
 
-from functools import cache
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from passby.node.feature import NodeFeature, route
@@ -58,20 +58,24 @@ class LearningFeature(NodeFeature):
 
         Your node trains the models on its own copy of the ledger, and the results never leave it.
         """
-        from passby.geo.ride_matching import is_way
-
         learned, components = self._parts.learner.learned, self._parts
         evaluations = (*learned.judged, components.next_places.judged)
         return {
             "at_ms": learned.at_ms or None,
             "deeds": learned.rows,
             "models": [_evaluation_json(evaluation) for evaluation in evaluations],
-            "wanted": [_demand(demand) for demand in learned.demand if not is_way(demand.kind)][
-                :_FORECASTS_MAX
-            ],
+            "wanted": await self._forecasts(_FORECASTS_MAX),
             "looked_for": components.pool.wanted(),
             "cells": {f"{cell:x}": count for cell, count in learned.cells.items()},
         }
+
+    async def _forecasts(self, limit: int) -> list[WantedKind]:
+        """Return the forecasts for the `limit` product types that are most in demand."""
+        from passby.geo.ride_matching import is_way
+        from passby.node.idle_scheduling import collect_in_slices
+
+        goods = (demand for demand in self._parts.learner.learned.demand if not is_way(demand.kind))
+        return await collect_in_slices(map(_demand, islice(goods, limit)))
 
     @route("POST /v1/learned")
     async def learn(self) -> Learnt:
@@ -204,38 +208,43 @@ class LearningFeature(NodeFeature):
         from passby.geo.book_lots import Side
         from passby.geo.product_kinds import base_kind
         from passby.geo.ride_matching import is_way
-        from passby.node.features.learning.poor_ratings import poorly_rated_sellers
+        from passby.node.features.learning.poor_ratings import poorly_rated_sellers_in_slices
         from passby.node.features.learning.report_text import kind_words
+        from passby.node.idle_scheduling import collect_in_slices, run_when_idle
 
         if not self._parts.learner.can_recommend:
             return {"offers": []}
         owned_kinds, node = self._parts.kinds_at_home(), self._node.participant
-        avoided = cache(lambda: poorly_rated_sellers(node))
-        scores: dict[str, tuple[float, tuple[str, ...]]] = {}
+        radius_m = self._config().radius_m
+        newest = await run_when_idle(
+            lambda: node.market.near(
+                Side.OFFER, own=False, radius_m=radius_m, limit=_CANDIDATES_MAX, newest=True
+            )
+        )
+        goods = [
+            (base_kind(lot.kind), lot, distance_m)
+            for lot, distance_m in newest
+            if lot.kind is not None and not is_way(lot.kind)
+        ]
+        scores = dict(
+            await collect_in_slices(
+                (kind, self._parts.learner.suits(kind, owned_kinds))
+                for kind in {kind for kind, _, _ in goods}
+            )
+        )
+        goods = [(kind, lot, distance_m) for kind, lot, distance_m in goods if scores[kind][0] > 0]
+        avoided = await poorly_rated_sellers_in_slices(node) if goods else set()
+        sellers = await collect_in_slices(
+            node.chains.reader.person_of(lot.author) for _, lot, _ in goods
+        )
         nearest: dict[str, tuple[float, BookLot]] = {}
-        for lot, distance_m in self._node.participant.market.near(
-            Side.OFFER,
-            own=False,
-            radius_m=self._config().radius_m,
-            limit=_CANDIDATES_MAX,
-            newest=True,
-        ):
-            if lot.kind is None or is_way(lot.kind):
-                continue
-            kind = base_kind(lot.kind)
-            if kind not in scores:
-                scores[kind] = self._parts.learner.suits(kind, owned_kinds)
-            nearest_so_far = nearest.get(kind)
-            if (
-                scores[kind][0] > 0
-                and (nearest_so_far is None or distance_m < nearest_so_far[0])
-                and node.chains.reader.person_of(lot.author) not in avoided()
-            ):
+        for (kind, lot, distance_m), seller in zip(goods, sellers, strict=True):
+            if seller not in avoided and (kind not in nearest or distance_m < nearest[kind][0]):
                 nearest[kind] = distance_m, lot
         candidates = [(*scores[kind], lot) for kind, (_, lot) in nearest.items()]
         best = sorted(candidates, key=lambda candidate: -candidate[0])[:SUITED_MAX]
         return {
-            "offers": [
+            "offers": await collect_in_slices(
                 {
                     "lot": self._node.shown.lot(lot),
                     "chance": round(probability, 3),
@@ -243,7 +252,7 @@ class LearningFeature(NodeFeature):
                     "is_habit": reasons == (base_kind(lot.kind or ""),),
                 }
                 for probability, reasons, lot in best
-            ]
+            )
         }
 
 

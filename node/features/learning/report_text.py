@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from passby.geo.lexicon.classify import called
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
     from passby.node.features.learning.responses import Reasons, UsualPrice, WantedKind
 
 _TABLES: Final = tables(__file__)
+_DISPLAY_NAMES_MAX: Final = 512
+"""Number of cached display names. Looking one up may parse a lexicon file, which takes 10 ms."""
 
 _PEAK_DAY_PHRASES: Final = tuple(lines_of(_TABLES["on"]).values())
 MODELS: Final = lines_of(_TABLES["models"])
@@ -147,4 +150,9 @@ def kind_words(kind: str) -> str:
 
     For example, "tools/cordless-drill" is "cordless drill", or "Akkubohrschrauber" in German.
     """
-    return called(kind, current_language().split("-")[0]) or name_of(kind)
+    return _display_name(kind, current_language().split("-")[0])
+
+
+@lru_cache(maxsize=_DISPLAY_NAMES_MAX)
+def _display_name(kind: str, language: str) -> str:
+    return called(kind, language) or name_of(kind)

@@ -68,7 +68,9 @@ async def _listings(visit: RequestContext, done: str) -> Response:
     paused_from_by_id = {
         pause_info["id"]: pause_info["paused_from_ms"] for pause_info in book["paused_ahead"]
     }
+    await trio.lowlevel.checkpoint()
     ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
+    await trio.lowlevel.checkpoint()
     sales = visit.node.trading.trades(state="open", side="selling", limit=API_LIST_MAX)["trades"]
     returned = _returned_goods(sales)
     reserved = {
