@@ -154,6 +154,8 @@ class Market:
         """The listings that are hidden because their last change was lost, by author."""
         self._withheld: dict[LotPlace, None] = {}
         """The new listings that arrived while their chain was outdated, oldest first."""
+        self._restoring: set[LotPlace] = set()
+        """The listings in the backlog that trigger `on_lot`, such as an unblocked author's."""
         chains.on_repaired(self._on_repaired)
         chains.on_heads(self._release_stale)
         chains.on_records(self._on_records)
@@ -298,6 +300,7 @@ class Market:
         self._update_lots(batch.lots)
         for position in batch.requests:
             self._update_request(position)
+        self._restoring.difference_update(batch.lots, batch.requests)
         self.changed.tell()
 
     def _apply_records(self, records: Iterable[Record]) -> None:
@@ -345,12 +348,12 @@ class Market:
             elif stock.remaining:
                 record = self._chains.reader.record_at(*position)
                 if record is not None:
-                    self._apply_offer(record, stock, tell=False)
+                    self._apply_offer(record, stock, tell=position in self._restoring)
 
     def _update_request(self, position: LotPlace) -> None:
         record = self._chains.reader.record_at(*position)
         if record is not None and not self._chains.is_closed(position[0]):
-            self._apply_request(record, tell=False)
+            self._apply_request(record, tell=position in self._restoring)
 
     def _on_repaired(self, repair: ChainRepair) -> None:
         self._stale = stale_listings(self._chains.reader)
@@ -382,8 +385,11 @@ class Market:
         if records := [record for record in stored if record is not None]:
             self._on_records(records)
 
-    def _reload_author(self, author: bytes) -> None:
-        """Replace an author's listings with those that the ledger has now."""
+    def _reload_author(self, author: bytes, *, tell: bool = False) -> None:
+        """Replace an author's listings with those that the ledger has now.
+
+        With `tell`, `on_lot` is notified of each listing when it is restored.
+        """
         self._backlog.forget_authors({author})
         self._remove_author(author)
         if self._is_hidden(author):
@@ -391,6 +397,8 @@ class Market:
         derived = self._chains.reader.derived(author)
         now_ms = self._clock()
         unexpired = [seq for seq, until_ms in derived.until_ms.items() if until_ms >= now_ms]
+        if tell:
+            self._restoring.update((author, seq) for seq in unexpired)
         self._backlog.put(
             [(author, seq) for seq in unexpired if seq in derived.lots],
             [(author, seq) for seq in unexpired if seq not in derived.lots],
@@ -488,7 +496,7 @@ class Market:
             elif self._chains.is_closed(author):
                 continue
             elif self._has_long_chain(author):
-                self._reload_author(author)
+                self._reload_author(author, tell=True)
             else:
                 self._apply_records(self._entries_of(author))
         self.changed.tell()
@@ -499,7 +507,7 @@ class Market:
     def _restore_offers(self, author: bytes) -> None:
         """Restore an author's offers after the fork in their chain has been resolved."""
         if self._has_long_chain(author):
-            self._reload_author(author)
+            self._reload_author(author, tell=True)
             return
         entries = self._entries_of(author)
         self._apply_records(

@@ -150,3 +150,19 @@ async def test_many_ids_of_one_subnet_are_banned_together_and_the_house_never_is
         assert gate.refuses("another", ip_address("127.0.0.1")) is None
         here.victim.penalise(here.attacker.peer_id, 100)
         await eventually(lambda: here.attacker.peer_id not in here.victim.peers())
+
+
+async def test_unblocking_an_author_with_a_long_chain_announces_their_listings(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("passby.node.market.market.LOAD_SLICE", 1)
+    async with street(MemoryMaker()) as here:
+        ann, bea = await here.settle("ann", "bea")
+        market, announced = ann.participant.market, list[bytes]()
+        offer, request = await bea.list(), await bea.list(side="request", amount=473)
+        await eventually(lambda: offer in market.offers and request in market.requests)
+        market.on_lot(lambda lot: announced.append(lot.id))
+        for is_blocked in (True, False):
+            market.is_shunned = ({bea.author} if is_blocked else set[bytes]()).__contains__
+            market.refresh_blocked([bea.author])
+        await eventually(lambda: sorted(announced) == sorted([offer, request]))
