@@ -19,7 +19,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
 from types import MappingProxyType
 from typing import Final
@@ -55,6 +55,7 @@ from passby.node.market.find_lots import (
     apply_offer_terms,
     lots_by_text,
     lots_near,
+    nearest_ids,
 )
 from passby.node.market.fulltext import WordSearch
 from passby.node.market.indexing_backlog import Backlog, BacklogSlice, ChangedLots, LotPlace
@@ -81,6 +82,13 @@ _WITHHELD_MAX: Final = 1024
 
 Any more are shown without a notification, like those of a bulk sync.
 """
+_SHOP_LOAD_SLICE: Final = 16
+"""Number of listings that a shop loads at start-up between yields to the event loop.
+
+The user's own listings are classified as they are loaded, at about a millisecond each.
+"""
+_OFFERS_PER_REQUEST: Final = 20
+"""Number of own offers that can be matched in the time it takes to filter them for one request."""
 SUGGEST_OWN_MAX: Final = 100
 """Maximum number of the user's listings for which allocations are suggested in one call.
 
@@ -236,9 +244,14 @@ class Market:
     # --- Loading at start-up ---------------------------------------------------------
 
     async def _load(self) -> None:
+        per_slice = LOAD_SLICE
+        if self._has_long_chain(self._chains.author):
+            per_slice = _SHOP_LOAD_SLICE
+            if self._missing_from_snapshot != ([], []):
+                await self.know_names()
         if self._missing_from_snapshot is None:
             try:
-                await self._load_all()
+                await self._load_all(per_slice)
             except DamagedError as error:
                 # Read the listings one by one instead, which skips the damaged ones.
                 log.warning("%s", error)
@@ -249,26 +262,26 @@ class Market:
                 )
         if self._missing_from_snapshot is not None:
             lots, requests = self._missing_from_snapshot
-            for start in range(0, len(lots), LOAD_SLICE):
-                self._update_lots(lots[start : start + LOAD_SLICE])
+            for start in range(0, len(lots), per_slice):
+                self._update_lots(lots[start : start + per_slice])
                 await trio.lowlevel.checkpoint()
             for count, position in enumerate(requests):
                 self._update_request(position)
-                if count % LOAD_SLICE == 0:
+                if count % per_slice == 0:
                     await trio.lowlevel.checkpoint()
         self._is_loaded = True
 
-    async def _load_all(self) -> None:
+    async def _load_all(self, per_slice: int) -> None:
         reader, now_ms = self._chains.reader, self._clock()
         for count, lot in enumerate(open_lots(reader.open_lots(now_ms), self.skipped)):
             if lot.id not in self.offers:
                 self._insert_offer(lot, tell=True)
-            if count % LOAD_SLICE == 0:
+            if count % per_slice == 0:
                 await trio.lowlevel.checkpoint()
         for count, request in enumerate(open_requests(reader.open_requests(now_ms), self.skipped)):
             if request.id not in self.requests and not self._is_withdrawn(request):
                 self._insert_request(request, tell=True)
-            if count % LOAD_SLICE == 0:
+            if count % per_slice == 0:
                 await trio.lowlevel.checkpoint()
 
     # --- Following the ledger --------------------------------------------------------
@@ -577,6 +590,10 @@ class Market:
         query = LotQuery(category_filter, padded_gtin, own, radius_m, within_m, limit, cell, newest)
         return lots_near(self._books[side], query._replace(refinement=refinement), self._viewpoint)
 
+    def nearest_offer_ids(self, *, radius_m: int, limit: int) -> list[bytes]:
+        """Return the IDs of the offers that `near` finds without filters, much more quickly."""
+        return nearest_ids(self.offers, self._viewpoint, radius_m, limit)
+
     async def search(
         self,
         side: Side,
@@ -704,13 +721,17 @@ class Market:
 
     def own_offers_for(self, request: BookLot) -> Iterator[BookLot]:
         """Yield the offers of `own` that are the product that `request` asks for, sorted by ID."""
+        offers = self._lots_by_id(Side.OFFER, self._own_slots_like(request))
+        return (offer for offer in offers if same_product(offer, request))
+
+    def _own_slots_like(self, request: BookLot) -> Slots:
+        """Return the slots of the own offers with the product type or GTIN of `request`."""
         slots = self._own_slots(Side.OFFER)
         rows = self.offers.other_rows(slots)
         may_fit = self.offers.same_kind(rows, request)
         if request.gtin is not None:
             may_fit |= rows["gtin"] == int(request.gtin)
-        offers = self._lots_by_id(Side.OFFER, slots[may_fit])
-        return (offer for offer in offers if same_product(offer, request))
+        return slots[may_fit]
 
     def _each_own(self) -> Iterator[BookLot]:
         for side in (Side.REQUEST, Side.OFFER):
@@ -742,7 +763,22 @@ class Market:
         Covers the listing `lot_id`, or all of this device's listings if it is None. Empty lists
         mark points at which the caller can pause.
         """
-        for lot in self._each_own() if lot_id is None else [self.lot(lot_id)]:
+        lots: Iterable[BookLot]
+        if lot_id is not None:
+            lots = [self.lot(lot_id)]
+        elif len(self.requests) * _OFFERS_PER_REQUEST > len(self._own_slots(Side.OFFER)):
+            lots = self._each_own()
+        else:
+            # A shop has far more offers than there are requests, so most offers need no search.
+            wanted: set[bytes] = set()
+            for request in list(self.requests):
+                wanted.update(self.offers.ids_at(self._own_slots_like(request)))
+                yield []
+            lots = chain(
+                self._lots_by_id(Side.REQUEST, self._own_slots(Side.REQUEST)),
+                (offer for offer in map(self.offers.get, sorted(wanted)) if offer),
+            )
+        for lot in lots:
             yield from self._steps_to_matches(lot, limit)
 
     def matches_of(self, lot: BookLot, limit: int) -> list[Match]:
