@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable, Iterator
 
 import pytest
 from tests.node.delivery import HOUR_MS, ROOM
@@ -11,6 +11,7 @@ from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.api.messages import MessagesApi
 from passby.node.market.listing import close
+from passby.node.storage.trade_index import IndexedTrade
 from passby.node.storage.trade_queries import terms_in
 from passby.protocol.direct_messages import Bid, Message, MessageKind, Quote, Status, compose
 from passby.protocol.entry import Record
@@ -172,17 +173,19 @@ async def test_many_quotes_cost_one_look_at_all_trades(
     about, other = record(ann, message.about), record(ann, await ann.list())
     ann.participant.quotes.quote(about, other, None, 140, ann.clock() + MINUTE_MS, None)
     await eventually(lambda: len(ben.participant.quotes.standing()) == 2)
-    looks: list[int] = []
-    reader = ben.participant.chains.reader
-    all_trades = reader.trades
+    queries: list[set[bytes]] = []
+    index = ben.participant.chains.trade_index
+    of_listings = index.of_listings
 
-    def trades(since_ms: int) -> list[bytes]:
-        looks.append(since_ms)
-        return all_trades(since_ms)
+    def counting_query(listings: Iterable[bytes]) -> Iterator[IndexedTrade]:
+        queries.append(set(listings))
+        return of_listings(queries[-1])
 
-    monkeypatch.setattr(reader, "trades", trades)
-    assert len(ben.participant.quotes.open()) == 2
-    assert len(looks) == 1
+    monkeypatch.setattr(index, "of_listings", counting_query)
+    quotes = ben.participant.quotes.open()
+    quoted_lots = {quote.body.lot for quote in quotes if isinstance(quote.body, Quote)}
+    assert len(quoted_lots) == 2
+    assert queries == [quoted_lots]
 
 
 async def test_a_quote_that_is_over_binds_nobody(lane: Street) -> None:
