@@ -249,9 +249,10 @@ class OwnOffers:
                 already paused.
             UsageError: `until_ms` is in the past.
         """
-        first, notes = self._first_of_own_offer(lot), self._copy_of_notes()
-        self._note_pause(notes, first, until_ms, from_ms)
-        await self._apply_pauses(notes)
+        async with self._chains.moving_stock:
+            first, notes = self._first_of_own_offer(lot), self._copy_of_notes()
+            self._note_pause(notes, first, until_ms, from_ms)
+            await self._apply_pauses(notes)
         return first
 
     async def pause_all(self, until_ms: Mapping[bytes, int], from_ms: int = 0) -> list[bytes]:
@@ -260,15 +261,16 @@ class OwnOffers:
         Skips the offers that `pause` would refuse, and returns the original IDs of the others.
         """
         paused: list[bytes] = []
-        # Look the offers up first, because the notes must not change between copy and write.
-        firsts = await collect_in_slices(map(self._pausable_first, until_ms))
-        notes = self._copy_of_notes()
-        for first, end_ms in zip(firsts, until_ms.values(), strict=True):
-            if first is not None:
-                with _skip_refused(first):
-                    self._note_pause(notes, first, end_ms, from_ms)
-                    paused.append(first)
-        await self._apply_pauses(notes)
+        async with self._chains.moving_stock:
+            # Look the offers up first, because the notes must not change between copy and write.
+            firsts = await collect_in_slices(map(self._pausable_first, until_ms))
+            notes = self._copy_of_notes()
+            for first, end_ms in zip(firsts, until_ms.values(), strict=True):
+                if first is not None:
+                    with _skip_refused(first):
+                        self._note_pause(notes, first, end_ms, from_ms)
+                        paused.append(first)
+            await self._apply_pauses(notes)
         return paused
 
     def _pausable_first(self, lot: bytes) -> bytes | None:
@@ -313,12 +315,16 @@ class OwnOffers:
         notes.paused[key] = until_ms
 
     async def _apply_pauses(self, notes: OwnOfferNotes) -> None:
-        """Save `notes`, and withhold the stock of newly paused offers."""
+        """Save `notes`, and withhold the stock of newly paused offers.
+
+        The caller must hold `Chains.moving_stock` from before it copies the notes. Otherwise a
+        running `_update_pauses` would forget the new pause along with the one that it has ended.
+        """
         if notes != self._file.read():
             self._file.write(notes)
         self._due.set()  # a new end time appends no entry that would wake `run`
         if notes.paused:
-            await self.tidy()
+            await self._tidy()
 
     async def resume(self, lot: bytes) -> bytes:
         """End an offer's pause and cancel any scheduled one, and return its original ID.
@@ -335,12 +341,12 @@ class OwnOffers:
 
     async def resume_all(self, firsts: Collection[bytes]) -> list[bytes]:
         """Resume the offers with these original IDs, and return those that had a pause."""
-        scheduled, paused = self.paused_ahead(), self.paused()
-        if cancelled := {first for first in firsts if scheduled.pop(first, None)}:
-            self._save_scheduled_pauses(scheduled)
-        if to_resume := [first for first in firsts if first in paused]:
-            async with self._chains.moving_stock:
-                await self._update_pauses(to_resume, self._resuming)
+        async with self._chains.moving_stock:
+            scheduled, paused = self.paused_ahead(), self.paused()
+            if cancelled := {first for first in firsts if scheduled.pop(first, None)}:
+                self._save_scheduled_pauses(scheduled)
+            to_resume = [first for first in firsts if first in paused]
+            await self._update_pauses(to_resume, self._resuming)
         return [first for first in firsts if first in paused or first in cancelled]
 
     def paused(self) -> dict[bytes, int]:

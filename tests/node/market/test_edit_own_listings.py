@@ -399,3 +399,19 @@ async def test_a_new_name_brings_its_category_unless_one_was_chosen(
     said = said_in(ann.node.chains.reader.record(await ann.offers.change(lot, {"name": "Table"})))
     assert said is not None
     assert said.category.partition("/")[0] == then
+
+
+async def test_a_pause_that_arrives_during_a_mass_resume_is_kept() -> None:
+    ann = Household(None, MemoryStore())
+    await ann.node.say([ann.node.identity.genesis()])
+    offers, book = ann.node.own_offers, ann.node.market.offers
+    lots = [await ann.list() for _ in range(40)]  # more than one batch
+    await offers.pause_all(dict.fromkeys(lots, 0))
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(offers.resume_all, lots)
+        while not book.remaining(lots[0]):
+            await trio.lowlevel.checkpoint()
+        assert not book.remaining(lots[-1])
+        await offers.pause(lots[0])
+    assert list(offers.paused()) == [lots[0]]
+    assert [book.remaining(lot) for lot in lots] == [0] + [6] * 39
