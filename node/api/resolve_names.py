@@ -36,8 +36,10 @@ from passby.node.api.limits import API_LIST_MAX, WHICH_SHOWN
 from passby.node.api.lots import resting_lot
 from passby.node.api.message_types import MessageJson, ThreadJson
 from passby.node.api.messages import MessagesApi
+from passby.node.api.other_listings import ANYWHERE_M, OtherListings
 from passby.node.api.own_listing_index import OwnListingIndex, brief_candidate, lot_subject
 from passby.node.api.parsing_types import NameMatches
+from passby.node.api.recent_trades import FINISHED_STATES, RecentTrades
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_types import TradeJson
 from passby.node.api.trades import TradesApi
@@ -50,7 +52,7 @@ from passby.node.parsing.display_formatting import moment, show_amount, show_mon
 from passby.node.parsing.money_words import CURRENCIES
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
-from passby.node.trust.reputation import ratings_of
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -97,9 +99,6 @@ _STEPS: Final = _TURN_STEPS | _MONEY_STEPS | {"decline", "receive", "later", "ca
 """Trade steps for which the user is asked to choose only among trades that allow the step now."""
 _MEETING_STATES: Final = frozenset({"CONFIRMED", "NO_SHOW"})
 _PROMISED_STATES: Final = frozenset({"RESERVED", "CONFIRMED"})
-_FINISHED_STATES: Final = frozenset(
-    {"DECLINED", "LAPSED", "WITHDRAWN", "CANCELLED", "SETTLED", "RETURNED"}
-)
 
 
 class ResolveApi(ApiComponent):
@@ -114,6 +113,8 @@ class ResolveApi(ApiComponent):
         super().__init__(participant)
         self._trades_api = trading
         self._messages_api = talking
+        self._recent_trades = RecentTrades(participant, trading, WHICH_TRADES_MAX)
+        self._others = OtherListings(participant)
         self.own_index = OwnListingIndex(participant)
         self._empty_errors: dict[str, Callable[[], RefusedError]] = {
             name: partial(RefusedError, *why) for name, why in PURPOSES.items()
@@ -186,7 +187,7 @@ class ResolveApi(ApiComponent):
         if len(words) > WHICH_WORDS_MAX:
             raise UsageError("That name is too long.", "One or two words are enough.")
         query_words = telling_words(words)
-        tiers = self.places.get(for_) or self._trade_tiers(for_)
+        tiers = await self._tiers(for_)
         actionable_tiers = 1 if for_ in self.places else _ACTIONABLE_TRADE_TIERS
         if for_ == "ask" and not words:  # a question can be about any offer or request
             tiers = [_Listings(others=_BOTH)]
@@ -194,7 +195,8 @@ class ResolveApi(ApiComponent):
         # Without search words, consider only the candidates for which the action is possible.
         for tier_index, tier in enumerate(tiers if query_words else tiers[:1]):
             others = await self._unindexed(tier) if tier_index else actionable_others
-            match = await self._match(query_words, tier, others)
+            farther = await self._farther(tier, query_words)
+            match = await self._match(query_words, tier, others + farther)
             is_actionable = tier_index < actionable_tiers
             if match.found and not is_actionable and for_ in _STEPS:
                 # The step is impossible for all matches, so do not ask the user to choose. The
@@ -231,25 +233,30 @@ class ResolveApi(ApiComponent):
         This grows with the number of own listings. `other_subjects` and `own_index` do not.
         """
         return [
-            *self._between_people(threads),
+            *self._between_people(self._recent_trades.each(), threads),
             *(lot_subject("own", candidate) for candidate in self._all_own()),
             *self._other_lot_subjects(),
         ]
 
     async def other_subjects(self, threads: Iterable[ThreadJson]) -> list[Subject]:
         """Return the result of `subjects` without the user's own listings."""
-        return self._between_people(threads) + await collect_in_slices(self._other_lot_subjects())
+        people = self._between_people(await self._trades(), threads)
+        return people + await collect_in_slices(self._other_lot_subjects())
 
-    def _between_people(self, threads: Iterable[ThreadJson]) -> list[Subject]:
-        trades = (
-            {**trade, "is_rated": trade["fulfilled"] and self._is_rated(trade)}
-            for trade in self._trades()
-        )
+    async def farther_subjects(self, name: str) -> list[Subject]:
+        """Return the listings that `name` may refer to and that `other_subjects` has cut off."""
+        lots = await self._others.farther(_BOTH, telling_words(name))
+        return [lot_subject("offer" if lot.kind == "offer" else "request", lot) for lot in lots]
+
+    def _between_people(
+        self, recent: Iterable[TradeJson], threads: Iterable[ThreadJson]
+    ) -> list[Subject]:
+        trades = ({**trade, "is_rated": self._is_rated(trade)} for trade in recent)
         return between_people(trades, dict(self._messages_api.quotes()), map(dict, threads))
 
     def _other_lot_subjects(self) -> Iterator[Subject]:
-        yield from (lot_subject("offer", lot) for lot in self._other_lots(_OFFERS))
-        yield from (lot_subject("request", lot) for lot in self._other_lots(_REQUESTS))
+        yield from (lot_subject("offer", lot) for lot in self._others.nearest(_OFFERS))
+        yield from (lot_subject("request", lot) for lot in self._others.nearest(_REQUESTS))
 
     async def _match(self, words: Sequence[str], tier: _Tier, others: list[Candidate]) -> BestNamed:
         """Return the best matches among the user's listings in `tier` and the `others`."""
@@ -329,8 +336,14 @@ class ResolveApi(ApiComponent):
             for position, word in enumerate(typed, 1)
             if telling_words(word) and position not in prices
         ]
-        for tier in self.places.get(purpose) or self._trade_tiers(purpose):
+        for tier in await self._tiers(purpose):
             others = await self._unindexed(tier)
+            for end in ends:
+                words = telling_words(" ".join(typed[:end]))
+                farther = await self._farther(tier, words)
+                if not await _compare(partial(is_surely_named, words), farther):
+                    break  # more words cannot match either
+                others += farther
             for end in reversed(ends):
                 words = telling_words(" ".join(typed[:end]))
                 candidates = [*self._own(tier, partial(self.own_index.matching, words)), *others]
@@ -344,8 +357,8 @@ class ResolveApi(ApiComponent):
     async def _unindexed(self, tier: _Tier) -> list[Candidate]:
         """Return a tier's candidates except the user's listings, and prepare `_own` for those."""
         if not isinstance(tier, _Listings):
-            return list(tier())
-        others = await collect_in_slices(self._other_lots(tier.others))
+            return await collect_in_slices(tier())
+        others = await collect_in_slices(self._others.nearest(tier.others))
         if tier.own:
             await self.own_index.refresh()
         return others
@@ -369,16 +382,14 @@ class ResolveApi(ApiComponent):
         list(self.own_index.updates())
         return self._own(_Listings(own=_BOTH))
 
-    def _other_lots(self, sides: Iterable[Side]) -> Iterator[Candidate]:
-        market = self._node.market
-        for side in sides:
-            for lot, _m in market.near(side, own=False, radius_m=_ANYWHERE_M, limit=API_LIST_MAX):
-                yield brief_candidate(self._node, lot)
+    async def _farther(self, tier: _Tier, words: Sequence[str]) -> list[Candidate]:
+        """Return the listings of other people that `words` may name and `_unindexed` lacks."""
+        return await self._others.farther(tier.others, words) if isinstance(tier, _Listings) else []
 
     async def _search_offers(self, text: str) -> list[Candidate]:
         """Return other people's offers found by a search of brands, descriptions and synonyms."""
         results = await self._node.market.search(
-            Side.OFFER, text, own=False, radius_m=_ANYWHERE_M, limit=WHICH_SHOWN + 1
+            Side.OFFER, text, own=False, radius_m=ANYWHERE_M, limit=WHICH_SHOWN + 1
         )
         return [brief_candidate(self._node, lot) for lot, _ in results]
 
@@ -420,15 +431,16 @@ class ResolveApi(ApiComponent):
 
     # --- trades ------------------------------------------------------------------------------
 
-    def _trades(self) -> list[TradeJson]:
-        newest = self._trades_api.newest(WHICH_TRADES_MAX)
-        open_trades = self._trades_api.newest(only_open=True)
-        return list({trade["id"]: trade for trade in (*open_trades, *newest)}.values())
+    async def _tiers(self, purpose: str) -> _Tiers:
+        return self.places.get(purpose) or self._trade_tiers(purpose, await self._trades())
 
-    def _trade_tiers(self, purpose: str) -> _Tiers:
-        trades = self._trades()
+    async def _trades(self) -> list[TradeJson]:
+        await self._trades_api.read_other_devices()
+        return await collect_in_slices(self._recent_trades.each())
+
+    def _trade_tiers(self, purpose: str, trades: list[TradeJson]) -> _Tiers:
         actionable = [trade for trade in trades if self._is_possible(purpose, trade)]
-        ongoing = [trade for trade in trades if trade["state"] not in _FINISHED_STATES]
+        ongoing = [trade for trade in trades if trade["state"] not in FINISHED_STATES]
         if purpose in {"say", "trade"}:
             actionable = ongoing or trades[:1]
         if purpose == "paid":
@@ -494,10 +506,12 @@ class ResolveApi(ApiComponent):
         return trade["state"] in _MEETING_STATES and request is not None and not request["said"]
 
     def _is_rated(self, trade: TradeJson) -> bool:
-        parsed_trade = self._node.desk.trade(bytes.fromhex(trade["id"]))
-        return any(
-            rating.author in self._node.circle.own
-            for rating in ratings_of(self._node.chains, parsed_trade)
+        node = self._node
+        parties = {trade["taker"], *(leg["lister"] for leg in trade["legs"])}
+        return trade["fulfilled"] and any(
+            node.chains.reader.noted(EntryType.RATING, bytes.fromhex(trade["id"]), device)
+            for device in node.circle.own
+            if device.hex() in parties
         )
 
     # --- people and devices ------------------------------------------------------------------
@@ -525,7 +539,6 @@ class ResolveApi(ApiComponent):
         ]
 
 
-_ANYWHERE_M: Final = 20_000_000
 _ACTIONABLE_TRADE_TIERS: Final = 2
 """Number of leading tiers of trades for which the requested step is possible now.
 
@@ -548,7 +561,7 @@ def _is_money_step_possible(
         return any("--money" in line for line in commands)
     if purpose == "refund":
         return any(leg["own"] and leg["paid_minor"] for leg in legs)
-    is_over = trade["state"] in _FINISHED_STATES - {"SETTLED"} or trade["state"] == "NO_SHOW"
+    is_over = trade["state"] in FINISHED_STATES - {"SETTLED"} or trade["state"] == "NO_SHOW"
     return (
         trade["role"] == "taker"
         and not is_over

@@ -8,7 +8,7 @@ others from being parsed.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from functools import partial
+from functools import cache, partial
 from typing import Annotated, Literal, TypeVar
 
 import msgspec
@@ -31,7 +31,8 @@ from passby.node.api.pricing import PricingApi, SuggestPriceBody
 from passby.node.feature import route
 from passby.node.home.config import Config
 from passby.node.home.named_places import OwnPlaces
-from passby.node.nlu.action_ranking import Situation
+from passby.node.nlu.action_ranking import THINGS_MAX, Situation
+from passby.node.nlu.clause_analysis import Clause
 from passby.node.nlu.clause_splitting import steps_in
 from passby.node.nlu.dialogue_context import Subject
 from passby.node.nlu.dispatch import meant
@@ -366,6 +367,8 @@ class SentenceApi(RunningApiComponent):
             mistake.
         subjects: returns the listings, trades and conversations that a sentence can refer to.
         own_index: the user's listings. If given, `names` and `subjects` should leave them out.
+        search: returns the listings that a name may refer to and that `subjects` lacks. It is used
+            only with `own_index`.
     """
 
     def __init__(
@@ -377,6 +380,7 @@ class SentenceApi(RunningApiComponent):
         subjects: Callable[[], list[Subject] | Awaitable[list[Subject]]] = list,
         *,
         own_index: OwnListingIndex | None = None,
+        search: Callable[[str], Awaitable[list[Subject]]] | None = None,
     ) -> None:
         super().__init__(running)
         self._names = names
@@ -384,6 +388,7 @@ class SentenceApi(RunningApiComponent):
         self._has_borrowed = has_borrowed
         self._subjects = subjects
         self._own_index = own_index
+        self._search = search
 
     @route("POST /v1/read")
     async def read(
@@ -433,6 +438,13 @@ class SentenceApi(RunningApiComponent):
             return situation
         await self._own_index.refresh_meanings()
         for_clause = self._own_index.for_clause
-        return situation._replace(
-            own_listings=lambda clause: trio.from_thread.run_sync(for_clause, clause)
-        )
+
+        @cache
+        def search(name: str) -> list[Subject]:
+            return [] if self._search is None else trio.from_thread.run(self._search, name)
+
+        def listings(clause: Clause) -> list[Subject]:
+            others = (lot for name in clause.things[:THINGS_MAX] for lot in search(name))
+            return [*trio.from_thread.run_sync(for_clause, clause), *dict.fromkeys(others)]
+
+        return situation._replace(own_listings=listings)

@@ -767,6 +767,10 @@ class TradesApi(ApiComponent):
         """Return up to `limit` trades of all the user's devices as JSON, newest first."""
         return self.trades("open" if only_open else "", limit=limit)["trades"]
 
+    def each_open(self) -> Iterator[TradeJson]:
+        """Yield the result of `newest(only_open=True)`, building each trade's JSON on demand."""
+        return filter(None, self._page("open", "", 0, API_LIST_MAX, None))
+
     def _page(
         self, state: str, side: str, offset: int, limit: int, listing: bytes | None
     ) -> Iterator[TradeJson | None]:
