@@ -25,8 +25,11 @@ from passby.protocol.limits import RUN_MAX
 from passby.protocol.payloads import Offer, Request, decode_payload
 from passby.protocol.stock_accounting import LotStock, Reserve, StockBreach, apply, carries_stock
 
-_OFFERS_CACHED: Final = 256
-"""Number of decoded offers to cache. After a commit, several subscribers decode each new one."""
+_OFFERS_CACHED: Final = 512
+"""Number of decoded offers to cache, enough for one batch of an import.
+
+After a commit, several subscribers decode each new offer.
+"""
 
 
 @lru_cache(maxsize=_OFFERS_CACHED)

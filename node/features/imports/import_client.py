@@ -18,7 +18,7 @@ from passby.node.cli import formatting
 from passby.node.cli.file_arguments import taken_photos
 from passby.node.cli.framework import Session, clean
 from passby.node.features.imports.api import ImportsFeature
-from passby.node.features.imports.limits import ROWS_PER_COMMIT, STOCK_ROWS_MAX
+from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.preview import lot_line
 from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, TableLots
 from passby.node.features.imports.readers.api_payloads import keyed_rows
@@ -469,12 +469,12 @@ def _example_line(change: dict[str, Any]) -> str:
 
 
 def _parts(rows: Iterable[Row]) -> Iterator[list[Row]]:
-    """Split rows into batches of at most `ROWS_PER_COMMIT` rows and `BATCH_BYTES` bytes of JSON."""
+    """Split rows into batches of at most `BATCH` rows and `BATCH_BYTES` bytes of JSON."""
     batch: list[Row] = []
     size = 0
     for row in rows:
         length = len(json.dumps(row[2]))
-        if batch and (len(batch) == ROWS_PER_COMMIT or size + length > BATCH_BYTES):
+        if batch and (len(batch) == BATCH or size + length > BATCH_BYTES):
             yield batch
             batch, size = [], 0
         batch.append(row)

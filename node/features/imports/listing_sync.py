@@ -44,7 +44,7 @@ from passby.ledger.open_lots import cell_until, said_in
 from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ListedRow, NoteChanges, RowKey
 from passby.node.api.listing_types import PublishResult
-from passby.node.features.imports.limits import ROWS_PER_COMMIT, STOCK_ROWS_MAX
+from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.readers.lot_draft import UNSAID_CATEGORY
 from passby.node.features.imports.row_tracking import (
     ListedRows,
@@ -60,6 +60,7 @@ from passby.node.features.imports.row_tracking import (
 from passby.node.features.imports.title_category import title_category
 from passby.node.home.backup import ListedFile
 from passby.node.idle_scheduling import collect_when_idle
+from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.listing_edit_entries import (
     Lister,
@@ -186,8 +187,8 @@ class StockFiles:
 
             async def sync_in_batches(all_rows: Sequence[tuple[str, Json]]) -> None:
                 nonlocal head_seq
-                for start in range(0, len(all_rows), ROWS_PER_COMMIT):
-                    batch = all_rows[start : start + ROWS_PER_COMMIT]
+                for start in range(0, len(all_rows), API_LOTS_MAX):
+                    batch = all_rows[start : start + API_LOTS_MAX]
                     batch_results, appended = await self._sync_rows(
                         source, batch, book, run, is_dry=is_dry
                     )

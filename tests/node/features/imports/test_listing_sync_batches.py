@@ -7,10 +7,12 @@ from typing import Any
 import pytest
 from tests.node.features.imports.test_listing_sync import EGGS, MILK, Shop
 
+from passby.ledger.ingest import SignatureCheck
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.node.features.imports.limits import ROWS_PER_COMMIT
 from passby.node.features.imports.listing_sync import StockFiles
+from passby.node.market.limits import API_LOTS_MAX
 from passby.node.participant import Participant
+from passby.protocol.errors import RefusedError
 
 
 async def _node() -> Participant:
@@ -55,10 +57,27 @@ async def test_a_batch_sees_what_was_appended_since_the_previous_one() -> None:
     assert await _sync(stock, EGGS) == "amount"
 
 
-async def test_a_long_file_is_published_in_small_commits() -> None:
+def _boxes(count: int) -> list[tuple[str, dict[str, Any]]]:
+    return [(str(row), EGGS | {"text": f"Box {row}"}) for row in range(count)]
+
+
+async def test_a_full_request_is_published_in_one_commit() -> None:
     node = await _node()
     sizes: list[int] = []
     node.chains.on_records(lambda records: sizes.append(len(records)))
-    rows = [(str(row), EGGS | {"text": f"Box {row}"}) for row in range(ROWS_PER_COMMIT + 1)]
-    await StockFiles(None, node).sync("shop.csv", rows)
-    assert max(sizes) == ROWS_PER_COMMIT
+    await StockFiles(None, node).sync("shop.csv", _boxes(API_LOTS_MAX))
+    assert sizes == [API_LOTS_MAX]
+
+
+async def test_a_refusal_of_the_last_row_publishes_none_of_the_others() -> None:
+    phone, laptop = Shop(), Shop(name="laptop")
+    for device in (phone, laptop):
+        await device.open()
+    await phone.take(MILK)
+    other, chains = phone.node.chains, laptop.node.chains
+    await chains.admit(other.reader.log(other.author, None, 9)[::-1], SignatureCheck.EACH)
+    laptop.node.market.own_devices = lambda: frozenset({other.author, chains.author})
+    head_seq = chains.head_seq(chains.author)
+    with pytest.raises(RefusedError, match="other device"):
+        await laptop.stock.sync("shop.csv", [*_boxes(API_LOTS_MAX - 1), ("milk", MILK)])
+    assert chains.head_seq(chains.author) == head_seq
