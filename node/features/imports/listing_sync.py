@@ -390,7 +390,10 @@ class StockFiles:
         names = [row.get("name") for _, row in rows]
         await self._in_thread(lambda: self._node.market.meanings.read_ahead(names))
         results = await collect_when_idle(starmap(plan_row, rows))
-        return results, await self._write(plans, book, run) if plans and not is_dry else 0
+        if is_dry or not plans:
+            return results, 0
+        async with self._node.market.indexing_in_slices():
+            return results, await self._write(plans, book, run)
 
     async def _write(
         self, plans: Sequence[tuple[RowKey, RowPlan, PublishResult]], book: TrackedRows, run: str
