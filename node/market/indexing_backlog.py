@@ -42,6 +42,10 @@ This is typically 2 MB, or about 15 seconds at 300 entries per second.
 BOOKS_LATEST_S: Final = 10.0
 """Maximum seconds for which indexing of an entry is deferred. Saved searches and matches need it.
 """
+_COMMIT_SLICE: Final = 64
+"""Number of entries of a large commit to index at a time, at about 0.25 ms per new listing."""
+_COMMIT_PAUSE_S: Final = 0.001
+"""Seconds between two slices of a large commit. The pause is short because its caller waits."""
 
 LotPlace = tuple[bytes, int]
 """The position of a listing's entry in the ledger: its author and sequence number."""
@@ -91,7 +95,7 @@ class Backlog:
         `in_slices`, unless the queue is full. After False, the caller must index them itself.
         """
         self._last_entry_s = trio.current_time()
-        is_sliced = self._slicing_blocks > 0 and self._is_draining and len(news) > LOAD_SLICE
+        is_sliced = self._slicing_blocks > 0 and self._is_draining and len(news) > _COMMIT_SLICE
         if not (is_sliced or self._is_behind()) or len(self._entries) + len(news) > BOOKS_LATER_MAX:
             return False
         if not self._entries:
@@ -109,10 +113,10 @@ class Backlog:
         self._slicing_blocks += 1
         try:
             yield
+            while self._entries and self._is_draining and not self._is_behind():
+                await self._has_shrunk.wait()
         finally:
             self._slicing_blocks -= 1
-        while self._entries and self._is_draining and not self._is_behind():
-            await self._has_shrunk.wait()
 
     async def add(self, places: AffectedRecords, most: int) -> None:
         """Queue bulk-synced listings for indexing, by their positions in their authors' chains.
@@ -155,7 +159,8 @@ class Backlog:
         news: list[Record] = []
         may_wait = self._may_defer_entries()
         if not may_wait:
-            news, self._entries = self._entries[:LOAD_SLICE], self._entries[LOAD_SLICE:]
+            size = _COMMIT_SLICE if self._slicing_blocks else LOAD_SLICE
+            news, self._entries = self._entries[:size], self._entries[size:]
         lots, requests = _pop_newest(self._lots), _pop_newest(self._requests)
         take_in(BacklogSlice(news, lots, requests))
         self._has_shrunk.set()
@@ -164,7 +169,9 @@ class Backlog:
             return BULK_PAUSE_S
         if not self._entries:
             self._has_work = trio.Event()
-        return BOOKS_REST_S / 4 if may_wait else BULK_PAUSE_S
+        if may_wait:
+            return BOOKS_REST_S / 4
+        return _COMMIT_PAUSE_S if self._slicing_blocks else BULK_PAUSE_S
 
     def _may_defer_entries(self) -> bool:
         """Return whether to keep deferring indexing: entries still arrive, and none is overdue."""
