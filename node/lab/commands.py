@@ -108,12 +108,6 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     help="For `guests`: number of guests hosted on one machine.",
 )
 @click.option(
-    "--against",
-    type=EXISTING_FILE,
-    metavar="FILE",
-    help="For `import`: another passby executable to compare with.",
-)
-@click.option(
     "--things",
     type=EXISTING_FILE,
     metavar="FILE",
@@ -130,8 +124,8 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     "other_python",
     type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path),
     metavar="PYTHON",
-    help="For `mesh` and `growth`: also measure the passby release that is installed for this"
-    " Python.",
+    help="For `mesh`, `growth` and `import`: also measure the passby release that is installed for"
+    " this Python.",
 )
 @click.option(
     "--no-js",
@@ -143,7 +137,7 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     type=click.IntRange(1),
     default=3,
     show_default=True,
-    help="For `growth`: how often to time each action.",
+    help="For `growth` and `import`: how often to time each action.",
 )
 @click.option(
     "--only",
@@ -168,7 +162,6 @@ def bench_command(
     processes: int,
     guest_count: int,
     things: Path | None,
-    against: Path | None,
     rate: int | None,
     other_python: Path | None,
     no_js: bool,
@@ -203,7 +196,7 @@ def bench_command(
         "answers": api_latency.run,
         "growth": partial(growth.run, runs=runs, only=only, keep=keep, other_python=other_python),
         "guests": partial(guest_hosting.run, count=guest_count),
-        "import": partial(listing_import.run, data=data, against=against),
+        "import": partial(listing_import.run, data=data, runs=runs, other_python=other_python),
         "ledger": ledger.run,
         "learn": partial(learn.run, data=data),
         "sync": sync.run,

@@ -9,16 +9,17 @@ from __future__ import annotations
 import csv
 import io
 import json
+import statistics
 import subprocess
-import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from passby.node.api.client import Client
 from passby.node.home.data_directory import Home
+from passby.node.lab.bench.growth_nodes import Release
 from passby.node.lab.bench.harness import CELL, Progress, as_us
 from passby.node.lab.demo.local_cluster import free_ports, wait_for
 from passby.protocol.errors import LocalError, UsageError
@@ -31,11 +32,31 @@ _SIGNATURE_CHECKS: Final = 2_000
 _SETTINGS: Final = 'mdns = false\nnotify = "off"\npage = "127.0.0.1:0"\n'
 
 
-def run(progress: Progress, data: Path, against: Path | None = None) -> dict[str, Any]:
-    """Run the benchmark on the products in `data`, and again with the executable `against`.
+class _Run(NamedTuple):
+    """The result of the three imports into one new node."""
+
+    rows: int
+    first_s: float
+    unchanged_s: float
+    changed_s: float
+    categories: dict[str, str]
+    """Maps each listed name to its category."""
+
+
+def run(
+    progress: Progress, data: Path, runs: int = 3, other_python: Path | None = None
+) -> dict[str, Any]:
+    """Run the benchmark and return the median and the worst of each figure.
+
+    Args:
+        progress: receives a line at the start of each run.
+        data: the folder that contains products.csv.
+        runs: how often each release is measured, each time with a new node.
+        other_python: the interpreter or `passby` executable of another release to measure. The
+            releases take turns, so that a change in the machine's speed affects both.
 
     Raises:
-        UsageError: `data` has no products.csv.
+        UsageError: `data` has no products.csv, or the other release has no interpreter.
         LocalError: a command failed.
     """
     try:
@@ -43,30 +64,56 @@ def run(progress: Progress, data: Path, against: Path | None = None) -> dict[str
     except OSError as error:
         raise UsageError(f"Could not read products.csv in {data}: {error.strerror}.") from None
     products = [(row["gtin"], row["name"]) for row in csv.DictReader(io.StringIO(text))][:_ROWS_MAX]
-    progress(f"an import of {len(products):,} products")
-    figures, categories = _measure([sys.executable, "-m", "passby.node.cli"], products)
-    check_s = _signature_check_s()
-    figures["signature_check_us"] = as_us(check_s)
-    figures["signature_checks_per_row"] = round(1 / figures["rows_per_s"] / check_s, 1)
-    if against is not None:
-        progress(f"the same import with {against}")
-        other, other_categories = _measure([str(against.absolute())], products)
-        figures["against"] = other
-        figures["speedup"] = round(figures["rows_per_s"] / other["rows_per_s"], 2)
-        figures["categories_differ"] = sum(
-            categories.get(name) != other_categories.get(name)
-            for name in categories.keys() | other_categories.keys()
+    other = Release.of_executable(other_python) if other_python else None
+    own_runs: list[_Run] = []
+    other_runs: list[_Run] = []
+    checks_s: list[float] = []
+    for number in range(1, runs + 1):
+        progress(f"an import of {len(products):,} products, run {number} of {runs}")
+        own_runs.append(_measure(Release.current(), products))
+        checks_s.append(_signature_check_s())
+        if other is not None:
+            progress(f"the same import with {other.python}")
+            other_runs.append(_measure(other, products))
+    figures = {"runs": runs, **_summary(own_runs)}
+    figures["signature_check_us"] = as_us(statistics.median(checks_s))
+    figures["signature_checks_per_row"] = _spread(
+        [own.first_s / own.rows / check_s for own, check_s in zip(own_runs, checks_s, strict=True)],
+        worst=max,
+    )
+    if other_runs:
+        pairs = list(zip(own_runs, other_runs, strict=True))
+        figures["other"] = _summary(other_runs)
+        figures["speedup"] = _spread(
+            [theirs.first_s / own.first_s for own, theirs in pairs], worst=min
+        )
+        figures["categories_differ"] = max(
+            len({name for name, _ in own.categories.items() ^ theirs.categories.items()})
+            for own, theirs in pairs
         )
     return figures
 
 
-def _measure(
-    program: Sequence[str], products: Sequence[tuple[str, str]]
-) -> tuple[dict[str, Any], dict[str, str]]:
-    """Return the import times of a new node that `program` runs, and each name's category."""
+def _summary(runs: Sequence[_Run]) -> dict[str, Any]:
+    return {
+        "rows": runs[0].rows,
+        "rows_per_s": _spread([result.rows / result.first_s for result in runs], worst=min),
+        "first_s": _spread([result.first_s for result in runs], worst=max),
+        "unchanged_s": _spread([result.unchanged_s for result in runs], worst=max),
+        "changed_s": _spread([result.changed_s for result in runs], worst=max),
+        "names": len(runs[0].categories),
+    }
+
+
+def _spread(values: list[float], worst: Callable[[list[float]], float]) -> dict[str, float]:
+    return {"median": round(statistics.median(values), 2), "worst": round(worst(values), 2)}
+
+
+def _measure(release: Release, products: Sequence[tuple[str, str]]) -> _Run:
+    """Time the three imports into a new node of `release`."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         home, table = Home(Path(folder) / "shop"), Path(folder) / "products.csv"
-        command = [*program, "--home", str(home.path)]
+        command = release.command("-m", "passby.node.cli", "--home", home.path)
         client = Client(home, "passby up")
 
         def passby(*arguments: str) -> bytes:
@@ -118,14 +165,7 @@ def _measure(
         finally:
             daemon.terminate()
             daemon.wait()
-    return {
-        "rows": rows,
-        "rows_per_s": round(rows / first_s, 1),
-        "first_s": round(first_s, 2),
-        "unchanged_s": round(unchanged_s, 2),
-        "changed_s": round(changed_s, 2),
-        "names": len(categories),
-    }, categories
+    return _Run(rows, first_s, unchanged_s, changed_s, categories)
 
 
 def _write_table(path: Path, products: Sequence[tuple[str, str]], *, has_changes: bool) -> None:
