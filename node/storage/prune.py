@@ -156,17 +156,13 @@ class Pruner:
         freed: dict[bytes, Freed] = {}
         for choice in choices:
             author = choice.author
-            try:
-                for blocks in _parts(choice):
-                    if freed and trio.current_time() > until_s:
-                        return PruneResult(freed, is_all=False)
-                    # Other writers get their turn between two of these transactions.
-                    amount = await self._chains.prune(author, blocks)
-                    if amount.entries:
-                        freed[author] = _sum(freed.get(author, Freed()), amount)
-            finally:
-                # If this is cancelled, the index's next query does the rest.
-                await self._chains.trade_index.note_pruned(author)
+            for blocks in _parts(choice):
+                if freed and trio.current_time() > until_s:
+                    return PruneResult(freed, is_all=False)
+                # Other writers get their turn between two of these transactions.
+                amount = await self._chains.prune(author, blocks)
+                if amount.entries:
+                    freed[author] = _sum(freed.get(author, Freed()), amount)
         return PruneResult(freed, requested_all)
 
 
