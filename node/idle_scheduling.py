@@ -5,11 +5,13 @@ rounds. If long computations merely yielded now and then, a quick request would 
 them in every round. Instead, a computation waits until the loop is idle, and only one time slice
 runs at a time across all computations. A quick request then waits only for the slice that has
 already started.
+
+Slices are measured on trio's clock, so that a simulation on virtual time does not depend on the
+speed of the machine.
 """
 
 from __future__ import annotations
 
-import time
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
 from typing import Final, TypeVar
@@ -57,10 +59,10 @@ async def collect_in_slices(work: Iterable[T]) -> list[T]:
     """
     results: list[T] = []
     iterator = iter(work)
-    deadline_s = time.perf_counter() + PIECE_S
+    deadline_s = trio.current_time() + PIECE_S
     for item in iterator:
         results.append(item)
-        if time.perf_counter() >= deadline_s:
+        if trio.current_time() >= deadline_s:
             return results + await collect_when_idle(iterator)
     return results
 
@@ -71,10 +73,10 @@ async def collect_when_idle(work: Iterable[T]) -> list[T]:
     iterator = iter(work)
     while True:
         async with when_idle():
-            deadline_s = time.perf_counter() + PIECE_S
+            deadline_s = trio.current_time() + PIECE_S
             for item in iterator:
                 results.append(item)
-                if time.perf_counter() >= deadline_s:
+                if trio.current_time() >= deadline_s:
                     break
             else:
                 return results

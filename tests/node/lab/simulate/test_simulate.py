@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import random
 import re
+import time
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -60,11 +62,15 @@ def test_every_shipped_scenario_is_in_the_documentation() -> None:
 
 
 @pytest.mark.slow
-def test_the_same_seed_gives_the_same_run_and_another_seed_another() -> None:
+def test_the_same_seed_gives_the_same_run_and_another_seed_another(monkeypatch) -> None:
     rough = msgspec.structs.replace(
         SMALL, loss=0.2, stream_break=0.01, crashes_per_min=20, forkers=1, spammers=1
     )
-    first, second, other = run(rough, 3), run(rough, 3), run(rough, 4)
+    first, other = run(rough, 3), run(rough, 4)
+    # The second run happens on a machine that seems very slow.
+    seconds = itertools.count()
+    monkeypatch.setattr(time, "perf_counter", lambda: float(next(seconds)))
+    second = run(rough, 3)
     assert figures(first) == figures(second)
     assert figures(first)["figures"] != figures(other)["figures"]
 
