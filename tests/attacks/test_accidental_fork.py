@@ -278,7 +278,8 @@ async def test_a_statement_that_its_root_did_not_sign_costs_its_sender() -> None
     async with street(MemoryMaker()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
         heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
-        mallory.participant.replication._send_fork_resolutions([heal.raw[:-1] + b"\x00"])
+        forged = bytes([heal.raw[0] ^ 1]) + heal.raw[1:]
+        mallory.participant.replication._send_fork_resolutions([forged])
         await eventually(lambda: bo.network.peers()[mallory.network.peer_id].score < 0)
         assert bo.participant.chains.is_frozen(anna.author)
 

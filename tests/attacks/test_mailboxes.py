@@ -493,6 +493,7 @@ async def test_mail_that_was_changed_on_the_disk_is_not_handed_over(tmp_path: Pa
     await room.put(owner, junk(1), "peer", None)
     (mail,) = room.held(owner)
     file = path / owner.hex() / mail.id.hex()
-    file.write_bytes(file.read_bytes()[:-1] + b"x")
+    stored = file.read_bytes()
+    file.write_bytes(stored[:-1] + bytes([stored[-1] ^ 1]))
     assert room.sealed(mail) is None
     assert parse_answer(bytes([MailStatus.HELD]), bytes(16)) is MailStatus.HELD
