@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser
+from tests.browser.axe import run_axe
 from tests.browser.full_home import full_home
 from tests.browser.street import browsing
 from tests.node.web.every_state import commute
@@ -160,7 +160,7 @@ def test_axe_finds_nothing_on_any_screen(
                     faults.append((path, each, "wider than the screen"))
             faults += [
                 (path, one["id"], one["nodes"][0]["html"][:200])
-                for one in Axe().run(page).response["violations"]
+                for one in run_axe(page).response["violations"]
             ]
     assert faults == []
 
@@ -178,7 +178,7 @@ def test_a_full_home_with_odd_names_breaks_no_screen(browser: Browser, tmp_path:
                 faults += [(path, width, one) for one in page.evaluate(TOO_WIDE)]
             faults += [
                 (path, one["id"], one["nodes"][0]["html"][:200])
-                for one in Axe().run(page).response["violations"]
+                for one in run_axe(page).response["violations"]
             ]
     assert faults == []
 

@@ -12,9 +12,9 @@ from typing import Any, Final
 
 import pytest
 import zxingcpp
-from axe_playwright_python.sync_playwright import Axe
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
+from tests.browser.axe import run_axe
 from tests.browser.street import browsing
 from tests.node.web.every_state import do, listed, lot, neighbours
 
@@ -82,7 +82,7 @@ def _open(page: Page, path: str) -> None:
 
 def _assert_accessible(page: Page) -> None:
     assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["width"]
-    violations = Axe().run(page).response["violations"]
+    violations = run_axe(page).response["violations"]
     assert [(one["id"], one["nodes"][0]["html"][:200]) for one in violations] == []
 
 

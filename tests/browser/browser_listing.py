@@ -6,9 +6,9 @@ from datetime import date, timedelta
 from io import BytesIO
 from urllib.parse import urljoin
 
-from axe_playwright_python.sync_playwright import Axe
 from PIL import Image
 from playwright.sync_api import Browser, FilePayload, Page, expect
+from tests.browser.axe import run_axe
 from tests.browser.street import browsing
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -23,7 +23,7 @@ def photo(colour: str) -> FilePayload:
 
 
 def check(page: Page) -> None:
-    violations = Axe().run(page).response["violations"]
+    violations = run_axe(page).response["violations"]
     assert [(one["id"], one["nodes"][0]["html"]) for one in violations] == []
     assert page.evaluate("document.documentElement.scrollWidth") <= 390
 

@@ -10,9 +10,9 @@ from urllib.parse import urljoin
 
 import pytest
 import zxingcpp
-from axe_playwright_python.sync_playwright import Axe
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
+from tests.browser.axe import run_axe
 from tests.browser.browser_live import offer
 from tests.browser.mobile_network import LAN_NAME, MobileNetwork, mobile
 from tests.browser.street import neighbours
@@ -87,7 +87,7 @@ def write(page: Page, text: str) -> None:
 
 
 def assert_accessible(page: Page) -> None:
-    results = Axe().run(page)
+    results = run_axe(page)
     assert results.violations_count == 0, results.generate_report()
     assert page.evaluate("document.documentElement.scrollWidth") <= 390
 

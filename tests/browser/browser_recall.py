@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Locator, Page, expect
+from tests.browser.axe import run_axe
 from tests.browser.street import browsing
 from tests.node.trade.recalled_goods import RECALL, offer_goods
 
@@ -23,7 +23,7 @@ def _assert_warning_above(page: Page, target: Locator) -> None:
     assert lower
     assert upper["y"] + upper["height"] <= lower["y"]
     assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["width"]
-    assert [violation["id"] for violation in Axe().run(page).response["violations"]] == []
+    assert [violation["id"] for violation in run_axe(page).response["violations"]] == []
 
 
 def test_a_recall_is_shown_before_the_commitment_and_before_pickup(

@@ -14,9 +14,9 @@ from typing import Final
 from urllib.parse import urljoin
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
+from tests.browser.axe import run_axe
 from tests.browser.invited import PHONE, ask_first_question, host, new_phone, offer
 from tests.browser.street import browsing
 from tests.node.features.guest_hosting.conftest import Operator
@@ -56,7 +56,7 @@ def look_at(page: Page, name: str) -> None:
     if folder := os.environ.get("PICTURES"):
         page.screenshot(path=Path(folder) / f"{name}.png", full_page=True)
     assert page.evaluate(OVER) <= 0
-    found = Axe().run(page).response["violations"]
+    found = run_axe(page).response["violations"]
     assert [(one["id"], one["nodes"][0]["html"]) for one in found] == []
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Error, Page, expect
+from tests.browser.axe import run_axe
 from tests.browser.street import PATIENCE_MS, browsing
 from tests.node.web.every_state import listed, lot
 from tests.node.web.test_setup_wizard import passby
@@ -58,7 +58,7 @@ def settings(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page
 
 def is_sound(page: Page, name: str) -> None:
     """Assert that axe finds nothing, and all fits; with SHOTS, keep a picture there."""
-    found = Axe().run(page).response["violations"]
+    found = run_axe(page).response["violations"]
     assert [(one["id"], one["nodes"][0]["html"]) for one in found] == []
     assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["viewport"]["width"]
     if folder := os.environ.get("SHOTS"):

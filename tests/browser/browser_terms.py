@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, expect
+from tests.browser.axe import run_axe
 from tests.browser.street import browsing
 from tests.node.web.every_state import do, listed, lot
 
@@ -48,7 +48,7 @@ class Person(NamedTuple):
 
     def check_page(self) -> None:
         """Check that the page is accessible and fits the screen."""
-        violations = Axe().run(self.page).response["violations"]
+        violations = run_axe(self.page).response["violations"]
         assert [(rule["id"], rule["nodes"][0]["html"]) for rule in violations] == []
         assert self.page.evaluate("document.documentElement.scrollWidth <= innerWidth")
 

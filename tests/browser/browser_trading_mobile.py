@@ -11,9 +11,9 @@ from typing import Final, NamedTuple
 
 import pytest
 import zxingcpp
-from axe_playwright_python.sync_playwright import Axe
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
+from tests.browser.axe import run_axe
 from tests.browser.street import browsing, neighbours
 
 from passby.node.home.config import with_value
@@ -61,7 +61,7 @@ class Phone(NamedTuple):
 
     def is_faultless(self) -> None:
         assert self.page.evaluate(OVER) == 0
-        faults = Axe().run(self.page).response["violations"]
+        faults = run_axe(self.page).response["violations"]
         assert [(one["id"], one["nodes"][0]["html"][:200]) for one in faults] == []
 
 
