@@ -6,6 +6,9 @@ from playwright.sync_api import Page
 
 
 def run_axe(page: Page) -> AxeResults:
-    """Check `page` once it is fully parsed. A click on a link returns earlier than that."""
+    """Wait until `page` is fully parsed, and return its accessibility results.
+
+    Playwright's `click` on a link can return while the next page is still being parsed.
+    """
     page.wait_for_load_state("domcontentloaded")
     return Axe().run(page)

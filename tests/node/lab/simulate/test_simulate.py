@@ -67,7 +67,7 @@ def test_the_same_seed_gives_the_same_run_and_another_seed_another(monkeypatch) 
         SMALL, loss=0.2, stream_break=0.01, crashes_per_min=20, forkers=1, spammers=1
     )
     first, other = run(rough, 3), run(rough, 4)
-    # The second run happens on a machine that seems very slow.
+    # Simulate a slow machine: the real clock advances by a second each time it is read.
     seconds = itertools.count()
     monkeypatch.setattr(time, "perf_counter", lambda: float(next(seconds)))
     second = run(rough, 3)
