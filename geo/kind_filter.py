@@ -203,15 +203,25 @@ def rows_under(
     The scan takes about 10 ms per million rows.
     """
     category, matching = rest["category"], np.zeros(len(rest), np.bool_)
+    # A query can have hundreds of labels, so each column is scanned once for all of them.
+    gtins: list[int] = []
+    category_numbers: list[int] = []
+    known_kinds: set[str] = set()
     for label in labels:
         if label == EVERYTHING:
             matching |= True
         elif (gtin := gtin_of(label)) is not None:
-            matching |= rest["gtin"] == gtin
+            gtins.append(gtin)
         elif (kind := kind_of_label(label)) is None:
-            matching |= np.isin(category, categories_under(label, side, categories))
+            category_numbers += categories_under(label, side, categories)
         elif is_unknown(kind):
             matching |= rest["letters"][:, 0] > 0
         else:
-            matching |= _with_base_kind(rest, [kind], kinds)
+            known_kinds.add(kind)
+    if gtins:
+        matching |= np.isin(rest["gtin"], gtins)
+    if category_numbers:
+        matching |= np.isin(category, category_numbers)
+    if known_kinds:
+        matching |= _with_base_kind(rest, known_kinds, kinds)
     return np.flatnonzero(matching & (category > 0)).astype(np.uint32)
