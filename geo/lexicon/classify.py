@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+import sys
+from collections import OrderedDict
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache, lru_cache, partial
 from importlib.resources import files
@@ -43,7 +45,7 @@ A list of results usually shows only a few categories.
 """
 
 NAMES_REMEMBERED: Final = 2**15
-"""Maximum number of names whose classification is cached, at about 400 bytes each.
+"""Maximum number of names whose classification is cached, at about 450 bytes each.
 
 The offers in a town share most of their names.
 """
@@ -111,19 +113,45 @@ class Lexicon:
     def __init__(self, readers: tuple[TitleMatcher, ...], whole: dict[str, str]) -> None:
         self._readers = readers
         self._category_by_phrase = whole
-        self._classify = lru_cache(maxsize=NAMES_REMEMBERED)(self._classify_uncached)
+        self._classified: OrderedDict[str, Found] = OrderedDict()
+        """The cached classifications, least recently used first."""
         self._core_name = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(
             partial(core_name, fillers=readers[-1].beside, vocabulary=readers[-1].vocabulary)
         )
         self._compounds = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(self.compounds)
         self._narrower = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(self._narrower_uncached)
 
+    def classification(self, name: str) -> Found:
+        """Return the candidate products and the likeliest category of `name`, and cache them."""
+        name = name[:NAME_LETTERS_READ]
+        try:
+            # Another thread may evict the name between these two lines.
+            self._classified.move_to_end(name)
+            return self._classified[name]
+        except KeyError:
+            pass
+        return self.cache_classification(name, self._classify_uncached(name))
+
+    def is_cached(self, name: str) -> bool:
+        """Return whether the classification of `name` is in the cache."""
+        return name[:NAME_LETTERS_READ] in self._classified
+
+    def cache_classification(self, name: str, result: Found) -> Found:
+        """Cache and return the `classification` that this or an identical lexicon gave `name`."""
+        # Results from another process would otherwise each hold their own copies of the IDs.
+        things = {sys.intern(thing): confidence for thing, confidence in result.things.items()}
+        result = Found(things, result.category and sys.intern(result.category), result.sure)
+        self._classified[name[:NAME_LETTERS_READ]] = result
+        if len(self._classified) > NAMES_REMEMBERED:
+            self._classified.popitem(last=False)
+        return result
+
     def meaning(self, name: str) -> Meaning:
         """Classify `name` into a product and a category.
 
         A name without any recognisable word gets neither, and a confidence of 0.
         """
-        result = self._classify(name[:NAME_LETTERS_READ])
+        result = self.classification(name)
         thing, top_confidence = next(iter(result.things.items()), ("", 0.0))
         if top_confidence >= SAME and thing != f"{result.category}/":
             # Leave the category to the user if it is ambiguous: basil is both food and a plant.
@@ -139,7 +167,7 @@ class Lexicon:
 
     def products(self, name: str) -> Mapping[str, float]:
         """Return the products that `name` may denote, each with a confidence from 0 to 1."""
-        return self._classify(name[:NAME_LETTERS_READ]).things
+        return self.classification(name).things
 
     def whole_category(self, name: str) -> str | None:
         """Return the category that `name` denotes as a whole, such as "tools", or None."""
@@ -185,7 +213,7 @@ class Lexicon:
         `SAME` is only useful for ranking and does not make a match.
         """
         one, other = one[:NAME_LETTERS_READ], other[:NAME_LETTERS_READ]
-        first, second = self._classify(one), self._classify(other)
+        first, second = self.classification(one), self.classification(other)
         product_score = max(
             _shared_confidence(first.things, second.things),
             _shared_confidence(second.things, first.things),

@@ -84,6 +84,13 @@ def listed_names() -> Lexicon:
         return shipped_names()
 
 
+class CustomLexicon(NamedTuple):
+    """A lexicon, and the lines that it adds to the built-in one."""
+
+    lexicon: Lexicon
+    lines: Sequence[ThingLine]
+
+
 class NameClassifier:
     """Classifies listing names with the built-in lexicon and the user's corrections.
 
@@ -98,7 +105,11 @@ class NameClassifier:
     @property
     def names(self) -> Lexicon:
         """The product lexicon with the user's corrections. First access takes up to a second."""
-        return self._corrections.names
+        return self._corrections.custom.lexicon
+
+    def custom_lexicon(self) -> CustomLexicon:
+        """Return `names` together with the lines from which another process can rebuild it."""
+        return self._corrections.custom
 
     @property
     def _corrections(self) -> _Corrections:
@@ -188,13 +199,13 @@ class NameClassifier:
         return self.category(name) != OTHER or self.names.meaning(name).thing is not None
 
     def read_ahead(self, names: Iterable[object]) -> None:
-        """Classify `names` in advance so that later `category` calls hit the cache.
+        """Classify `names` in advance so that later `category` and `kind` calls are quick.
 
         Takes a few milliseconds per name. Skips non-strings.
         """
         for name in names:
             if isinstance(name, str):
-                self.category(name)
+                self.names.classification(name)
 
     def category(self, name: str) -> str:
         """Return a name's category, preferring the user's correction.
@@ -213,7 +224,7 @@ class _Corrections(NamedTuple):
 
     categories: dict[str, str]
     """Maps each normalised name to the category that the user chose for it."""
-    names: Lexicon
+    custom: CustomLexicon
     """The built-in lexicon, plus the corrected names that it does not recognise."""
 
     @classmethod
@@ -226,7 +237,7 @@ class _Corrections(NamedTuple):
             # Only unrecognised names extend the lexicon: a ladder is a ladder in any category.
             if shipped.meaning(name).thing is None:
                 extra_lines += _thing_lines(name, category)
-        return cls(categories, shipped.with_lines(extra_lines))
+        return cls(categories, CustomLexicon(shipped.with_lines(extra_lines), extra_lines))
 
 
 def _thing_lines(name: str, category: str) -> list[ThingLine]:

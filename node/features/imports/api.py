@@ -20,6 +20,7 @@ from passby.node.api.listing_types import PublishResults
 from passby.node.feature import NodeFeature, route
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.responses import (
+    AnnouncedNamesJson,
     FileComparisonJson,
     FinishedImportJson,
     ItemImportJson,
@@ -61,6 +62,7 @@ class ImportsFeature(NodeFeature):
         self._undo = ImportUndo(self._stock, participant)
         node.lots.keep = self._sync_rows
         node.losses.on_listed_again.append(self._stock.follow)
+        node.tasks["name prefetching"] = self._stock.prefetcher.run
         node.tasks["the watched folders"] = WatchedFolders(
             home.config,
             self._stock,
@@ -115,6 +117,21 @@ class ImportsFeature(NodeFeature):
             source, [], whole=True, still=keys, follows=follows, run=run, is_dry=dry_run
         )
         return {"rows": len(keys), "ended": sum("ended" in result for result in results)}
+
+    @route("POST /v1/imports/names")
+    async def announce_names(
+        self, names: Annotated[list[str], Meta(max_length=API_LOTS_MAX)]
+    ) -> AnnouncedNamesJson:
+        """Announce the names of rows that you are about to import, to speed up a large import.
+
+        The node responds at once and classifies the names in the background. Calling this route is
+        optional, and does not change the result of the import.
+
+        Args:
+            names: The product names, in the order in which their rows will be sent.
+        """
+        self._stock.prefetcher.add(names)
+        return {"names": len(names)}
 
     @route("POST /v1/imports/undo")
     async def undo(self, run: Run = "", dry_run: bool = False) -> UndoneImportJson:  # noqa: FBT001, FBT002

@@ -7,6 +7,7 @@ import json
 import os
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 from typing import Any, Final, TypeAlias, TypeVar
@@ -129,6 +130,7 @@ class Upload:
         rows: Iterable[Row] = self._rows(drafts, first)
         if self._source is not None:
             # Parse the whole file before publishing any of it.
+            rows = self._announce_names(rows)
             head = list(islice(rows, BATCH))
             if isinstance(drafts, TableLots) and len(head) == BATCH:
                 self._warn_if_too_long(head, drafts.row_count + 1 - first)
@@ -142,6 +144,24 @@ class Upload:
             advance(batch[-1][0] - self._line)
             self._line = batch[-1][0]
         self._photos.tell_missed()
+
+    def _announce_names(self, rows: Iterable[Row]) -> Iterator[Row]:
+        """Yield `rows`, and have the node classify their names while the file is still parsed."""
+        names: list[str] = []
+        count = 0
+        for count, row in enumerate(rows, 1):
+            names.append(row[2].get("name", ""))
+            if count % BATCH == 0:
+                self._send_names(names)
+                names = []
+            yield row
+        if names and count > BATCH:
+            self._send_names(names)
+
+    def _send_names(self, names: list[str]) -> None:
+        # This only saves time, and a node of an earlier version does not have the route.
+        with suppress(LocalError):
+            self._if_reachable(lambda: self._session.call(ImportsFeature.announce_names, names))
 
     def _warn_if_too_long(self, head: Sequence[Row], count: int) -> None:
         """Warn early if a table probably exceeds the node's limit on imported rows that it tracks.

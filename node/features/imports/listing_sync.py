@@ -45,6 +45,7 @@ from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ListedRow, NoteChanges, RowKey
 from passby.node.api.listing_types import PublishResult
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
+from passby.node.features.imports.name_prefetch import NamePrefetcher
 from passby.node.features.imports.readers.lot_draft import UNSAID_CATEGORY
 from passby.node.features.imports.row_tracking import (
     ListedRows,
@@ -132,6 +133,8 @@ class StockFiles:
         self._successors = Successors(participant.chains)
         self._content_index = SameLots(participant.chains)
         self._resumable: _Resumable | None = None
+        self.prefetcher = NamePrefetcher(participant.market.meanings)
+        """Classifies the names of rows in advance, while its `run` method is active."""
         self.watched: frozenset[str] = frozenset()
         """Paths of the files in the watched folder. No other file can take over their rows."""
 
@@ -184,6 +187,7 @@ class StockFiles:
                     lambda store: store.note(taken_over(moved, source, book, run, now_ms))
                 )
             results: list[PublishResult] = []
+            self.prefetcher.add(row.get("name") for _, row in rows[API_LOTS_MAX:])
 
             async def sync_in_batches(all_rows: Sequence[tuple[str, Json]]) -> None:
                 nonlocal head_seq
@@ -388,6 +392,7 @@ class StockFiles:
             return result
 
         names = [row.get("name") for _, row in rows]
+        await self.prefetcher.wait_for(names)
         await self._in_thread(lambda: self._node.market.meanings.read_ahead(names))
         results = await collect_when_idle(starmap(plan_row, rows))
         if is_dry or not plans:

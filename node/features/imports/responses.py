@@ -26,6 +26,17 @@ class FileComparisonJson(TypedDict):
 
 
 @final
+class AnnouncedNamesJson(TypedDict):
+    """The acknowledgement of announced product names.
+
+    Attributes:
+        names: The number of names received.
+    """
+
+    names: int
+
+
+@final
 class FinishedImportJson(TypedDict):
     """The result of closing the listings whose rows were removed from a file.
 

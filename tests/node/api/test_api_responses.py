@@ -352,6 +352,7 @@ def of_words(anna: Caller, lot: str) -> None:
 
 def of_an_import(anna: Caller) -> None:
     """Take back the file of which some is sold."""
+    assert anna("POST /v1/imports/names", names=["eggs", "milk"]) == {"names": 2}
     undone = anna("POST /v1/imports/undo")
     assert (undone["closed"], [one["sold"] for one in undone["kept"]]) == (1, [400])
 
