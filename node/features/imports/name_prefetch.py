@@ -27,7 +27,7 @@ from passby.node.market.name_classifier import CustomLexicon, NameClassifier
 PROCESS_NAMES_MIN: Final = 2_000
 """Number of pending names from which a helper process saves more time than it takes to start."""
 _THREAD_BATCH: Final = 64
-_PROCESS_BATCH: Final = 250
+_PROCESS_BATCH: Final = 500
 """Names per request to the helper process, which idles while the node handles each response."""
 
 _log = logging.getLogger(__name__)
