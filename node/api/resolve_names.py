@@ -233,14 +233,15 @@ class ResolveApi(ApiComponent):
         This grows with the number of own listings. `other_subjects` and `own_index` do not.
         """
         return [
-            *self._between_people(self._recent_trades.each(), threads),
+            *self._between_people(map(self._with_is_rated, self._recent_trades.each()), threads),
             *(lot_subject("own", candidate) for candidate in self._all_own()),
             *self._other_lot_subjects(),
         ]
 
     async def other_subjects(self, threads: Iterable[ThreadJson]) -> list[Subject]:
         """Return the result of `subjects` without the user's own listings."""
-        people = self._between_people(await self._trades(), threads)
+        trades = await collect_in_slices(map(self._with_is_rated, await self._trades()))
+        people = self._between_people(trades, threads)
         return people + await collect_in_slices(self._other_lot_subjects())
 
     async def farther_subjects(self, name: str) -> list[Subject]:
@@ -249,10 +250,12 @@ class ResolveApi(ApiComponent):
         return [lot_subject("offer" if lot.kind == "offer" else "request", lot) for lot in lots]
 
     def _between_people(
-        self, recent: Iterable[TradeJson], threads: Iterable[ThreadJson]
+        self, trades: Iterable[dict[str, object]], threads: Iterable[ThreadJson]
     ) -> list[Subject]:
-        trades = ({**trade, "is_rated": self._is_rated(trade)} for trade in recent)
         return between_people(trades, dict(self._messages_api.quotes()), map(dict, threads))
+
+    def _with_is_rated(self, trade: TradeJson) -> dict[str, object]:
+        return {**trade, "is_rated": self._is_rated(trade)}
 
     def _other_lot_subjects(self) -> Iterator[Subject]:
         yield from (lot_subject("offer", lot) for lot in self._others.nearest(_OFFERS))

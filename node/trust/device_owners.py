@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
 from typing import Final
 
 from passby.ledger.frame_ingest import AffectedRecords
 from passby.node.callbacks import Callbacks
+from passby.node.idle_scheduling import collect_in_slices
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
@@ -31,6 +33,11 @@ class DeviceOwners:
         chains.on_erased(lambda entry: self._invalidate([entry.author]))
         chains.on_repaired(lambda repair: self._invalidate([repair.author]))
         chains.on_forgotten(lambda gone: self._invalidate(gone.authors))
+
+    async def preload(self) -> None:
+        """Cache the owners of the stored chains in time slices, so that no request has to."""
+        authors = list(islice(self._chains.heads, _AUTHORS_MAX // 2))
+        await collect_in_slices(map(self.devices_of, authors))
 
     def person_of(self, author: bytes) -> bytes:
         """Return the author's root key, or the author's own key if the owner is unknown."""

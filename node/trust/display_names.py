@@ -19,6 +19,7 @@ from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_types import PREFIX_MIN
 from passby.ledger.validation_verdicts import Head
 from passby.node.storage.chains import Chains
+from passby.node.trust.device_owners import DeviceOwners
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, RefusedError, RemoteError
@@ -66,6 +67,7 @@ class Names:
 
     def __init__(self, chains: Chains) -> None:
         self._chains = chains
+        self.owners = DeviceOwners(chains)
         self._cached_name = lru_cache(maxsize=NAMES_REMEMBERED)(self._read)
         self._nameless: set[bytes] = set()
         """Negative cache of authors with no name, until their genesis payload arrives."""
@@ -165,7 +167,7 @@ class Names:
         """Return one device per person among `authors`, choosing the most recently active."""
         heads, people = self._chains.heads, dict[bytes, bytes]()
         for author in authors:
-            person = self._chains.reader.person_of(author)
+            person = self.owners.person_of(author)
             chosen = people.get(person)
             if chosen is None or _last_active_ms(heads, chosen) < _last_active_ms(heads, author):
                 people[person] = author

@@ -197,9 +197,12 @@ class Reputations:
         chains: the ledger.
         circle: the web of trust, which lists the user's own devices.
         clock: returns the time in Unix milliseconds.
+        owners: a cache to share with other components. By default, a new one is created.
     """
 
-    def __init__(self, chains: Chains, circle: WebOfTrust, clock: Clock) -> None:
+    def __init__(
+        self, chains: Chains, circle: WebOfTrust, clock: Clock, owners: DeviceOwners | None = None
+    ) -> None:
         self._chains = chains
         self._web_of_trust = circle
         self._clock = clock
@@ -221,7 +224,7 @@ class Reputations:
         self._trust: Mapping[bytes, float] = {}
         self._profiles: dict[bytes, _Profile] = {}
         """The reputations computed since trust, a rating or a device's owner last changed."""
-        self.owners = DeviceOwners(chains)
+        self.owners = owners or DeviceOwners(chains)
         self.owners.on_changed(self._profiles.clear)
         chains.on_records(self._on_records)
         chains.on_bulk(self._on_bulk)
@@ -233,6 +236,7 @@ class Reputations:
     async def run(self) -> None:
         """Index all stored trades, and then each trade that changes, until cancelled."""
         self._enqueue(self._chains.trade_index.ids())
+        await self.owners.preload()
         while True:
             while self._pending:
                 for __ in range(min(REPUTATION_SLICE, len(self._pending))):
