@@ -21,6 +21,7 @@ from typing import Any
 import trio
 
 from passby.node.clock import machine_clock
+from passby.node.daemon.supervision import freeze_long_lived_objects
 from passby.node.home.follow_list import FollowedAuthors
 from passby.node.home.rollback_guard import NAME as GUARD_NAME
 from passby.node.home.rollback_guard import begin
@@ -127,7 +128,9 @@ class MeshNode:
         self.made, self.arrived = [], []
         async with trio.open_nursery() as nursery:
             for due_s in sorted(rng.random() * seconds for _ in range(count)):
-                await trio.sleep(max(0.0, start_s + due_s - time.time()))
+                # Yielding for an overdue entry would limit the load to one per scheduler round.
+                if (wait_s := start_s + due_s - time.time()) > 0:
+                    await trio.sleep(wait_s)
                 nursery.start_soon(self._append, time.time() * 1000)
 
     async def _append(self, now_ms: float) -> None:
@@ -199,4 +202,5 @@ if __name__ == "__main__":
     spec = json.loads(sys.stdin.readline())
     folder = Path(spec["folder"])
     nodes = [MeshNode(one, spec["nodes"], folder, spec["fed"]) for one in spec["numbers"]]
-    trio.run(serve, nodes, _extra_command)
+    with freeze_long_lived_objects():
+        trio.run(serve, nodes, _extra_command)
