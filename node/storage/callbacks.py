@@ -8,6 +8,7 @@ instead. Records are always committed before any callback runs.
     on_bulk         like on_records for a bulk transfer, but async and without the records
     on_proven       there is a new or earlier misbehaviour proof against an author
     on_frozen       an author's listings are closed to new trades: frozen or revoked
+    on_revoked      a device has been revoked
     on_freed        an author's fork has been resolved
     on_forgotten    whole chains were evicted
     on_dropped      old entries of a partial chain were deleted to make room for newer ones
@@ -67,6 +68,8 @@ class ChainCallbacks:
         """Called with an author that is newly frozen, or now frozen from an earlier seq."""
         self.on_frozen = Callbacks[Callable[[bytes], None]]()
         """Called with an author that was just frozen by a proof or revoked by its root key."""
+        self.on_revoked = Callbacks[Callable[[bytes], None]]()
+        """Called with a device that has been revoked, even if its chain was frozen before."""
         self.on_freed = Callbacks[Callable[[bytes], None]]()
         """Called with an author whose fork has just been resolved."""
         self.on_forgotten = Callbacks[Callable[[Forgotten], None]]()

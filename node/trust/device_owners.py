@@ -29,6 +29,7 @@ class DeviceOwners:
         chains.on_records(self._on_records)
         chains.on_bulk(self._on_bulk)
         chains.on_frozen(lambda author: self._invalidate([author]))
+        chains.on_revoked(lambda author: self._invalidate([author]))
         chains.on_freed(lambda author: self._invalidate([author]))
         chains.on_erased(lambda entry: self._invalidate([entry.author]))
         chains.on_repaired(lambda repair: self._invalidate([repair.author]))
@@ -37,7 +38,7 @@ class DeviceOwners:
     async def preload(self) -> None:
         """Cache the owners of the stored chains in time slices, so that no request has to."""
         authors = list(islice(self._chains.heads, _AUTHORS_MAX // 2))
-        await collect_in_slices(map(self.devices_of, authors))
+        await collect_in_slices(map(self.person_of, authors))
 
     def person_of(self, author: bytes) -> bytes:
         """Return the author's root key, or the author's own key if the owner is unknown."""

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Annotated, Literal
 from msgspec import Meta
 
 from passby.node.api.listing_types import PublishResults
+from passby.node.cpu_cores import usable_cores
 from passby.node.feature import NodeFeature, route
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.responses import (
@@ -52,17 +53,21 @@ class ImportsFeature(NodeFeature):
     def __init__(self, node: Service) -> None:
         from passby.node.features.imports.import_undo import ImportUndo
         from passby.node.features.imports.listing_sync import StockFiles
+        from passby.node.features.imports.name_prefetch import NamePrefetcher
         from passby.node.features.imports.watched_folder import WatchedFolders
         from passby.node.home.data_directory import Home
         from passby.node.home.named_places import OwnPlaces
 
         home, participant = Home(node.home), node.participant
         self._service, self._node = node, participant
-        self._stock = StockFiles(home.stock_path, participant)
+        # A guest has a listing limit, and a helper process would bypass its CPU and memory limits.
+        cores = 1 if node.offers_max else usable_cores()
+        self._prefetcher = NamePrefetcher(participant.market.meanings, cores)
+        self._stock = StockFiles(home.stock_path, participant, self._prefetcher)
         self._undo = ImportUndo(self._stock, participant)
         node.lots.keep = self._sync_rows
         node.losses.on_listed_again.append(self._stock.follow)
-        node.tasks["name prefetching"] = self._stock.prefetcher.run
+        node.tasks["name prefetching"] = self._prefetcher.run
         node.tasks["the watched folders"] = WatchedFolders(
             home.config,
             self._stock,
@@ -130,7 +135,7 @@ class ImportsFeature(NodeFeature):
         Args:
             names: The product names, in the order in which their rows will be sent.
         """
-        self._stock.prefetcher.add(names)
+        self._prefetcher.add(names)
         return {"names": len(names)}
 
     @route("POST /v1/imports/undo")

@@ -7,7 +7,6 @@ import json
 import os
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 from typing import Any, Final, TypeAlias, TypeVar
@@ -98,6 +97,7 @@ class Upload:
         self._node_reachable = True
         """Whether to send requests to the node. Cleared if a dry run finds that it is not running.
         """
+        self._accepts_names = True
         self._key_counts: Counter[str] = Counter()
         self._counts: Counter[str] = Counter()
         self._comparison: dict[str, list[str]] = {"follows": [], "missing": []}
@@ -159,9 +159,12 @@ class Upload:
             self._send_names(names)
 
     def _send_names(self, names: list[str]) -> None:
-        # This only saves time, and a node of an earlier version does not have the route.
-        with suppress(LocalError):
-            self._if_reachable(lambda: self._session.call(ImportsFeature.announce_names, names))
+        if self._accepts_names:
+            try:
+                self._session.call(ImportsFeature.announce_names, names)
+            except LocalError:
+                # This only saves time, and a node of an earlier version does not have the route.
+                self._accepts_names = False
 
     def _warn_if_too_long(self, head: Sequence[Row], count: int) -> None:
         """Warn early if a table probably exceeds the node's limit on imported rows that it tracks.

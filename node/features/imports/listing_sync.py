@@ -125,16 +125,18 @@ class StockFiles:
         path: the file in which older versions of passby stored the tracking records. Its records
             are migrated to the database, and the file is then deleted.
         participant: the local participant, which publishes the listings.
+        prefetcher: classifies the names of rows in advance, while its `run` method is active.
     """
 
-    def __init__(self, path: Path | None, participant: Lister) -> None:
+    def __init__(
+        self, path: Path | None, participant: Lister, prefetcher: NamePrefetcher | None = None
+    ) -> None:
         self._file = ListedFile(path)
         self._node = participant
         self._successors = Successors(participant.chains)
         self._content_index = SameLots(participant.chains)
         self._resumable: _Resumable | None = None
-        self.prefetcher = NamePrefetcher(participant.market.meanings)
-        """Classifies the names of rows in advance, while its `run` method is active."""
+        self._prefetcher = prefetcher or NamePrefetcher(participant.market.meanings)
         self.watched: frozenset[str] = frozenset()
         """Paths of the files in the watched folder. No other file can take over their rows."""
 
@@ -187,7 +189,7 @@ class StockFiles:
                     lambda store: store.note(taken_over(moved, source, book, run, now_ms))
                 )
             results: list[PublishResult] = []
-            self.prefetcher.add(row.get("name") for _, row in rows[API_LOTS_MAX:])
+            self._prefetcher.add(row.get("name") for _, row in rows[API_LOTS_MAX:])
 
             async def sync_in_batches(all_rows: Sequence[tuple[str, Json]]) -> None:
                 nonlocal head_seq
@@ -392,7 +394,7 @@ class StockFiles:
             return result
 
         names = [row.get("name") for _, row in rows]
-        await self.prefetcher.wait_for(names)
+        await self._prefetcher.wait_for(names)
         await self._in_thread(lambda: self._node.market.meanings.read_ahead(names))
         results = await collect_when_idle(starmap(plan_row, rows))
         if is_dry or not plans:

@@ -8,7 +8,6 @@ name that is missing from the cache is classified when its row is published.
 from __future__ import annotations
 
 import logging
-import os
 from collections import OrderedDict
 from collections.abc import Iterable
 from itertools import islice
@@ -38,12 +37,12 @@ class NamePrefetcher:
 
     Args:
         classifier: the node's classifier, whose lexicon caches the results.
-        cores: the number of CPU cores. A helper process is only used if there are several.
+        cores: the number of CPU cores to use. A helper process needs at least two.
     """
 
-    def __init__(self, classifier: NameClassifier, cores: int | None = None) -> None:
+    def __init__(self, classifier: NameClassifier, cores: int = 1) -> None:
         self._classifier = classifier
-        self._may_use_process = (cores or os.cpu_count() or 1) > 1
+        self._may_use_process = cores > 1
         self._pending: OrderedDict[str, None] = OrderedDict()
         self._is_running = False
         self._changed = trio.Event()

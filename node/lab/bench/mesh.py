@@ -29,6 +29,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from passby.node.cpu_cores import usable_cores
 from passby.node.lab.bench import mesh_js
 from passby.node.lab.bench.harness import Progress, children, cpu_s, memory_mib, stolen_cpu_s
 from passby.node.lab.bench.mesh_harness import mesh_edges, outcome
@@ -37,7 +38,6 @@ from passby.node.lab.bench.mesh_rates import (
     ratios,
     signature_check_s,
     signature_limit_per_s,
-    usable_cores,
 )
 from passby.protocol.errors import LocalError, UsageError
 

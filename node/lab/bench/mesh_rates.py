@@ -7,7 +7,6 @@ between runs on a virtual machine whose speed varies.
 
 from __future__ import annotations
 
-import os
 import statistics
 import time
 from collections.abc import Mapping, Sequence
@@ -23,13 +22,6 @@ _STEPS_PER_JUMP: Final = 4
 """A gap of four steps takes two more loads to bisect."""
 _CHECKS: Final = 1000
 _MESSAGE_BYTES: Final = 200
-
-
-def usable_cores() -> int:
-    """Return the number of CPU cores on which this process may run."""
-    if hasattr(os, "sched_getaffinity"):
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
 
 
 def signature_check_s() -> float:

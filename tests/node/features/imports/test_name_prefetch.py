@@ -1,5 +1,6 @@
 """Classifying announced names in advance, in a thread or in a real helper process."""
 
+import signal
 import sys
 from contextlib import asynccontextmanager
 
@@ -9,7 +10,7 @@ from trio.testing import wait_all_tasks_blocked
 
 from passby.geo.lexicon import classify
 from passby.geo.lexicon.classify import NAME_LETTERS_READ
-from passby.node.features.imports import name_prefetch
+from passby.node.features.imports import classifier_process, name_prefetch
 from passby.node.features.imports.name_prefetch import NamePrefetcher
 from passby.node.market.name_classifier import NameClassifier
 
@@ -106,6 +107,18 @@ async def test_the_node_takes_over_from_a_killed_process(processes, caplog):
     _assert_cached_correctly(classifier, NAMES)
     assert len(processes) == 1
     assert "the classifier process failed" in caplog.text
+
+
+async def test_the_node_takes_over_from_a_stuck_process(processes, monkeypatch, caplog):
+    monkeypatch.setattr(classifier_process, "_RESPONSE_TIMEOUT_S", 0.05)
+    classifier = _classifier()
+    async with _running(classifier) as prefetcher:
+        prefetcher.add(NAMES)
+        (await _first_process(processes)).send_signal(signal.SIGSTOP)
+        await prefetcher.wait_for(NAMES)
+    _assert_cached_correctly(classifier, NAMES)
+    assert processes[0].returncode == -signal.SIGKILL
+    assert "TooSlowError" in caplog.text
 
 
 @pytest.mark.usefixtures("processes")
