@@ -45,7 +45,7 @@ A list of results usually shows only a few categories.
 """
 
 NAMES_REMEMBERED: Final = 2**15
-"""Maximum number of names whose classification is cached, at about 450 bytes each.
+"""Maximum number of names whose classification is cached, at about 400 bytes each.
 
 The offers in a town share most of their names.
 """
@@ -130,18 +130,21 @@ class Lexicon:
             return self._classified[name]
         except KeyError:
             pass
-        return self.cache_classification(name, self._classify_uncached(name))
+        return self._store(name, self._classify_uncached(name))
 
     def is_cached(self, name: str) -> bool:
         """Return whether the classification of `name` is in the cache."""
         return name[:NAME_LETTERS_READ] in self._classified
 
-    def cache_classification(self, name: str, result: Found) -> Found:
-        """Cache and return the `classification` that this or an identical lexicon gave `name`."""
-        # Results from another process would otherwise each hold their own copies of the IDs.
+    def cache_classification(self, name: str, result: Found) -> None:
+        """Cache a classification that an identical lexicon has computed in another process."""
+        # Without interning, each decoded result would hold its own copies of the product IDs.
         things = {sys.intern(thing): confidence for thing, confidence in result.things.items()}
-        result = Found(things, result.category and sys.intern(result.category), result.sure)
-        self._classified[name[:NAME_LETTERS_READ]] = result
+        category = result.category and sys.intern(result.category)
+        self._store(name[:NAME_LETTERS_READ], Found(things, category, result.sure))
+
+    def _store(self, name: str, result: Found) -> Found:
+        self._classified[name] = result
         if len(self._classified) > NAMES_REMEMBERED:
             self._classified.popitem(last=False)
         return result

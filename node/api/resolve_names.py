@@ -233,14 +233,14 @@ class ResolveApi(ApiComponent):
         This grows with the number of own listings. `other_subjects` and `own_index` do not.
         """
         return [
-            *self._between_people(map(self._with_is_rated, self._recent_trades.each()), threads),
+            *self._between_people(map(self._with_rated_flag, self._recent_trades.each()), threads),
             *(lot_subject("own", candidate) for candidate in self._all_own()),
             *self._other_lot_subjects(),
         ]
 
     async def other_subjects(self, threads: Iterable[ThreadJson]) -> list[Subject]:
         """Return the result of `subjects` without the user's own listings."""
-        trades = await collect_in_slices(map(self._with_is_rated, await self._trades()))
+        trades = await collect_in_slices(map(self._with_rated_flag, await self._trades()))
         people = self._between_people(trades, threads)
         return people + await collect_in_slices(self._other_lot_subjects())
 
@@ -254,7 +254,7 @@ class ResolveApi(ApiComponent):
     ) -> list[Subject]:
         return between_people(trades, dict(self._messages_api.quotes()), map(dict, threads))
 
-    def _with_is_rated(self, trade: TradeJson) -> dict[str, object]:
+    def _with_rated_flag(self, trade: TradeJson) -> dict[str, object]:
         return {**trade, "is_rated": self._is_rated(trade)}
 
     def _other_lot_subjects(self) -> Iterator[Subject]:

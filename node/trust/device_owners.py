@@ -36,7 +36,8 @@ class DeviceOwners:
         chains.on_forgotten(lambda gone: self._invalidate(gone.authors))
 
     async def preload(self) -> None:
-        """Cache the owners of the stored chains in time slices, so that no request has to."""
+        """Cache the owners of the stored chains in time slices, before a request needs them."""
+        # Leave room for other devices, because a full cache is emptied.
         authors = list(islice(self._chains.heads, _AUTHORS_MAX // 2))
         await collect_in_slices(map(self.person_of, authors))
 

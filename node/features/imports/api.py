@@ -60,7 +60,8 @@ class ImportsFeature(NodeFeature):
 
         home, participant = Home(node.home), node.participant
         self._service, self._node = node, participant
-        # A guest has a listing limit, and a helper process would bypass its CPU and memory limits.
+        # `offers_max` is set on hosted guest nodes. A helper process would escape the host's CPU
+        # and memory accounting.
         cores = 1 if node.offers_max else usable_cores()
         self._prefetcher = NamePrefetcher(participant.market.meanings, cores)
         self._stock = StockFiles(home.stock_path, participant, self._prefetcher)

@@ -97,7 +97,7 @@ class Upload:
         self._node_reachable = True
         """Whether to send requests to the node. Cleared if a dry run finds that it is not running.
         """
-        self._accepts_names = True
+        self._node_accepts_names = True
         self._key_counts: Counter[str] = Counter()
         self._counts: Counter[str] = Counter()
         self._comparison: dict[str, list[str]] = {"follows": [], "missing": []}
@@ -129,8 +129,8 @@ class Upload:
         self._is_partial = first > 1
         rows: Iterable[Row] = self._rows(drafts, first)
         if self._source is not None:
-            # Parse the whole file before publishing any of it.
             rows = self._announce_names(rows)
+            # Parse the whole file before publishing any of it.
             head = list(islice(rows, BATCH))
             if isinstance(drafts, TableLots) and len(head) == BATCH:
                 self._warn_if_too_long(head, drafts.row_count + 1 - first)
@@ -146,7 +146,10 @@ class Upload:
         self._photos.tell_missed()
 
     def _announce_names(self, rows: Iterable[Row]) -> Iterator[Row]:
-        """Yield `rows`, and have the node classify their names while the file is still parsed."""
+        """Yield `rows`, and send their names ahead so that the node can start classifying them.
+
+        A file with fewer than `BATCH` rows gains nothing from this, so its names are not sent.
+        """
         names: list[str] = []
         count = 0
         for count, row in enumerate(rows, 1):
@@ -159,12 +162,12 @@ class Upload:
             self._send_names(names)
 
     def _send_names(self, names: list[str]) -> None:
-        if self._accepts_names:
+        if self._node_accepts_names:
             try:
                 self._session.call(ImportsFeature.announce_names, names)
             except LocalError:
-                # This only saves time, and a node of an earlier version does not have the route.
-                self._accepts_names = False
+                # The import works without announcements, and older nodes lack the route.
+                self._node_accepts_names = False
 
     def _warn_if_too_long(self, head: Sequence[Row], count: int) -> None:
         """Warn early if a table probably exceeds the node's limit on imported rows that it tracks.

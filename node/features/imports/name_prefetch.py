@@ -1,8 +1,8 @@
 """Classification of an import's product names before its rows arrive.
 
 Classifying a name takes longer than parsing and publishing its row. Importers therefore announce
-names as they read them, and the node fills the lexicon's cache meanwhile. This only saves time: any
-name that is missing from the cache is classified when its row is published.
+names as they read them, and the node fills the lexicon's cache meanwhile. Prefetching is optional:
+any name that is missing from the cache is classified when its row is published.
 """
 
 from __future__ import annotations
@@ -77,6 +77,7 @@ class NamePrefetcher:
     async def _classify_pending(self) -> None:
         custom = await trio.to_thread.run_sync(self._classifier.custom_lexicon)
         if self._is_process_worthwhile():
+            # On a repeated import most names are cached, and too few may remain for a process.
             self._remove([name for name in self._pending if custom.lexicon.is_cached(name)])
         if self._is_process_worthwhile():
             try:
