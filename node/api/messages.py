@@ -29,7 +29,6 @@ from passby.node.parsing.bank_transfer import epc_code
 from passby.node.parsing.json_value import Latitude, Longitude, to_jsonable
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import (
-    folded_trades,
     is_lent,
     offer_of,
     parties_of,
@@ -522,12 +521,12 @@ class ThreadsApi(ApiComponent):
         node = self._node
         own = node.chains.trade_index.of_parties([node.chains.author])
         recent = islice(proposed_since(own, node.clock() - _RECENT_TRADES_MS), _RECENT_TRADES_MAX)
-        ended = list(folded_trades(node.chains, recent, node.clock()))
         # The last trade for a listing wins, so open trades come last.
-        trades = [*reversed(ended), *node.desk.open_trades()]
-        requested_ms = {trade.id: trade.propose.at_ms for trade in trades}
+        trades = [(trade.id, trade.at_ms) for trade in reversed(list(recent))]
+        trades += ((trade.id, trade.propose.at_ms) for trade in node.desk.open_trades())
+        requested_ms = dict(trades)
         return sorted(
-            self._threads.all(trade.id for trade in trades),
+            self._threads.all(trade_id for trade_id, _at_ms in trades),
             key=lambda thread: -max(thread.at_ms, requested_ms.get(thread.trade or b"", 0)),
         )
 
