@@ -84,6 +84,11 @@ GRIDS: Final = (
 )
 """The grids of the spatial index, finest first. A listing goes into the first that accepts it."""
 _SINGLE_CELL: Final = np.zeros(1, np.int64)
+_DESCENDANT_STRETCH: Final = 1.1
+"""Upper bound on the distance from a cell's centre to a descendant's, in centre-to-corner lengths.
+
+A child is offset by at most √(3/7), and each generation shrinks by √7, which sums to 1.05.
+"""
 
 
 def grid_of(lot: BookLot) -> int:
@@ -146,6 +151,21 @@ def cells_in_reach(grid: Grid, cell: int, radius_m: int) -> Cells | None:
     # Add a metre so that rounding cannot exclude a cell.
     near: Cells = wide.cells[cosines >= math.cos((around_m + reach_m + 1) / EARTH_RADIUS_M)]
     return near
+
+
+def cells_under(grid: Grid, cell: int) -> Cells | None:
+    """Return the cells of `grid` that may contain listings whose centre is in `cell`.
+
+    This includes listings in descendants of `cell`, which extend slightly beyond its boundary.
+    Returns None if there are too many cells to enumerate.
+    """
+    if grid.reach_m is None:
+        return _SINGLE_CELL
+    extent_m = _DESCENDANT_STRETCH * reach_of_cell_m(resolution_of(cell))
+    around_m = extent_m + reach_of_cell_m(grid.resolution)
+    grid_cell = index_cell(cell, grid.resolution)
+    surroundings = _surroundings(grid_cell, math.ceil(around_m), grid.resolution)
+    return None if surroundings is None else surroundings.cells
 
 
 class _Surroundings(NamedTuple):

@@ -71,7 +71,7 @@ def map_cell(cell: int, resolution: int) -> int:
 
 def slots_in(book: Book, cell: int, now_ms: int) -> Slots:
     """Return the order book row indexes of the open listings that the map shows in `cell`."""
-    slots, published_cells = book.open_cells(now_ms, ())
+    slots, published_cells = book.open_cells_around(cell, now_ms)
     slots_in_cell: Slots = slots[cells_at(published_cells, resolution_of(cell)) == np.uint64(cell)]
     return slots_in_cell
 

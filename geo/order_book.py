@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import heapq
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from enum import Enum
 from typing import Any, Final, Self, TypeVar
 
@@ -40,12 +40,16 @@ from passby.geo.book_columns import (
     aligned,
 )
 from passby.geo.book_index import (
+    EVERYTHING,
     GRIDS,
+    Cells,
+    Grid,
     Marked,
     all_keys,
     are_within,
     bucket_key,
     cells_in_reach,
+    cells_under,
     grid_of,
     grids_and_cells,
     keys_of,
@@ -412,6 +416,12 @@ class Book:
 
     def _indexed_near(self, labels: Sequence[str], cell: int, radius_m: int) -> Marked | None:
         """Look up nearby listings in the index, or return None if the radius is too large."""
+        return self._indexed(labels, lambda grid: cells_in_reach(grid, cell, radius_m))
+
+    def _indexed(
+        self, labels: Sequence[str], cells_of: Callable[[Grid], Cells | None]
+    ) -> Marked | None:
+        """Look up the listings in some cells of each grid. Return None if `cells_of` does."""
         numbers = [number for label in labels if (number := self._labels.find(label))]
         if not numbers:
             return np.empty(0, np.uint64)
@@ -419,7 +429,7 @@ class Book:
         for grid_number, grid in enumerate(GRIDS):
             if self._count_by_grid[grid_number] == 0:
                 continue
-            cells = cells_in_reach(grid, cell, radius_m)
+            cells = cells_of(grid)
             if cells is None:
                 return None
             for number in numbers:
@@ -456,6 +466,18 @@ class Book:
                 is_open &= lots["author"] != number
         slots = np.flatnonzero(is_open).astype(np.uint32)
         return slots, rest["cell"][slots]
+
+    def open_cells_around(self, cell: int, now_ms: int) -> tuple[Slots, NDArray[np.uint64]]:
+        """Return at least the part of `open_cells` that is in `cell`, without a scan if possible.
+
+        A listing is in `cell` if it was published in a descendant, or has its centre there.
+        """
+        lots = self._indexed([EVERYTHING], lambda grid: cells_under(grid, cell))
+        if lots is None:
+            return self.open_cells(now_ms, ())
+        slots = np.sort(slots_of(lots))
+        is_open = (self.column("remaining", slots) > 0) & (self.column("until_ms", slots) >= now_ms)
+        return slots[is_open], self._rest["cell"][slots[is_open]]
 
     def rows(self, slots: Slots) -> Rows:
         """Return a copy of the fields that every match reads, for the listings at `slots`.

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import random
+
+import pytest
+
 from passby.geo.book_lots import Side, to_book_lot
 from passby.geo.cells import cell_at, parent_at
 from passby.geo.map_cells import count_by_cell, map_cell, slots_in
@@ -47,3 +51,43 @@ def test_a_map_counts_what_others_have_now() -> None:
     for resolution in (7, 6):
         assert sum(each.lots for each in count_by_cell(book, HOME, resolution, NOW_MS, [ME])) == 4
     assert len(slots_in(book, SCHOOL, NOW_MS)) == found[SCHOOL].lots
+
+
+@pytest.mark.parametrize(
+    "centre",
+    [(52.375, 4.884), (64.7, 10.536), (0.0, 180.0), (89.9, 0.0)],
+    ids=["city", "pentagon", "antimeridian", "pole"],
+)
+def test_a_map_cell_has_exactly_the_open_listings_shown_in_it(centre) -> None:
+    rng, book = random.Random(47), Book(Side.OFFER)
+    open_cells = {}
+    for number in range(1, 1_501):
+        spread = rng.choice([0.01, 0.09])
+        latitude, longitude = (degrees + rng.uniform(-spread, spread) for degrees in centre)
+        cell = cell_at(latitude, (longitude + 180) % 360 - 180, rng.choice([6, 7, 8, 8, 9, 12]))
+        offer = Offer(
+            name="Eggs",
+            category="food/eggs",
+            unit=Unit.PIECE,
+            price=Price(0, 1, "EUR"),
+            cell=cell,
+            radius_m=rng.choice([None, None, 8_000, 40_000, 100_000]),
+        )
+        lot_id, left, until_ms = number.to_bytes(32), rng.randrange(5), rng.choice([500, 2_000])
+        book.insert(to_book_lot(lot_id, NEIGHBOUR, 0, until_ms, left, offer, "egg"))
+        if number % 10 == 0:
+            book.remove(lot_id)
+        elif left and until_ms >= NOW_MS:
+            open_cells[lot_id] = cell
+    for resolution in (3, 6, 7, 8, 9):
+        expected = {}
+        for lot_id, cell in open_cells.items():
+            expected.setdefault(map_cell(cell, resolution), []).append(lot_id)
+        for cell, lot_ids in expected.items():
+            assert sorted(book.ids_at(slots_in(book, cell, NOW_MS))) == lot_ids
+
+
+def test_a_map_cell_is_looked_up_without_reading_distant_listings() -> None:
+    three_km_north = cell_at(52.402, 4.884)
+    book = book_of(*((cell, NEIGHBOUR, 1, 2_000) for cell in (HOME, three_km_north, FAR)))
+    assert book.open_cells_around(HOME, NOW_MS)[1].tolist() == [HOME]
