@@ -120,6 +120,12 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     help="For `mesh`: run once, at this many entries per second.",
 )
 @click.option(
+    "--seconds",
+    type=click.IntRange(1, 3_600),
+    metavar="N",
+    help="For `mesh`: duration of each load (default: 10; 15 with --rate; 300 with --churn).",
+)
+@click.option(
     "--compare",
     "other_python",
     type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path),
@@ -163,6 +169,7 @@ def bench_command(
     guest_count: int,
     things: Path | None,
     rate: int | None,
+    seconds: int | None,
     other_python: Path | None,
     no_js: bool,
     runs: int,
@@ -192,7 +199,7 @@ def bench_command(
         web_latency,
     )
 
-    benchmarks: dict[str, Callable[[Callable[[str], None]], dict[str, Any]]] = {
+    benchmarks: dict[str, Callable[..., dict[str, Any]]] = {
         "answers": api_latency.run,
         "growth": partial(growth.run, runs=runs, only=only, keep=keep, other_python=other_python),
         "guests": partial(guest_hosting.run, count=guest_count),
@@ -219,6 +226,8 @@ def bench_command(
             mesh.run_at, rate, nodes=nodes, processes=processes, other_python=other_python
         ),
     }
+    if seconds is not None:
+        benchmarks["mesh"] = partial(benchmarks["mesh"], seconds=seconds)
     figures = benchmarks[what](lambda part: session.note(f"measuring: {part}"))
     if what == "growth":
         session.out(figures, partial(growth.lines, figures))

@@ -49,7 +49,7 @@ FEED_SECONDS: Final = 4.0
 FED_AUTHORS: Final = 100
 SECONDS: Final = 10.0
 SECONDS_ALONE: Final = 15.0
-"""Duration of the load in seconds when only one rate is tested (`--rate`)."""
+"""Default duration of the load in seconds when only one rate is tested (`--rate`)."""
 DRAIN_S: Final = 5.0
 IDLE_S: Final = 10.0
 SETTLE_S: Final = 4.0
@@ -118,8 +118,10 @@ def run_at(
     nodes: int = 30,
     processes: int = 6,
     other_python: Path | None = None,
+    *,
+    seconds: float = SECONDS_ALONE,
 ) -> dict[str, Any]:
-    """Load the mesh once at `rate_per_s` and return the result. Takes under a minute per mesh.
+    """Load the mesh once, at `rate_per_s` for `seconds`, and return the result.
 
     `other_python` is the interpreter of another passby installation, whose result for the same load
     is returned under `other`.
@@ -128,7 +130,7 @@ def run_at(
     def measure(worker: _Worker) -> dict[str, Any]:
         with _mesh(worker, nodes, processes, progress) as mesh:
             at_rest = mesh.rest(IDLE_S / 2)
-            return {**mesh.load(rate_per_s, SECONDS_ALONE), **at_rest}
+            return {**mesh.load(rate_per_s, seconds), **at_rest}
 
     other = _other_release(other_python) if other_python else None
     figures = {**measure(_OURS), "cores": usable_cores()}

@@ -1,0 +1,28 @@
+"""The options of `passby dev bench`."""
+
+from __future__ import annotations
+
+from unittest.mock import create_autospec
+
+import pytest
+
+from passby.node.cli import run
+from passby.node.lab.bench import mesh, mesh_churn
+
+
+@pytest.mark.parametrize(
+    ("options", "module", "name"),
+    [([], mesh, "run"), (["--rate", "5"], mesh, "run_at"), (["--churn"], mesh_churn, "run")],
+    ids=["search", "rate", "churn"],
+)
+def test_seconds_overrides_the_duration_of_each_mesh_benchmark(
+    monkeypatch, tmp_path, options, module, name
+) -> None:
+    benchmark = create_autospec(getattr(module, name), return_value={})
+    monkeypatch.setattr(module, name, benchmark)
+    command = ["--home", str(tmp_path), "dev", "bench", "mesh", *options]
+
+    assert run(command) == 0
+    assert "seconds" not in benchmark.call_args.kwargs
+    assert run([*command, "--seconds", "7"]) == 0
+    assert benchmark.call_args.kwargs["seconds"] == 7
