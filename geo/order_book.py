@@ -421,7 +421,10 @@ class Book:
     def _indexed(
         self, labels: Sequence[str], cells_of: Callable[[Grid], Cells | None]
     ) -> Marked | None:
-        """Look up the listings in some cells of each grid. Return None if `cells_of` does."""
+        """Return the listings with any of `labels` in the cells that `cells_of` selects per grid.
+
+        Returns None if the cells of a non-empty grid are too many to enumerate.
+        """
         numbers = [number for label in labels if (number := self._labels.find(label))]
         if not numbers:
             return np.empty(0, np.uint64)
@@ -468,7 +471,7 @@ class Book:
         return slots, rest["cell"][slots]
 
     def open_cells_around(self, cell: int, now_ms: int) -> tuple[Slots, NDArray[np.uint64]]:
-        """Return at least the part of `open_cells` that is in `cell`, without a scan if possible.
+        """Return the slots and published cells of a superset of the open listings in `cell`.
 
         A listing is in `cell` if it was published in a descendant, or has its centre there.
         """

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from unittest.mock import Mock
 
 import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Street, street
 from tests.node.trust.test_reputation import traded
 
+from passby.node.api.messages import MessagesApi, ThreadsApi
 from passby.node.features.finances.totals import TotalsApi
+from passby.node.storage import trade_queries
 from passby.node.storage.callbacks import ChainCallbacks
 from passby.node.storage.trade_queries import pending_proposals
 from passby.protocol.entry import Record
@@ -71,3 +74,19 @@ def test_callbacks_work_without_a_ledger() -> None:
     callbacks = ChainCallbacks()
     for callback in callbacks.on_records:
         callback([])
+
+
+async def test_the_inbox_lists_finished_trades_without_folding_them(
+    lane: Street, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ann, ben = await lane.settle("ann", "ben")
+    finished = [await traded(ann, ben) for _ in range(3)]
+    inbox = ThreadsApi(ann.participant, MessagesApi(ann.participant))
+    await eventually(lambda: not ann.participant.desk.open_trades())
+    fold = Mock(wraps=trade_queries.fold)
+    monkeypatch.setattr(trade_queries, "fold", fold)
+
+    threads = inbox.all(requests=True)["threads"]
+
+    assert sorted(thread["trade"] for thread in threads) == sorted(map(bytes.hex, finished))
+    fold.assert_not_called()
