@@ -71,9 +71,11 @@ def map_cell(cell: int, resolution: int) -> int:
 
 def slots_in(book: Book, cell: int, now_ms: int) -> Slots:
     """Return the order book row indexes of the open listings that the map shows in `cell`."""
-    slots, published_cells = book.open_cells_around(cell, now_ms)
-    slots_in_cell: Slots = slots[cells_at(published_cells, resolution_of(cell)) == np.uint64(cell)]
-    return slots_in_cell
+    slots, published_cells = book.cells_around(cell)
+    slots = np.sort(slots[cells_at(published_cells, resolution_of(cell)) == np.uint64(cell)])
+    is_open = (book.column("remaining", slots) > 0) & (book.column("until_ms", slots) >= now_ms)
+    open_slots: Slots = slots[is_open]
+    return open_slots
 
 
 def cells_at(told: Cells, resolution: int) -> Cells:

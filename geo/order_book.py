@@ -470,17 +470,14 @@ class Book:
         slots = np.flatnonzero(is_open).astype(np.uint32)
         return slots, rest["cell"][slots]
 
-    def open_cells_around(self, cell: int, now_ms: int) -> tuple[Slots, NDArray[np.uint64]]:
-        """Return the slots and published cells of a superset of the open listings in `cell`.
+    def cells_around(self, cell: int) -> tuple[Slots, NDArray[np.uint64]]:
+        """Return the slots and published cells of a superset of the listings in `cell`.
 
         A listing is in `cell` if it was published in a descendant, or has its centre there.
         """
         lots = self._indexed([EVERYTHING], lambda grid: cells_under(grid, cell))
-        if lots is None:
-            return self.open_cells(now_ms, ())
-        slots = np.sort(slots_of(lots))
-        is_open = (self.column("remaining", slots) > 0) & (self.column("until_ms", slots) >= now_ms)
-        return slots[is_open], self._rest["cell"][slots[is_open]]
+        slots = self._scan([EVERYTHING]) if lots is None else slots_of(lots)
+        return slots, self._rest["cell"][slots]
 
     def rows(self, slots: Slots) -> Rows:
         """Return a copy of the fields that every match reads, for the listings at `slots`.

@@ -90,4 +90,4 @@ def test_a_map_cell_has_exactly_the_open_listings_shown_in_it(centre) -> None:
 def test_a_map_cell_is_looked_up_without_reading_distant_listings() -> None:
     three_km_north = cell_at(52.402, 4.884)
     book = book_of(*((cell, NEIGHBOUR, 1, 2_000) for cell in (HOME, three_km_north, FAR)))
-    assert book.open_cells_around(HOME, NOW_MS)[1].tolist() == [HOME]
+    assert book.cells_around(HOME)[1].tolist() == [HOME]
