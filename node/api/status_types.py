@@ -170,6 +170,16 @@ class BackupStatus(TypedDict):
     copied_ms: int | None
 
 
+class ConnectivityStatus(TypedDict):
+    """The fields of `StatusJson` that show whether the node can exchange entries with peers."""
+
+    peers: int
+    chains: int
+    addresses: list[str]
+    clock: ClockStatus
+    read_only: str | None
+
+
 class StatusFigures(TypedDict, total=False):
     """The fields that features and other components add to the status.
 

@@ -10,11 +10,11 @@ import time
 from typing import Final, NamedTuple
 
 from passby.node.api.service import Service
-from passby.node.api.status_types import StatusJson
+from passby.node.api.status_types import ConnectivityStatus
 from passby.protocol.i18n import gettext as _
 
 STATE_KEPT_S: Final = 5
-"""Seconds for which the node status is cached, because it is slow to compute on a large ledger."""
+"""Seconds for which the node status is cached, because it enumerates the network interfaces."""
 
 _LOOPBACK: Final = ("/ip4/127.", "/ip6/::1/")
 
@@ -40,7 +40,7 @@ class StatusCache:
 
     def __init__(self, node: Service) -> None:
         self._node = node
-        self._status: StatusJson | None = None
+        self._status: ConnectivityStatus | None = None
         self._fetched_at_s = float("-inf")
 
     def forget(self) -> None:
@@ -50,12 +50,12 @@ class StatusCache:
     async def gravest(self) -> State | None:
         """Return the most severe problem to show in the status bar, or None if there is none."""
         if self._status is None or time.monotonic() > self._fetched_at_s + STATE_KEPT_S:
-            self._status = self._node.health.status()
+            self._status = self._node.health.connectivity()
             self._fetched_at_s = time.monotonic()
         return state_in(self._status)
 
 
-def state_in(status: StatusJson) -> State | None:
+def state_in(status: ConnectivityStatus) -> State | None:
     """Return the most severe problem in a `/v1/status` response, or None if there is none."""
     if status["read_only"]:
         return State("lock", _("Read-only mode."), status["read_only"], _("Details"))
