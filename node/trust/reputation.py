@@ -32,6 +32,7 @@ from passby.ledger.reputation import (
     with_devices,
 )
 from passby.node.clock import Clock
+from passby.node.idle_scheduling import when_idle
 from passby.node.storage.callbacks import Forgotten
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import BULK_PAUSE_S
@@ -48,7 +49,9 @@ from passby.protocol.trade_incidents import Mark, MarkKind
 from passby.protocol.trade_model import CallOff
 
 REPUTATION_AGAIN_MS: Final = 1000
-"""Minimum milliseconds between recomputations of trust, however often it is queried."""
+"""Minimum milliseconds between the recomputations of trust that queries trigger."""
+_REFRESH_PAUSE_FACTOR: Final = 19
+"""Pause after a background recomputation, in multiples of its duration: 5% of the time at most."""
 REPUTATION_SLICE: Final = 8
 """Number of trades indexed between pauses. This takes about 5 ms, so requests are not delayed."""
 GIVEN_TRADES_MAX: Final = 100
@@ -220,23 +223,43 @@ class Reputations:
         self._wakeup = trio.Event()
         self._view = TrustView()
         self._is_stale = True
+        self._became_stale = trio.Event()
+        """Set when scores that were up to date become stale, so never before the first query."""
         self._computed_ms = 0
+        """When a query last had to recompute trust."""
         self._trust: Mapping[bytes, float] = {}
         self._profiles: dict[bytes, _Profile] = {}
         """The reputations computed since trust, a rating or a device's owner last changed."""
         self.owners = owners or DeviceOwners(chains)
         self.owners.on_changed(self._profiles.clear)
+        self.owners.on_changed(self._set_stale)
         chains.on_records(self._on_records)
         chains.on_bulk(self._on_bulk)
         chains.on_frozen(self._set_stale)
         chains.on_freed(self._set_stale)
         chains.on_forgotten(self._on_evicted)
-        circle.on_changed(lambda _: self._set_stale())
+        circle.on_changed(self._on_shares_changed)
 
     async def run(self) -> None:
-        """Index all stored trades, and then each trade that changes, until cancelled."""
+        """Keep the index of trades and the trust scores up to date, until cancelled."""
         self._enqueue(self._chains.trade_index.ids())
         await self.owners.preload()
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._refresh_trust)
+            await self._index_pending()
+
+    async def _refresh_trust(self) -> None:
+        """Recompute stale trust scores in the background, so that few queries wait for them."""
+        while True:
+            await self._became_stale.wait()
+            async with when_idle():
+                self._became_stale = trio.Event()
+                began_s = trio.current_time()
+                if self._is_stale:
+                    self._recompute()
+            await trio.sleep(_REFRESH_PAUSE_FACTOR * (trio.current_time() - began_s))
+
+    async def _index_pending(self) -> None:
         while True:
             while self._pending:
                 for __ in range(min(REPUTATION_SLICE, len(self._pending))):
@@ -409,15 +432,17 @@ class Reputations:
         # Rate-limited: listings arrive by the hundred and each one queries trust, but recomputing
         # it for a city takes 0.1 s.
         if self._is_stale and not 0 <= now_ms - self._computed_ms < REPUTATION_AGAIN_MS:
-            self._is_stale, self._computed_ms = False, now_ms
-            own = self._web_of_trust.own
-            reached = view(
-                own, self._dealings, self._chains.reader.vouched_by, self._chains.is_frozen
-            )
-            self._profiles.clear()
-            self._view = with_devices(reached, self._active_devices, own)
-            self._trust = {author: trust / WHOLE for author, trust in self._view.trust.items()}
+            self._computed_ms = now_ms
+            self._recompute()
         return self._view
+
+    def _recompute(self) -> None:
+        self._is_stale = False
+        own = self._web_of_trust.own
+        reached = view(own, self._dealings, self._chains.reader.vouched_by, self._chains.is_frozen)
+        self._profiles.clear()
+        self._view = with_devices(reached, self._active_devices, own)
+        self._trust = {author: trust / WHOLE for author, trust in self._view.trust.items()}
 
     def _index_trade(self, trade_id: bytes) -> None:
         stars_by_author: dict[bytes, int] = {}
@@ -490,11 +515,18 @@ class Reputations:
         self._enqueue(places.trades)
         self._set_stale()
 
+    def _on_shares_changed(self, authors: Sequence[bytes]) -> None:
+        # Trust depends on the set of own devices, but not on quotas, which every trade changes.
+        if not self._web_of_trust.own.isdisjoint(authors):
+            self._set_stale()
+
     def _on_evicted(self, _gone: Forgotten) -> None:
         self._set_stale()
 
     def _set_stale(self, _author: bytes = b"") -> None:
-        self._is_stale = True
+        if not self._is_stale:
+            self._is_stale = True
+            self._became_stale.set()
 
     def _enqueue(self, trades: Iterable[bytes]) -> None:
         self._pending.update(dict.fromkeys(trades))

@@ -6,10 +6,12 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
+import trio.testing
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.people import PeopleApi
+from passby.node.trust import reputation as reputation_module
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState
 
@@ -71,3 +73,44 @@ async def test_two_people_of_one_name_stay_two(lane: Street) -> None:
     await eventually(lambda: ben.participant.names.of(other.author) == "ann")
     with pytest.raises(RefusedError, match="2 people"):
         reputation(ben, "ann")
+
+
+@pytest.fixture
+def computed(monkeypatch):
+    """Record (own devices, result) for every computation of trust."""
+    calls, view = [], reputation_module.view
+
+    def recording(own, *arguments):
+        calls.append((own, view(own, *arguments)))
+        return calls[-1][1]
+
+    monkeypatch.setattr(reputation_module, "view", recording)
+    return calls
+
+
+async def test_trust_in_a_new_partner_is_computed_before_the_next_query(lane, computed):
+    ann, ben = await lane.settle("ann", "ben")
+    assert ben.author not in ann.participant.reputations.trust
+    await traded(ann, ben)
+    await eventually(
+        lambda: any(ann.author in own and ben.author in view.trust for own, view in computed)
+    )
+    assert ann.participant.reputations.trust[ben.author] == 1
+
+
+async def test_trust_is_not_computed_before_the_first_query(lane, computed):
+    ann = await lane.open("ann")
+    await ann.participant.circle.vouch(b"\x01" * 32, stands=True)
+    await trio.testing.wait_all_tasks_blocked(0.01)
+    assert not computed
+    assert not ann.participant.reputations.trust
+    assert len(computed) == 1
+
+
+async def test_a_change_of_storage_quota_does_not_recompute_trust(lane, computed):
+    ann = await lane.open("ann")
+    assert not ann.participant.reputations.trust
+    ann.participant.circle.follow([b"\x01" * 32])
+    lane.clock.ahead_ms += reputation_module.REPUTATION_AGAIN_MS
+    assert not ann.participant.reputations.trust
+    assert len(computed) == 1
