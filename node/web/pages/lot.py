@@ -365,6 +365,7 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         warnings=warnings,
         below=await visit.render_slot("offer-end", thing=view),
         beside=await _same_cell_listings(visit, lot),
+        cell=lot["cell"],
         seen="" if view.is_wanted else shown_lot(lot, visit.now_ms),
         answers=answers,
         is_fitting=bool(lot["fits_yours"]) and is_buying and visit.is_owner,

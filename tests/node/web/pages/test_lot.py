@@ -232,3 +232,11 @@ def test_the_preview_shows_the_drawing_of_the_shelf(both: tuple[Browser, Browser
     assert "/art/bicycle.svg" in anna.get("/offer", what=words_typed).page
     up = anna.post("/offer", what=words_typed).goes_to
     assert "/art/bicycle.svg" in anna.get(up).page
+
+
+def test_see_all_opens_the_search_in_the_area_of_the_listing(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    path, _ = (seen(bo, listed(anna, name=name)) for name in ("Spade", "Rake"))
+    (link,) = re.findall(r'More in this area</h2><a href="([^"]+)"', bo.get(path).page)
+    assert re.fullmatch(r"/near\?cell=[0-9a-f]{15}", link)
+    assert {"Spade", "Rake"} <= set(bo.read(link).split())
