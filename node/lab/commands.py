@@ -83,7 +83,7 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     show_default=True,
     metavar="FOLDER",
     help="Data folder: with products.csv and tracks.csv.gz for `market`, `routes` and `learn`,"
-    " or photos.csv for `photos`.",
+    " products.csv for `import`, or photos.csv for `photos`.",
 )
 @click.option(
     "--nodes",
@@ -97,7 +97,7 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     type=click.IntRange(1),
     default=6,
     show_default=True,
-    help="For `mesh`: number of processes to run the nodes in.",
+    help="For `mesh`: number of processes to run the nodes in, at most one per node.",
 )
 @click.option(
     "--guests",
@@ -199,6 +199,7 @@ def bench_command(
         web_latency,
     )
 
+    processes = min(processes, nodes)
     benchmarks: dict[str, Callable[..., dict[str, Any]]] = {
         "answers": api_latency.run,
         "growth": partial(growth.run, runs=runs, only=only, keep=keep, other_python=other_python),

@@ -62,7 +62,10 @@ def run(
     try:
         text = (data / "products.csv").read_text("utf-8")
     except OSError as error:
-        raise UsageError(f"Could not read products.csv in {data}: {error.strerror}.") from None
+        raise UsageError(
+            f"Could not read products.csv in {data}: {error.strerror}.",
+            "Use --data to name the folder that contains it.",
+        ) from None
     products = [(row["gtin"], row["name"]) for row in csv.DictReader(io.StringIO(text))][:_ROWS_MAX]
     other = Release.of_executable(other_python) if other_python else None
     own_runs: list[_Run] = []

@@ -26,3 +26,11 @@ def test_seconds_overrides_the_duration_of_each_mesh_benchmark(
     assert "seconds" not in benchmark.call_args.kwargs
     assert run([*command, "--seconds", "7"]) == 0
     assert benchmark.call_args.kwargs["seconds"] == 7
+
+
+def test_a_mesh_has_no_process_without_a_node(monkeypatch, tmp_path) -> None:
+    benchmark = create_autospec(mesh.run, return_value={})
+    monkeypatch.setattr(mesh, "run", benchmark)
+
+    assert run(["--home", str(tmp_path), "dev", "bench", "mesh", "--nodes", "4"]) == 0
+    assert benchmark.call_args.kwargs["processes"] == 4

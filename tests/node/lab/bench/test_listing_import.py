@@ -30,5 +30,6 @@ def test_the_worst_run_is_the_slowest() -> None:
 
 
 def test_a_folder_without_products_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"products\.csv"):
+    with pytest.raises(UsageError, match=r"products\.csv") as refusal:
         listing_import.run(lambda _line: None, tmp_path)
+    assert "--data" in refusal.value.hint
