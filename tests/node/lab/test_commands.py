@@ -28,7 +28,7 @@ def test_seconds_overrides_the_duration_of_each_mesh_benchmark(
     assert benchmark.call_args.kwargs["seconds"] == 7
 
 
-def test_a_mesh_has_no_process_without_a_node(monkeypatch, tmp_path) -> None:
+def test_mesh_processes_are_limited_to_the_node_count(monkeypatch, tmp_path) -> None:
     benchmark = create_autospec(mesh.run, return_value={})
     monkeypatch.setattr(mesh, "run", benchmark)
 
