@@ -473,7 +473,8 @@ class Book:
     def cells_around(self, cell: int) -> tuple[Slots, NDArray[np.uint64]]:
         """Return the slots and published cells of a superset of the listings in `cell`.
 
-        A listing is in `cell` if it was published in a descendant, or has its centre there.
+        A listing is in `cell` if it was published in a descendant, or has its centre there. The
+        result is unsorted, and includes expired and sold-out listings.
         """
         lots = self._indexed([EVERYTHING], lambda grid: cells_under(grid, cell))
         slots = self._scan([EVERYTHING]) if lots is None else slots_of(lots)

@@ -7,6 +7,7 @@ based on the fulfilled trades in the local ledger, each counted once, and on who
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -41,7 +42,7 @@ from passby.node.trust.device_owners import DeviceOwners
 from passby.node.trust.web_of_trust import WebOfTrust
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import STARS_MAX, TRADE_TYPES, EntryType, trade_of
-from passby.protocol.errors import RefusedError, RemoteError, UsageError
+from passby.protocol.errors import DamagedError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, Offer, decode_payload, encode_payload, plain_text
 from passby.protocol.trade import Trade, TradeState
@@ -49,9 +50,9 @@ from passby.protocol.trade_incidents import Mark, MarkKind
 from passby.protocol.trade_model import CallOff
 
 REPUTATION_AGAIN_MS: Final = 1000
-"""Minimum milliseconds between the recomputations of trust that queries trigger."""
+"""Minimum milliseconds between two recomputations of trust on demand, or two in the background."""
 _REFRESH_PAUSE_FACTOR: Final = 19
-"""Pause after a background recomputation, in multiples of its duration: 5% of the time at most."""
+"""Minimum pause after a background recomputation, in multiples of its duration (5% duty cycle)."""
 REPUTATION_SLICE: Final = 8
 """Number of trades indexed between pauses. This takes about 5 ms, so requests are not delayed."""
 GIVEN_TRADES_MAX: Final = 100
@@ -77,6 +78,8 @@ _UNSETTLED_STATES: Final = (TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeSt
 
 In earlier states ratings are ignored, because anyone can propose a trade.
 """
+
+log = logging.getLogger(__name__)
 
 
 class Rating(NamedTuple):
@@ -224,7 +227,7 @@ class Reputations:
         self._view = TrustView()
         self._is_stale = True
         self._became_stale = trio.Event()
-        """Set when scores that were up to date become stale, so never before the first query."""
+        """Set when fresh scores become stale. They start stale, until the first query."""
         self._computed_ms = 0
         """When a query last had to recompute trust."""
         self._trust: Mapping[bytes, float] = {}
@@ -255,9 +258,15 @@ class Reputations:
             async with when_idle():
                 self._became_stale = trio.Event()
                 began_s = trio.current_time()
-                if self._is_stale:
+                if not self._is_stale:
+                    continue
+                try:
                     self._recompute()
-            await trio.sleep(_REFRESH_PAUSE_FACTOR * (trio.current_time() - began_s))
+                except DamagedError as error:
+                    log.warning("could not compute trust scores: %s", error)
+                    self._is_stale = True  # the next query tries again
+            took_s = trio.current_time() - began_s
+            await trio.sleep(max(REPUTATION_AGAIN_MS / 1000, _REFRESH_PAUSE_FACTOR * took_s))
 
     async def _index_pending(self) -> None:
         while True:

@@ -56,7 +56,7 @@ class StatusCache:
 
 
 def state_in(status: ConnectivityStatus) -> State | None:
-    """Return the most severe problem in a `/v1/status` response, or None if there is none."""
+    """Return the most severe problem in the node's status, or None if there is none."""
     if status["read_only"]:
         return State("lock", _("Read-only mode."), status["read_only"], _("Details"))
     if not status["clock"]["ok"]:

@@ -10,9 +10,10 @@ import trio.testing
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
+from passby.ledger.ingest import SignatureCheck
 from passby.node.api.people import PeopleApi
 from passby.node.trust import reputation as reputation_module
-from passby.protocol.errors import RefusedError
+from passby.protocol.errors import DamagedError, RefusedError
 from passby.protocol.trade import TradeState
 
 
@@ -114,3 +115,52 @@ async def test_a_change_of_storage_quota_does_not_recompute_trust(lane, computed
     lane.clock.ahead_ms += reputation_module.REPUTATION_AGAIN_MS
     assert not ann.participant.reputations.trust
     assert len(computed) == 1
+
+
+async def test_a_partners_new_device_is_trusted_without_another_trade(lane):
+    ann, ben = await lane.settle("ann", "ben")
+    await traded(ann, ben)
+    await eventually(lambda: ann.author in ben.participant.reputations.trust)
+    phone = await lane.open("phone", of=ann)
+    genesis = phone.participant.chains.reader.record_at(phone.author, 1)
+    await ben.participant.chains.admit([genesis], SignatureCheck.RUNS)
+    await eventually(lambda: ben.participant.reputations.trust.get(phone.author) == 1)
+
+
+async def test_a_new_own_device_recomputes_trust(lane, computed):
+    ann = await lane.open("ann")
+    phone = await lane.open("phone", of=ann)
+    genesis = phone.participant.chains.reader.record_at(phone.author, 1)
+    assert not ann.participant.reputations.trust
+    await ann.participant.chains.admit([genesis], SignatureCheck.RUNS)
+    ann.participant.circle.meet(phone.author)
+    await eventually(lambda: any(own == {ann.author, phone.author} for own, _ in computed))
+
+
+async def test_background_recomputations_are_rate_limited(autojump_clock, lane, computed):
+    ann = await lane.open("ann")
+    assert not ann.participant.reputations.trust
+    for number in range(1, 11):
+        await ann.participant.circle.vouch(bytes([number]) * 32, stands=True)
+        await trio.sleep(0.06)
+    # The query, and the first change.
+    assert len(computed) == 2
+    await trio.sleep(5)
+    assert len(computed) == 3
+    assert len(computed[-1][1].steps) == 10
+
+
+async def test_a_query_retries_a_failed_background_recomputation(lane, monkeypatch):
+    ann, failures = await lane.open("ann"), []
+
+    def damaged(*_arguments):
+        failures.append(DamagedError("The ledger is damaged."))
+        raise failures[-1]
+
+    assert not ann.participant.reputations.trust
+    with monkeypatch.context() as patch:
+        patch.setattr(reputation_module, "view", damaged)
+        await ann.participant.circle.vouch(b"\x01" * 32, stands=True)
+        await eventually(lambda: failures)
+    lane.clock.ahead_ms += reputation_module.REPUTATION_AGAIN_MS
+    assert ann.participant.reputations.of(b"\x01" * 32).steps == 1
