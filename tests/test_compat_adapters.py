@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import random
 import re
 from collections.abc import AsyncIterator
 from importlib import import_module
@@ -17,6 +16,7 @@ import trio
 from starlette.requests import Request
 from tests.node.networks import MemoryMaker
 from tests.node.street import street
+from tests.node.virtual_service import virtual_service
 
 from passby.geo.book_lots import Side
 from passby.geo.order_book import Book
@@ -26,8 +26,6 @@ from passby.node.compat import call_adapters, feature_files, node_components, pa
 from passby.node.compat import signature_adapters as proxies
 from passby.node.home.data_directory import Home
 from passby.node.import_aliases import ANSWERS, CALLS, service_parts
-from passby.node.lab.simulate.memory_network import MemoryWorld, NetworkFaults
-from passby.node.lab.simulate.random_trading import VirtualHome
 from passby.node.manifest import manifests
 from passby.protocol.errors import LocalError
 
@@ -51,14 +49,8 @@ def body(route_method: str, *args: Any, **kwargs: Any) -> Any:
 async def service(
     tmp_path: Path, nursery: trio.Nursery, autojump_clock: object
 ) -> AsyncIterator[Any]:
-    services: list[Any] = []
-    world, rng = MemoryWorld(1, NetworkFaults()), random.Random(1)
-    home = VirtualHome(
-        "Ann", tmp_path, world, rng, nursery, tasks=lambda made: services.append(made) or ()
-    )
-    await home.start()
-    yield services[0]
-    await home.stop()
+    async with virtual_service(tmp_path, nursery) as started:
+        yield started
 
 
 async def open_offer(service: Any) -> str:
