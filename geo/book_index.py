@@ -85,9 +85,10 @@ GRIDS: Final = (
 """The grids of the spatial index, finest first. A listing goes into the first that accepts it."""
 _SINGLE_CELL: Final = np.zeros(1, np.int64)
 _DESCENDANT_STRETCH: Final = 1.1
-"""Upper bound on the distance from a cell's centre to a descendant's, in centre-to-corner lengths.
+"""Upper bound on the distance between the centres of an H3 cell and any of its descendants.
 
-A child is offset by at most √(3/7), and each generation shrinks by √7, which sums to 1.05.
+The unit is the cell's circumradius. A child's centre is at most √(3/7) away, and cells shrink by
+a factor of √7 with each resolution, so the offsets form a geometric series with a sum of 1.05.
 """
 
 

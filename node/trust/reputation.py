@@ -50,7 +50,10 @@ from passby.protocol.trade_incidents import Mark, MarkKind
 from passby.protocol.trade_model import CallOff
 
 REPUTATION_AGAIN_MS: Final = 1000
-"""Minimum milliseconds between two recomputations of trust on demand, or two in the background."""
+"""Minimum milliseconds between recomputations of trust.
+
+Queries and the background refresh are rate-limited separately.
+"""
 _REFRESH_PAUSE_FACTOR: Final = 19
 """Minimum pause after a background recomputation, in multiples of its duration (5% duty cycle)."""
 REPUTATION_SLICE: Final = 8
@@ -227,7 +230,7 @@ class Reputations:
         self._view = TrustView()
         self._is_stale = True
         self._became_stale = trio.Event()
-        """Set when fresh scores become stale. They start stale, until the first query."""
+        """Wakes the background refresh. It is never set before the first query computes trust."""
         self._computed_ms = 0
         """When a query last had to recompute trust."""
         self._trust: Mapping[bytes, float] = {}
@@ -525,7 +528,7 @@ class Reputations:
         self._set_stale()
 
     def _on_shares_changed(self, authors: Sequence[bytes]) -> None:
-        # Trust depends on the set of own devices, but not on quotas, which every trade changes.
+        # Every trade changes storage quotas (shares), but only a new own device affects trust.
         if not self._web_of_trust.own.isdisjoint(authors):
             self._set_stale()
 
