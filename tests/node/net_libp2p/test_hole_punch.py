@@ -55,10 +55,7 @@ def is_direct(one: Libp2pNetwork, other: Libp2pNetwork) -> bool:
     return found is not None and any("/ip4/" in end for end in found.addresses)
 
 
-async def test_a_direct_connection_takes_over_and_nobody_has_left(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr("passby.node.net_libp2p.superseded_circuit_cleanup.TAKEOVER_S", 0.2)
+async def test_a_direct_connection_takes_over_and_nobody_has_left() -> None:
     async with called() as (relay, callee, caller):
         await callee.subscribe(TOPIC)
         await caller.subscribe(TOPIC)
@@ -121,7 +118,6 @@ async def test_a_peer_chooses_no_address_that_is_dialled(monkeypatch: pytest.Mon
 async def test_a_circuit_is_replaced_before_it_is_used_up_and_nobody_has_left(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("passby.node.net_libp2p.superseded_circuit_cleanup.TAKEOVER_S", 0.2)
     monkeypatch.setattr("passby.node.net_libp2p.relay_service.RELAY_CIRCUIT_BYTES", 300_000)
     async with called(listens=False) as (_relay, callee, caller):
         (first,) = caller._connections(callee.peer_id)
