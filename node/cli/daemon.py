@@ -12,7 +12,7 @@ import click
 
 from passby.node.api import admin_endpoints
 from passby.node.api.client import BrokenOffError
-from passby.node.cli import formatting
+from passby.node.cli import _final_flush, formatting
 from passby.node.cli.empty_market import discovery_facts, next_steps
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.trade_state_text import keep_facts, late_facts
@@ -113,7 +113,7 @@ def up_command(
     gc.enable()
     if serve(session.home, join=list(join), listen=list(listen)):
         # The process id stays the same, so a shell or service manager keeps tracking the node.
-        sys.stdout.flush()
+        _final_flush.flush(sys.stdout)
         os.environ[_RESTARTED] = "1"
         os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # noqa: S606 - our own command
 

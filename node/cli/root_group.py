@@ -215,7 +215,8 @@ def _run(args: list[str], *, as_json: bool) -> int:
         )
     except click.Abort:
         # The terminal has echoed ^C, so move the shell prompt to a new line.
-        click.echo(err=True)
+        with suppress(OSError):
+            click.echo(err=True)
         return INTERRUPTED
     except Exception as error:
         if debug:
@@ -234,6 +235,12 @@ def _with_suggestion(error: LocalError, args: list[str]) -> LocalError:
 
 def complain(error: LocalError, *, as_json: bool) -> int:
     """Print an error's message and hint to stderr, as text or JSON, and return its exit code."""
+    with suppress(OSError):  # the exit code must survive a closed terminal or pipe
+        _print_error(error, as_json=as_json)
+    return error.exit_code
+
+
+def _print_error(error: LocalError, *, as_json: bool) -> None:
     message, hint = _as_sentence(_(error.message)), _as_sentence(_(error.hint), hint=True)
     if as_json:
         record: dict[str, Any] = {
@@ -244,14 +251,13 @@ def complain(error: LocalError, *, as_json: bool) -> int:
         if isinstance(error, ChangedError):
             record["now"] = error.now
         click.echo(json.dumps({"error": record}), err=True)
-        return error.exit_code
+        return
     # The click context, which applies NO_COLOR to all other output, is closed by now.
     prefix = "passby: " if os.environ.get("NO_COLOR") else click.style("passby: ", fg="red")
     click.echo(prefix + clean(message), err=True)
     if hint:
         for line in hint.splitlines():
             click.echo(f"  {clean(line)}", err=True)
-    return error.exit_code
 
 
 def _as_sentence(text: str, *, hint: bool = False) -> str:
