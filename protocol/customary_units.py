@@ -80,20 +80,31 @@ def exact_amount(amount: int, code: str) -> Fraction:
 def fit_to_stock(amount: int, remaining: int, code: str) -> int:
     """Return the amount to order so that rounding errors do not add up in the remaining stock.
 
-    A pound is ordered as 453 g or 454 g, whichever leaves the stock closer to whole ounces. Both
-    cost the same. An order that differs from the whole stock only by rounding takes all of it,
+    A pound is ordered as 453 g or 454 g, whichever leaves the stock closer to its exact quantity.
+    Both cost the same. An order that differs from the whole stock only by rounding takes all of it,
     unless that would cost more.
+
+    Some quantities have only one amount: 0.06 lb is always 27 g, because 28 g stands for an ounce.
+    Their rounding error stays in the stock until a later order can correct it.
     """
     exact = exact_amount(amount, code)
-    part = next((part for part in _parts(code) if exact % part == 0), None)
-    if part is None or remaining < 1:
+    parts = [part for part in _parts(code) if exact % part == 0]
+    if not parts or remaining < 1:
         return amount
-    if abs(remaining - amount) <= _STOCK_DRIFT_MAX and exact_amount(remaining, code) <= exact:
+    stock = exact_amount(remaining, code)
+    if abs(remaining - amount) <= _STOCK_DRIFT_MAX and stock <= exact:
         return remaining
+    if all(stock % part for part in parts):
+        # The stock has drifted. Aim for a nearby quantity in the order's own fractions.
+        multiples = [nearest(remaining / part) * part for part in parts]
+        nearby = (
+            value for value in multiples if abs(nearest(value) - remaining) <= _STOCK_DRIFT_MAX
+        )
+        stock = next(nearby, stock)
 
-    def stock_error(order: int) -> Fraction:
-        left = remaining - order
-        return abs(left - nearest(left / part) * part)
+    def stock_error(order: int) -> tuple[Fraction, int]:
+        # A tie goes to the smaller order, because `nearest` rounds half a unit of stock up.
+        return abs(remaining - order - (stock - exact)), order
 
     orders = (amount, floor(exact), ceil(exact))
     return min((order for order in orders if exact_amount(order, code) == exact), key=stock_error)

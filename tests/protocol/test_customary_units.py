@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from fractions import Fraction
-from math import ceil
+from math import ceil, floor
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from passby.protocol.codec import encode
@@ -49,15 +49,52 @@ def test_an_amount_stands_for_a_quantity_less_than_one_unit_away(code: str, amou
     assert abs(exact_amount(amount, code) - amount) < 1
 
 
+def has_two_amounts(quantity: Fraction, code: str) -> bool:
+    """Return whether the protocol lets a buyer round `quantity` both up and down."""
+    return exact_amount(floor(quantity), code) == exact_amount(ceil(quantity), code)
+
+
 @given(GRIDS, st.lists(st.integers(1, 400), min_size=1, max_size=60))
+@example(("ONZ", 4), [4, 1])
+@example(("ONZ", 4), [76, 76, 3])
+@example(("INH", 8), [76, 132, 16, 12, 100, 291])
 def test_selling_out_in_parts_leaves_nothing(grid: tuple[str, int], counts: list[int]) -> None:
     code, parts = grid
-    part = size_of(code) / parts
-    remaining = nearest(sum(counts) * part)
-    for count in counts:
-        order = fit_to_stock(nearest(count * part), remaining, code)
-        assert exact_amount(order, code) == count * part
+    *earlier, last = (count * size_of(code) / parts for count in counts)
+    quantities = [*(quantity for quantity in earlier if has_two_amounts(quantity, code)), last]
+    remaining = nearest(sum(quantities))
+    for quantity in quantities:
+        order = fit_to_stock(nearest(quantity), remaining, code)
+        assert exact_amount(order, code) == quantity
         remaining -= order
+    assert remaining == 0
+
+
+@given(GRIDS, st.lists(st.integers(1, 400), min_size=1, max_size=60))
+@example(("LBR", 100), [6] * 60)
+@example(("LBR", 100), [351, 77, 82, 217, 228, 166, 389])
+def test_an_order_with_only_one_amount_moves_the_stock_by_at_most_one_unit(grid, counts):
+    code, parts = grid
+    quantities = [count * size_of(code) / parts for count in counts]
+    remaining = nearest(sum(quantities))
+    for quantity in quantities:
+        order = fit_to_stock(nearest(quantity), remaining, code)
+        charged = exact_amount(order, code)
+        assert charged == quantity or (order == remaining and charged < quantity)
+        remaining -= order
+    assert abs(remaining) <= sum(not has_two_amounts(quantity, code) for quantity in quantities)
+
+
+def test_the_last_gram_stays_in_stock_if_taking_it_would_cost_more() -> None:
+    assert exact_amount(28, "LBR") > exact_amount(27, "LBR") == size_of("LBR") * 6 / 100
+    assert fit_to_stock(27, 28, "LBR") == 27
+
+
+@pytest.mark.parametrize("drift", [-3, -2, -1, 1, 2, 3])
+def test_later_orders_correct_a_stock_that_has_drifted(drift: int) -> None:
+    remaining = nearest(20 * size_of("LBR")) + drift
+    for _ in range(20):
+        remaining -= fit_to_stock(454, remaining, "LBR")
     assert remaining == 0
 
 
