@@ -1,34 +1,18 @@
-"""What every test stands on: Hypothesis' profiles, and a home that is nobody's."""
+"""Set up every test run: an isolated environment, seeded examples and the order of the tests."""
 
 from __future__ import annotations
 
 import gc
 import os
 import shutil
-import signal
 import sys
 import tempfile
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, settings
+from tests import environment
+from tests.examples import load_profile
 from tests.shell import start_node
-
-# No deadline anywhere: a shared machine is slow when it pleases, and tests time nothing.
-settings.register_profile("local", deadline=None, print_blob=True)
-# The same examples each time, so that a red run is red for what changed. These few reach what a
-# change breaks at once; the new ones that each machine draws find the rest.
-settings.register_profile(
-    "ci",
-    parent=settings.get_profile("local"),
-    max_examples=40,
-    derandomize=True,
-    suppress_health_check=[HealthCheck.too_slow],
-)
-# For `make quick`: few examples, which find what is plainly broken.
-settings.register_profile("quick", parent=settings.get_profile("ci"), max_examples=5)
-# For a night: HYPOTHESIS_PROFILE=long make test T=tests/fuzz
-settings.register_profile("long", parent=settings.get_profile("local"), max_examples=20_000)
 
 _home = pytest.StashKey[Path]()
 
@@ -41,44 +25,13 @@ LONGEST = (
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Choose the profile, and point whatever looks for a home at an empty one."""
-    by_default = "ci" if os.environ.get("CI") else "local"
-    settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", by_default))
+    load_profile(os.environ.get("HYPOTHESIS_PROFILE", "ci"))
 
-    # Short, since a unix socket's path ends at 104 bytes on some systems.
-    home = Path(tempfile.mkdtemp(prefix="pb-"))
-    config.stash[_home] = home
-    for name in ("CACHE", "CONFIG", "DATA", "RUNTIME", "STATE"):
-        os.environ[f"XDG_{name}_{'DIR' if name == 'RUNTIME' else 'HOME'}"] = str(home)
-    os.environ["HOME"] = str(home)
-    for name in [name for name in os.environ if name.startswith("PASSBY_")]:
-        del os.environ[name]
+    # The name is short because some systems limit the path of a Unix socket to 104 bytes.
+    config.stash[_home] = Path(tempfile.mkdtemp(prefix="pb-"))
+    environment.isolate(config.stash[_home])
 
-    # Editing the checkout during a test run must not restart the nodes under test.
-    os.environ["PASSBY_NO_AUTO_RESTART"] = "1"
-
-    # Visitors who send every form fetch no model.
-    os.environ["HF_HUB_OFFLINE"] = "1"
-
-    # Nodes of tests tell nobody on the desktop of whoever runs them.
-    for name in ("DBUS_SESSION_BUS_ADDRESS", "DISPLAY", "WAYLAND_DISPLAY", "__CFBundleIdentifier"):
-        os.environ.pop(name, None)
-
-    # Images for containers like to set this. Each node that a test starts would then compile all of
-    # passby anew, which takes longer than all else that it does.
-    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-    sys.dont_write_bytecode = False
-
-    # A shell has its background jobs ignore Ctrl-C, and whatever they start as well.
-    if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
-        signal.signal(signal.SIGINT, signal.default_int_handler)
-
-    # Under nohup, children would inherit the ignored SIGHUP. A handler is reset by exec instead.
-    if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
-        signal.signal(signal.SIGHUP, lambda _number, _frame: None)
-
-    # Until all tests are collected there is next to no garbage, but a fifth of the time went to
-    # looking for it.
+    # Collecting the tests creates almost no garbage, but searching for it takes a fifth of the time.
     gc.disable()
 
 

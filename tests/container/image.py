@@ -10,7 +10,6 @@ pyenv or uv, since a distribution's own is spread over the system. BASE_PYTHON=.
 from __future__ import annotations
 
 import json
-import os
 import re
 import shlex
 import shutil
@@ -20,6 +19,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from fnmatch import fnmatch
 from pathlib import Path
+
+from tests.environment import ORIGINAL
 
 ROOT = Path(__file__).parents[2]
 DEBIAN = "trixie"
@@ -56,9 +57,9 @@ class Image:
 
     def run(self, line: str) -> None:
         """Run a line of shell in the root, as its user, which is root while images are made."""
-        passed = {name: value for name, value in os.environ.items() if name.endswith("_proxy")}
-        if "PIP_INDEX_URL" in os.environ:
-            passed["PIP_INDEX_URL"] = os.environ["PIP_INDEX_URL"]
+        passed = {name: value for name, value in ORIGINAL.items() if name.endswith("_proxy")}
+        if "PIP_INDEX_URL" in ORIGINAL:
+            passed["PIP_INDEX_URL"] = ORIGINAL["PIP_INDEX_URL"]
         # A registry may be reached through something that only this machine knows and trusts.
         shutil.copy("/etc/resolv.conf", self.root / "etc" / "resolv.conf")
         shutil.copy(TRUSTED, self.root / "run" / "trusted.crt")
@@ -183,7 +184,7 @@ def _base(folder: Path, name: str) -> Path:
     if root.exists():
         return root
     asked = "import sys; print(sys.base_prefix, '%d.%d' % sys.version_info[:2])"
-    python = os.environ.get("BASE_PYTHON") or f"python{known[1]}"
+    python = ORIGINAL.get("BASE_PYTHON") or f"python{known[1]}"
     told = subprocess.run([python, "-c", asked], capture_output=True, text=True, check=False)
     prefix, _, version = told.stdout.strip().rpartition(" ")
     if prefix in {"", "/usr"} or version != known[1]:

@@ -11,7 +11,7 @@ from passby.ledger.fraud_proof import RULES, ProofKind
 
 pytestmark = pytest.mark.slow
 
-HISTORIES = int(os.environ.get("PASSBY_HISTORIES", "500"))
+HISTORIES = int(os.environ.get("FRAUD_HISTORIES", "500"))
 
 
 def test_replay_local_proofs_and_audit_agree_on_every_history() -> None:
