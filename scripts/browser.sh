@@ -13,8 +13,7 @@ if ! command -v chromium >/dev/null && ! command -v chromium-browser >/dev/null 
 fi
 if ! $python -c 'import axe_playwright_python, playwright' 2>/dev/null; then
     echo 'browser: installing playwright and axe-playwright-python into .venv'
-    $python -m pip --quiet --disable-pip-version-check --no-input install \
-        --constraint constraints.txt --editable '.[browser]'
+    $python scripts/dependencies.py browser
 fi
 [ $# -gt 0 ] || set -- tests/browser/browser_*.py
 exec $python -m pytest -n 3 --dist loadfile --no-loadscope-reorder "$@"

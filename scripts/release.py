@@ -24,20 +24,17 @@ import subprocess
 import sys
 import tempfile
 import textwrap
-import tomllib
 import zipfile
 from collections.abc import Iterable, Iterator
-from importlib import metadata
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from dependencies import CONSTRAINTS, OPTIONAL, ROOT, WAL_FAULT, groups, pip, unavailable_pin
 from packaging import tags
-from packaging.requirements import Requirement
-from packaging.utils import canonicalize_name, parse_wheel_filename
+from packaging.utils import parse_wheel_filename
 
 from passby.node.cli.completion import completion_script
 
-ROOT: Final = Path(__file__).resolve().parent.parent
 WHEELS: Final = ROOT / "build" / "wheels"
 """The directory in which downloaded and compiled wheels are cached between runs."""
 DISTROS: Final = {11: "debian12", 12: "ubuntu24.04", 13: "debian13", 14: "ubuntu26.04"}
@@ -56,24 +53,6 @@ GLIBC_MINOR: Final = 28
 MACOS: Final = (14, 0)
 """The oldest supported macOS version. This and `GLIBC_MINOR` must match `self_install.py`."""
 
-NOT_CALLED: Final = {
-    *("fastecdsa", "grpcio", "lru-dict", "markdown-it-py", "mypy-protobuf", "pip", "pygments"),
-    *("miniupnpc", "rpcudp", "types-requests"),
-}
-"""Transitive dependencies that are left out because passby never loads the code that needs them.
-
-`fastecdsa` also has no wheels.
-"""
-WAL_FAULT: Final = (
-    "It uses the system's SQLite, which up to 3.51.2 can in rare cases\n"
-    "damage a database: see sqlite.org/wal.html, on the WAL-reset bug."
-)
-"""The warning shown for a package that does not bundle its own SQLite."""
-OPTIONAL: Final = {
-    "coincurve": "peers with secp256k1 keys cannot connect; no node of passby has one",
-    "pysqlite3": WAL_FAULT,
-}
-"""Dependencies that are omitted if a target has no wheel for them, each with the consequence."""
 NOT_PACKED: Final = re.compile(
     r"(docs|examples|interop|newsfragments|stubs|[^/]*-stubs|[^/]*\.data)/"
     r"|(numpy|trio|psutil)/(.*/)?_?tests/|numpy/(f2py|distutils|_core/include|.*/lib)/"
@@ -108,29 +87,9 @@ class Target(NamedTuple):
         return [*supported, *tags.platform_tags()] if self == HERE else supported
 
     def needs(self) -> set[str]:
-        """Return passby's transitive dependencies on this target, based on installed metadata."""
-        environment = {
-            "sys_platform": self.system,
-            "platform_system": self.system.title(),
-            "platform_machine": self.machine,
-            "python_version": f"3.{self.minor}",
-            "python_full_version": f"3.{self.minor}.0",
-        }
-        seen: set[tuple[str, str]] = set()
-        pending = [("passby", "")]
-        while pending:
-            name, extra = dependency = pending.pop()
-            if dependency in seen or name in NOT_CALLED:
-                continue
-            seen.add(dependency)
-            for requirement in map(Requirement, _requirements_of(name)):
-                if requirement.marker is None or requirement.marker.evaluate(
-                    {**environment, "extra": extra}
-                ):
-                    pending += [
-                        (canonicalize_name(requirement.name), e) for e in ("", *requirement.extras)
-                    ]
-        return {name for name, _ in seen} - {"passby"}
+        """Return the names of the packages that passby uses on this target."""
+        pins = groups(self.system)
+        return {*pins["runtime"], *pins["optional"]}
 
     def wheels(self) -> dict[str, Path | None]:
         """Map each dependency to its best cached wheel for this target, or to None."""
@@ -158,35 +117,18 @@ class Target(NamedTuple):
 HERE: Final = Target(sys.platform, platform.machine(), sys.version_info.minor)
 
 
-def _requirements_of(name: str) -> list[str]:
-    if name == "passby":  # the installed metadata may be older than pyproject.toml
-        return tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
-    try:
-        return metadata.requires(name) or []
-    # only needed on other systems, like pysqlite3 when on a Mac
-    except metadata.PackageNotFoundError:
-        return []
-
-
 def pinned() -> dict[str, str]:
     """Return the version of each package that is pinned in constraints.txt."""
-    rows = (line.partition("==") for line in (ROOT / "constraints.txt").read_text().splitlines())
-    return {canonicalize_name(name): version for name, equals, version in rows if equals}
+    return {name: pin for group in groups("linux").values() for name, pin in group.items()}
 
 
 # --- Wheels ------------------------------------------------------------------------------
 
 
-def _pip(*args: str | Path) -> subprocess.CompletedProcess[str]:
-    pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", "--no-input"]
-    # trusted arguments
-    return subprocess.run([*pip, *args], capture_output=True, text=True, check=False)  # noqa: S603
-
-
 def _build(folder: Path, *requirements: str | Path) -> None:
     """Download or compile wheels for this machine into `folder`."""
-    pins = ROOT / "constraints.txt"
-    result = _pip("wheel", "--no-deps", "--build-constraint", pins, "-w", folder, *requirements)
+    options = ("--no-deps", "--ignore-requires-python", "--build-constraint", CONSTRAINTS)
+    result = pip("wheel", *options, "-w", folder, *requirements)
     if result.returncode:
         sys.exit(f"release: pip failed:\n{result.stderr}")
 
@@ -200,12 +142,11 @@ def fetch(target: Target) -> list[str]:
     options = ["--python-version", f"3.{target.minor}", "--only-binary", ":all:", "-d", WHEELS]
     options += [f"--platform={platform_tag}" for platform_tag in target.platforms()]
     missing = _missing_pins(target)
-    while missing and (result := _pip("download", "--no-deps", *options, *missing)).returncode:
-        unavailable = re.search(r"No matching distribution found for (\S+)", result.stderr)
-        # pip gives the same message after its last retry when the index is unreachable.
-        if unavailable is None or "Retry(total=0" in result.stderr:
+    while missing and (result := pip("download", "--no-deps", *options, *missing)).returncode:
+        unavailable = unavailable_pin(result.stderr)
+        if unavailable is None:
             sys.exit(f"release: pip failed:\n{result.stderr}")
-        missing.remove(unavailable[1])
+        missing.remove(unavailable)
     return [name for name, path in target.wheels().items() if path is None]
 
 

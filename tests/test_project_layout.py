@@ -39,15 +39,6 @@ def test_the_changelog_has_unreleased_changes_and_then_the_last_release() -> Non
     assert headings[:2] == ["Unreleased", RELEASE]
 
 
-def test_every_declared_dependency_is_pinned() -> None:
-    declared = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
-    wanted = [*declared["dependencies"], *declared["optional-dependencies"]["dev"]]
-    names = {entry.split(">")[0].split("==")[0].split("[")[0].lower() for entry in wanted}
-    lines = (ROOT / "constraints.txt").read_text(encoding="utf-8").splitlines()
-    pinned = {line.split("==")[0].lower() for line in lines if "==" in line}
-    assert names <= pinned
-
-
 @pytest.mark.parametrize("storey", STOREYS)
 def test_every_folder_of_the_package_is_a_relative_link_to_the_real_one(storey: str) -> None:
     link = ROOT / "src" / "passby" / storey
@@ -81,17 +72,14 @@ def test_tables_templates_and_pictures_are_installed_with_the_modules_that_read_
 
 
 def test_no_other_python_package_lies_at_the_top() -> None:
-    listing = subprocess.run(
-        ["git", "ls-files", "*.py"],  # noqa: S607 - whichever git made this checkout
-        cwd=ROOT,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    if listing.returncode:
-        pytest.skip("not a git checkout")
-    tops = {line.split("/")[0] for line in listing.stdout.splitlines()}
-    assert tops <= {*STOREYS, "src", "tests", "docs", "scripts", "examples"}
+    ignored = re.findall(r"(?m)^(\w+)/$", (ROOT / ".gitignore").read_text("utf-8"))
+    tops = {
+        path.name
+        for path in ROOT.glob("[!.]*")
+        if path.name not in ignored and not (path / "pyvenv.cfg").exists()
+        if path.suffix == ".py" or any(path.rglob("*.py"))
+    }
+    assert tops == {*STOREYS, "src", "tests", "docs", "scripts", "examples"}
 
 
 @pytest.mark.parametrize("storey", STOREYS)

@@ -34,6 +34,7 @@ def test_an_image_is_made_of_the_package_and_of_nothing_private() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     needed = ["pyproject.toml", "constraints.txt", project["readme"], *project["license-files"]]
     needed += ["src/passby/node", "node/cli/web_ui_launch.py", "scripts/container.sh"]
+    needed += ["scripts/dependencies.py"]
     assert not [name for name in needed if is_left_out(name)]
     private = [".git/config", "home/keys/ledger.key", "words.txt", "node/__pycache__/a.pyc"]
     assert all(map(is_left_out, private))

@@ -16,7 +16,9 @@ _ROOT = Path(__file__).parents[2]
 _PAGE = (_ROOT / "docs/design/libp2p-patches.md").read_text()
 _LISTED = set(re.findall(r"`([^`]+)`", _PAGE))
 _SOURCES = {
-    path.stem: ast.parse(path.read_text()) for path in (_ROOT / "node/net_libp2p").glob("[a-z]*.py")
+    path.stem: ast.parse(path.read_text())
+    for path in (_ROOT / "node/net_libp2p").glob("*.py")
+    if path.stem != "__init__"
 }
 
 
@@ -108,6 +110,7 @@ def test_every_entry_names_a_test_that_exists() -> None:
 
 def test_the_patched_version_is_pinned_exactly() -> None:
     pin = f"libp2p=={VERSION}"
-    assert pin in tomllib.loads((_ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+    project = tomllib.loads((_ROOT / "pyproject.toml").read_text())["project"]
+    assert pin in [line.partition(";")[0] for line in project["dependencies"]]
     assert pin in (_ROOT / "constraints.txt").read_text().split()
     assert pin in _LISTED
