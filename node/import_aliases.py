@@ -33,13 +33,40 @@ with open(f"{_DATA}/former_modules.txt", encoding="utf-8") as _file:  # noqa: PT
     MODULES: Final = dict(line.split() for line in _file)
 """Maps each old module path to the current one. Both omit the leading `passby.`."""
 
-with open(f"{_DATA}/former_names.txt", encoding="utf-8") as _file:  # noqa: PTH123
-    ROOMS, JOINED, NAMES, PACKAGES, LIMITS, PARTS, CALLS, ANSWERS = (
-        dict(line.split(" ", 1) for line in table.splitlines()[1:] if line)
-        for table in _file.read().split("\n[")[1:]
-    )
-ROOMS.update((old, now) for now, gone in JOINED.items() for old in gone.split())
-CALLED: Final = {place.partition(":")[0] for place in CALLS}
+
+def _read_tables() -> dict[str, dict[str, str]]:
+    """Return the tables of `former_names.txt` by name. The key of a line is its first word."""
+    with open(f"{_DATA}/former_names.txt", encoding="utf-8") as file:  # noqa: PTH123
+        sections = file.read().split("\n[")[1:]
+    return {
+        header.partition("]")[0]: dict(line.split(" ", 1) for line in lines if line)
+        for header, *lines in map(str.splitlines, sections)
+    }
+
+
+_TABLES: Final = _read_tables()
+_MERGED_MODULES: Final = _TABLES["merged_modules"]
+_MOVED_MODULES: Final = _TABLES["moved_modules"] | {
+    old: new for new, merged in _MERGED_MODULES.items() for old in merged.split()
+}
+_RENAMED_NAMES: Final = _TABLES["renamed_names"]
+_MODULES_NOW_PACKAGES: Final = _TABLES["modules_now_packages"]
+_SPLIT_MODULES: Final = _TABLES["split_modules"]
+_PARTICIPANT_ATTRIBUTES: Final = _TABLES["participant_attributes"]
+_CHANGED_SIGNATURES: Final = _TABLES["changed_signatures"]
+_REPLACED_API_CLASSES: Final = _TABLES["replaced_api_classes"]
+
+# The public names of the tables, kept for compatibility.
+ROOMS: Final = _MOVED_MODULES
+JOINED: Final = _MERGED_MODULES
+NAMES: Final = _RENAMED_NAMES
+PACKAGES: Final = _MODULES_NOW_PACKAGES
+LIMITS: Final = _SPLIT_MODULES
+PARTS: Final = _PARTICIPANT_ATTRIBUTES
+CALLS: Final = _CHANGED_SIGNATURES
+ANSWERS: Final = _REPLACED_API_CLASSES
+
+CALLED: Final = {place.partition(":")[0] for place in _CHANGED_SIGNATURES}
 """Modules that get adapters for old call signatures when they are imported.
 
 passby's own CLI does not need the adapters, so it clears this set.
@@ -52,11 +79,11 @@ def former_part(participant: object, name: str) -> Any:
     Raises:
         AttributeError: `name` is not a former attribute name.
     """
-    if name not in PARTS:
+    if name not in _PARTICIPANT_ATTRIBUTES:
         raise AttributeError(f"{type(participant).__name__!r} object has no attribute {name!r}")
-    message = f"a participant's {name} is called {PARTS[name]} today"
+    message = f"a participant's {name} is called {_PARTICIPANT_ATTRIBUTES[name]} today"
     warnings.warn(message, DeprecationWarning, stacklevel=3)
-    return getattr(participant, PARTS[name])
+    return getattr(participant, _PARTICIPANT_ATTRIBUTES[name])
 
 
 @cache
@@ -97,13 +124,22 @@ class FormerNames:
         del target
         package, _, old = fullname.partition(".")
         if package == "passby" and (new_path := _current_path(old)):
-            return ModuleSpec(fullname, _DeprecatedAliasLoader(new_path), is_package=old in ROOMS)
+            return ModuleSpec(
+                fullname, _DeprecatedAliasLoader(new_path), is_package=old in _MOVED_MODULES
+            )
         if package != "passby" or not any(
             old in table
-            for table in (MODULES, NAMES, JOINED, LIMITS, CALLED, _reorganised_packages())
+            for table in (
+                MODULES,
+                _RENAMED_NAMES,
+                _MERGED_MODULES,
+                _SPLIT_MODULES,
+                CALLED,
+                _reorganised_packages(),
+            )
         ):
             return None
-        if old in MODULES and old not in PACKAGES:
+        if old in MODULES and old not in _MODULES_NOW_PACKAGES:
             return ModuleSpec(fullname, _StubLoader())
         spec = PathFinder.find_spec(fullname, path)
         if spec is not None and spec.origin is not None:
@@ -117,19 +153,19 @@ def _current_path(old: str) -> str | None:
     This covers modules that moved on their own and modules that moved with their package.
     """
     package, _, module_name = old.rpartition(".")
-    if old in ROOMS:
-        return ROOMS[old]
-    if package not in ROOMS or old in MODULES:
+    if old in _MOVED_MODULES:
+        return _MOVED_MODULES[old]
+    if package not in _MOVED_MODULES or old in MODULES:
         return None
     # The module may have been renamed again after its package moved.
-    moved = f"{ROOMS[package]}.{module_name}"
-    return ROOMS.get(moved, moved)
+    moved = f"{_MOVED_MODULES[package]}.{module_name}"
+    return _MOVED_MODULES.get(moved, moved)
 
 
 @cache
 def _reorganised_packages() -> set[str]:
     """Return the current paths of the packages from which a submodule has moved."""
-    parents = {old.rpartition(".")[0] for old in (*ROOMS, *MODULES)}
+    parents = {old.rpartition(".")[0] for old in (*_MOVED_MODULES, *MODULES)}
     return {_current_path(parent) or parent for parent in parents}
 
 
@@ -148,10 +184,10 @@ class FormerSiblings:
         package, _, name = fullname.removeprefix("passby.").rpartition(".")
         for old in (
             f"{old_package}.{name}"
-            for old_package, new_package in ROOMS.items()
+            for old_package, new_package in _MOVED_MODULES.items()
             if new_package == package
         ):
-            if old in ROOMS or old in MODULES or old in LIMITS:
+            if old in _MOVED_MODULES or old in MODULES or old in _SPLIT_MODULES:
                 return ModuleSpec(fullname, _AliasLoader(old))
         return None
 
@@ -244,14 +280,18 @@ def _resolve_name(old: str, name: str) -> tuple[str, str]:
     # Every `from module import name` looks up `__path__`, so this case must be quick.
     if name.startswith("__"):
         raise AttributeError(f"module 'passby.{old}' has no attribute {name!r}")
-    renames = " ".join(NAMES.get(source, "") for source in (*JOINED.get(old, "").split(), old))
+    renames = " ".join(
+        _RENAMED_NAMES.get(source, "") for source in (*_MERGED_MODULES.get(old, "").split(), old)
+    )
     renamed = dict(pair.split("=") for pair in renames.split())
     # An explicit rename takes precedence: a candidate may have an unrelated object of this name.
-    if old in LIMITS and name not in renamed and not name.startswith("_"):
-        for candidate in LIMITS[old].split():
+    if old in _SPLIT_MODULES and name not in renamed and not name.startswith("_"):
+        for candidate in _SPLIT_MODULES[old].split():
             if hasattr(import_module(f"passby.{candidate}"), name):
                 return candidate, name
-    has_moved = old in MODULES and (old not in PACKAGES or name in PACKAGES[old].split())
+    has_moved = old in MODULES and (
+        old not in _MODULES_NOW_PACKAGES or name in _MODULES_NOW_PACKAGES[old].split()
+    )
     if not (name in renamed or has_moved):
         raise AttributeError(f"module 'passby.{old}' has no attribute {name!r}")
     module, _, new_name = renamed.get(name, name).rpartition(".")

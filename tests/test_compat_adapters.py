@@ -83,7 +83,7 @@ def test_the_calls_table_uses_current_parameter_and_class_names() -> None:
 
 
 class RecordingCaller:
-    """Calls methods of the proxy classes, and records which `[answers]` entries were used."""
+    """Calls methods of the proxy classes, and records the `[replaced_api_classes]` lines used."""
 
     def __init__(self, service: Any) -> None:
         self._service = service

@@ -16,7 +16,7 @@ from tests.node.networks import MemoryMaker
 from tests.node.street import street
 
 from passby.node.compat import call_adapters, signature_adapters
-from passby.node.import_aliases import ANSWERS, CALLS
+from passby.node.import_aliases import _CHANGED_SIGNATURES, _REPLACED_API_CLASSES
 from passby.node.lab.simulate.memory_network import MemoryWorld, NetworkFaults
 from passby.node.lab.simulate.random_trading import VirtualHome
 
@@ -64,11 +64,13 @@ def test_every_earlier_signature_still_fits_or_has_an_adapter(snapshot: Path) ->
         if isinstance(found, click.Command):  # typed, not called
             continue
         today = f"{found.__module__[7:]}:{found.__name__}{name[len(kind) :]}"
-        told = CALLS.get(today, CALLS.get(f"{today}.__init__"))
+        told = _CHANGED_SIGNATURES.get(today, _CHANGED_SIGNATURES.get(f"{today}.__init__"))
         if isclass(found) and signature_adapters.FormerPart in found.__bases__:
             proxy = found.__name__
-            told = ANSWERS.get(f"{proxy}.{member}", "+made" if member == "__init__" else None)
-            folder, feature = ANSWERS[proxy].split(".")
+            told = _REPLACED_API_CLASSES.get(
+                f"{proxy}.{member}", "+made" if member == "__init__" else None
+            )
+            folder, feature = _REPLACED_API_CLASSES[proxy].split(".")
             found = getattr(import_module(f"passby.node.features.{folder}.api"), feature)
         if told is not None:
             continue
@@ -87,7 +89,7 @@ def test_every_earlier_signature_still_fits_or_has_an_adapter(snapshot: Path) ->
 
 
 def test_each_line_of_the_table_gives_all_that_today_needs() -> None:
-    for place, line in CALLS.items():
+    for place, line in _CHANGED_SIGNATURES.items():
         module, _, name = place.partition(":")
         if line in ("+method", "+value"):
             assert callable(getattr(call_adapters, name.partition(".")[2]))

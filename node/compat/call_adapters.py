@@ -1,9 +1,9 @@
 """Adapter functions for the deprecated calls that `signature_adapters.py` translates.
 
-The `[calls]` and `[answers]` tables in `node/data/former_names.txt` refer to these functions by
-name. Each function implements a removed member, computes a new argument from the old arguments, or
-post-processes the result of a call. The parameter `said` is a namespace that contains the arguments
-of the deprecated call under their old names.
+The `[changed_signatures]` and `[replaced_api_classes]` tables in `node/data/former_names.txt` refer
+to these functions by name. Each function implements a removed member, computes a new argument from
+the old arguments, or post-processes the result of a call. The parameter `said` is a namespace that
+contains the arguments of the deprecated call under their old names.
 """
 # ruff: noqa: D103, SLF001 - the tables document each adapter, and adapters need private state
 

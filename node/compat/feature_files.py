@@ -7,7 +7,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from passby.node.import_aliases import ROOMS
+from passby.node.import_aliases import _MOVED_MODULES
 from passby.node.manifest import Manifest, manifests
 
 
@@ -26,7 +26,7 @@ def files(name: str) -> Iterator[tuple[str, str]]:
 def _renamed_modules(file_name: str) -> dict[str, str]:
     """Map each package that has a module once called `file_name` to its current file name."""
     renamed = {}
-    for old, new in ROOMS.items():
+    for old, new in _MOVED_MODULES.items():
         old_package, _, old_module = old.rpartition(".")
         is_feature = old_package == "node.lab" or old_package.rpartition(".")[0] == "node.features"
         if is_feature and f"{old_module}.py" == file_name:

@@ -1,7 +1,8 @@
 """Translate calls that use deprecated signatures into calls to the current functions.
 
-passby's own commands never import this module. Each line of the `[calls]` and `[answers]` tables in
-`node/data/former_names.txt` names a callable, followed by its old parameters and any markers:
+passby's own commands never import this module. Each line of the `[changed_signatures]` and
+`[replaced_api_classes]` tables in `node/data/former_names.txt` names a callable, followed by its
+old parameters and any markers:
 
     lot             an unchanged parameter, dropped if the function no longer takes it
     lot>id          a parameter that is now called `id`
@@ -27,7 +28,7 @@ from inspect import signature
 from types import MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
-from passby.node.import_aliases import ANSWERS, CALLS
+from passby.node.import_aliases import _CHANGED_SIGNATURES, _REPLACED_API_CLASSES
 
 
 def _made(name: str) -> Any:
@@ -149,7 +150,7 @@ class _GoneMember:
 
 def take_former_calls(module: ModuleType) -> None:
     """Patch the functions and classes of `module` to accept their deprecated signatures too."""
-    for target, line in CALLS.items():
+    for target, line in _CHANGED_SIGNATURES.items():
         path, _, name = target.partition(":")
         if module.__name__ != f"passby.{path}":
             continue
@@ -184,19 +185,19 @@ class FormerPart:
 
     def __getattr__(self, name: str) -> Any:
         class_name = type(self).__name__
-        line = ANSWERS.get(f"{class_name}.{name}", "")
+        line = _REPLACED_API_CLASSES.get(f"{class_name}.{name}", "")
         if line.startswith(">"):
             target, _, line = line[1:].partition(" ")
             feature, _, method = target.rpartition(".")
         else:
-            feature, method = ANSWERS[class_name], name
+            feature, method = _REPLACED_API_CLASSES[class_name], name
         attribute = getattr(_made("feature")(self._service, feature), method)
         return _FormerCall(f"{class_name}.{name}", line, attribute) if line else attribute
 
 
 def __getattr__(name: str) -> type[FormerPart]:
     """Create the proxy class for the removed API class `name` on first access."""
-    if name not in ANSWERS:
+    if name not in _REPLACED_API_CLASSES:
         raise AttributeError(name)
     proxy_class = globals()[name] = type(name, (FormerPart,), {"__module__": __name__})
     return proxy_class
