@@ -1,4 +1,4 @@
-"""Whatever could be imported once still can: lists of what earlier commits offered, tried whole."""
+"""Every module and name in the snapshots of earlier versions can still be imported."""
 
 from __future__ import annotations
 
@@ -6,27 +6,35 @@ import subprocess
 import sys
 import warnings
 from importlib import import_module
+from inspect import ismodule
 from pathlib import Path
 
 import msgspec
 import pytest
+from scripts.public_names import Module, is_public
 from tests.ledger.authors import Author
 from tests.node.market.test_edit_own_listings import HERE, Household
 
 from passby.ledger.store_sqlite import MemoryStore
-from passby.node.import_aliases import PARTS
+from passby.node import import_aliases
+from passby.node.import_aliases import _PARTICIPANT_ATTRIBUTES
 from passby.node.parsing.amounts import TypedAmount
 from passby.protocol.payloads import Carriage, Offer, Request
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
 
 LISTS = sorted((Path(__file__).parent / "public_names").glob("*.txt"))
+BEFORE_THE_RENAMING = {"ed8d3b1", "e0914400", "104725b2"}
+"""The snapshots in which most modules have a path that is now deprecated."""
+CONDITIONAL = {("passby", "follow_parent")}
+"""Names that exist only in a node's child processes."""
 
 
 def offered(path: Path) -> list[tuple[str, str]]:
     """Return (module, name) of each name in a list that `scripts/public_names.py` wrote."""
     lines = [line.partition(":") for line in path.read_text(encoding="utf-8").splitlines()]
-    return [(module, name) for module, _, names in lines for name in names.split()]
+    pairs = [(module, name) for module, _, names in lines for name in names.split()]
+    return [pair for pair in pairs if pair not in CONDITIONAL]
 
 
 @pytest.mark.parametrize("path", LISTS, ids=[path.stem for path in LISTS])
@@ -38,11 +46,14 @@ def test_every_name_of_before_imports_from_where_it_stood(path: Path) -> None:
         with warnings.catch_warnings(record=True) as said:
             warnings.simplefilter("always")
             try:
-                getattr(import_module(module), name)
+                value = getattr(import_module(module), name)
             except (ImportError, AttributeError):
                 gone.append(f"{module}.{name}")
                 continue
-        has_moved = name not in vars(import_module(module))
+        if ismodule(value):
+            continue  # a moved module warns only on its first import
+        is_lazy = (module, name) == ("passby", "Client")
+        has_moved = name not in vars(import_module(module)) and not is_lazy
         # The module itself may have moved, and say so.
         texts = [str(one.message).removeprefix(f"{module} is ") for one in said]
         if has_moved != any(f".{name} is " in text for text in texts):
@@ -55,7 +66,7 @@ def test_every_name_of_before_imports_from_where_it_stood(path: Path) -> None:
 @pytest.mark.parametrize("path", LISTS, ids=[path.stem for path in LISTS])
 def test_every_module_of_before_is_had_from_its_package(path: Path) -> None:
     gone = set()
-    for module in {module for module, _ in offered(path)}:
+    for module in {module for module, _ in offered(path)} - {"passby"}:
         package, _, name = module.rpartition(".")
         if not hasattr(__import__(package, fromlist=[name]), name):
             gone.add(module)
@@ -68,7 +79,7 @@ def test_every_moved_module_is_an_attribute_of_its_old_package(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     checked, missing = 0, []
-    for old in sorted({module for module, _ in offered(path)}):
+    for old in sorted({module for module, _ in offered(path)} - {"passby"}):
         parent, _, name = old.rpartition(".")
         package, module = import_module(parent), import_module(old)
         if module.__name__ == f"{package.__name__}.{name}" and "__file__" in vars(module):
@@ -78,8 +89,41 @@ def test_every_moved_module_is_an_attribute_of_its_old_package(
         checked += 1
         if not hasattr(package, name):
             missing.append(old)
-    assert checked > 100
+    assert checked > 100 or path.stem not in BEFORE_THE_RENAMING
     assert not missing
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize("path", LISTS, ids=[path.stem for path in LISTS])
+def test_every_module_that_a_package_imported_is_still_its_attribute(path: Path) -> None:
+    checked, missing = 0, []
+    for old, name in offered(path):
+        package = import_module(old)
+        if not hasattr(package, "__path__") or not ismodule(getattr(package, name)):
+            continue
+        checked += 1
+        if name in Module(old, Path(package.__file__)).names():
+            continue
+        # Importing a submodule anywhere sets the attribute, which would hide its absence.
+        with pytest.MonkeyPatch.context() as patch:
+            patch.delitem(vars(package), name, raising=False)
+            if not hasattr(package, name):
+                missing.append(f"{old}.{name}")
+    assert checked
+    assert not missing
+
+
+def test_former_names_is_a_deprecated_attribute_of_passby() -> None:
+    with pytest.warns(DeprecationWarning, match="former_names is passby.node.import_aliases now"):
+        from passby import former_names
+    assert former_names is import_aliases
+
+
+def test_no_old_module_path_exposes_a_private_module() -> None:
+    tables = (import_aliases.MODULES, import_aliases._MOVED_MODULES, import_aliases._SPLIT_MODULES)
+    targets = {target for table in tables for line in table.values() for target in line.split()}
+    private = {target for target in targets if not is_public(target.removesuffix(".__main__"))}
+    assert not private, "list the old names one by one in [renamed_names] instead"
 
 
 def test_a_former_submodule_is_imported_on_first_access_with_a_warning() -> None:
@@ -144,7 +188,7 @@ def test_a_name_that_never_was_is_none() -> None:
 
 async def test_a_participants_parts_are_found_by_their_former_names() -> None:
     node = Household(None, MemoryStore()).node
-    for former, now in PARTS.items():
+    for former, now in _PARTICIPANT_ATTRIBUTES.items():
         with pytest.warns(DeprecationWarning, match=f"is called {now} today"):
             assert getattr(node, former) is getattr(node, now)
     with pytest.raises(AttributeError, match="no attribute 'nothing'"):

@@ -17,6 +17,12 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name: str) -> object:
+        if name == "former_names":
+            import warnings
+
+            message = "passby.former_names is passby.node.import_aliases now"
+            warnings.warn(message, DeprecationWarning, stacklevel=2)
+            return import_aliases
         if name != "Client":
             raise AttributeError(f"module 'passby' has no attribute {name!r}")
         from passby.node.python_client import Client
