@@ -14,7 +14,7 @@ import pytest
 from passby.node import features
 
 GUIDE = Path(__file__).parents[2] / "docs" / "guides" / "extending.md"
-FILE = re.compile(r"(?ms)Create `node/features/(bins/[\w/.]+)`:\n\n```\w+\n(.*?)^```")
+FILE = re.compile(r"(?ms)Create `node/features/(_bins/[\w/.]+)`:\n\n```\w+\n(.*?)^```")
 RUNNER = "tests.docs.test_extending"
 
 
@@ -52,7 +52,7 @@ def test_the_example_feature_adds_a_route_a_command_and_a_page(tmp_path, monkeyp
 
 if __name__ == "__main__":
     features.__path__.append(os.environ["EXAMPLE_FEATURES"])
-    features.ENABLED += ("bins",)
+    features.ENABLED += ("_bins",)
     from passby.node.cli import main
 
     main()

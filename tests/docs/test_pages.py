@@ -84,7 +84,7 @@ def test_lines_fit_the_line_width(page):
 
 @each_page
 def test_cited_source_paths_exist(page):
-    cited = {path for path in SOURCE_PATH.findall(prose(page)) if "/bins/" not in path}
+    cited = {path for path in SOURCE_PATH.findall(prose(page)) if "bins/" not in path}
     assert {path for path in cited if not (ROOT / path).exists()} == set()
 
 
