@@ -2,38 +2,28 @@
 
 `demo_script` is the script. It plays `founding_story`, then short scenes from `trade_scenes` and
 `inventory_scenes`. Afterwards, `scripted_sellers` answers the user's own requests. `local_cluster`
-starts and controls the daemons.
+starts and controls the daemons, and `_runner` prints the narration and cleans up.
 """
 
 from __future__ import annotations
 
-import json
-import shlex
-import shutil
-import sys
-import tempfile
 import threading
-import time
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.cli.web_ui_launch import has_browser, show_page
+from passby.node.cli.web_ui_launch import has_browser, show_page  # noqa: F401 - public
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.demo_script import AMSTERDAM, DemoGuard, Story
+from passby.node.lab.demo import _runner
+from passby.node.lab.demo.demo_script import AMSTERDAM, DemoGuard, Story  # noqa: F401 - public
 from passby.node.lab.demo.local_cluster import LocalNode, Tell, free_ports
-from passby.node.lab.demo.scripted_sellers import ScriptedSellers
+from passby.node.lab.demo.scripted_sellers import ScriptedSellers  # noqa: F401 - public
 from passby.node.lab.demo.trade_scenes import offer_with_photos
-from passby.node.lab.signal_cleanup import cleanup_on_signal, spare_new_children
-from passby.protocol.errors import Exit, LocalError
+from passby.node.lab.signal_cleanup import cleanup_on_signal, spare_new_children  # noqa: F401 - public
+from passby.protocol.errors import Exit, LocalError  # noqa: F401 - public
 from passby.protocol.trade_model import OPEN_STATES
-
-_RESPOND_EVERY_S: Final = 1.0
-"""Seconds between the sellers' checks for requests from the user."""
-_CONTINUATION: Final = "\n" + " " * 14
-"""Starts a further line of one step of the narration, indented past the timestamp."""
 
 
 def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) -> int:
@@ -50,86 +40,7 @@ def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) ->
     Raises:
         LocalError: a step of the demo failed. The data directories are kept for inspection.
     """
-    folder = Path(tempfile.mkdtemp(prefix="passby-demo-"))
-    with cleanup_on_signal(folder):
-        return _play(folder, stay=stay, as_json=as_json, data=data, track=track)
-
-
-def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: Path | None) -> int:
-    started_s = time.monotonic()
-    out = sys.stderr if as_json else sys.stdout
-
-    def tell(message: str) -> None:
-        text = message.replace("\n", _CONTINUATION)
-        print(f"{time.monotonic() - started_s:6.1f} s  {text}", file=out, flush=True)
-
-    guard = DemoGuard(folder)
-    story = Story(folder, tell, guard, data, track)
-    keep, stay = False, stay and sys.stdin.isatty()
-    try:
-        story.play()
-        story.result["seconds"] = round(time.monotonic() - started_s, 1)
-        if as_json:
-            print(json.dumps(story.result), flush=True)  # noqa: T201
-        if stay:
-            _wait_interactively(story, tell, open_browser=not as_json and has_browser())
-    except LocalError as error:
-        keep = True
-        raise LocalError(
-            error.message, f"{error.hint} The data directories are in {folder}.".strip()
-        ) from None
-    finally:
-        codes = story.stop()
-        guard.dismiss()
-        if not keep and (all(code == 0 for code in codes) or sys.exc_info()[0] is not None):
-            shutil.rmtree(folder)
-    if any(code != 0 for code in codes):
-        raise LocalError(f"The nodes exited with codes {codes}.", f"Their logs are in {folder}.")
-    succeeded = (
-        story.result["audit"]["exit"] == 0
-        and story.result["trade"]["state"] == "SETTLED"
-        and story.result["story"]["refill_state"] == "due"
-        and story.result["proof"]["exit"] == 0
-        and story.result["proof"]["forged_exit"] != 0
-        and story.result["delivery"]["state"] == "SETTLED"
-        and story.result["no_show"]["backup"] == "SETTLED"
-        and story.result["passing_by"]["state"] == "SETTLED"
-        and story.result["restart"]["acknowledged_lost"] == 0
-    )
-    return Exit.DONE if succeeded else Exit.FAILED
-
-
-def _wait_interactively(story: Story, tell: Tell, *, open_browser: bool) -> None:
-    """Hand the driver's node over to the user, and answer their requests until Ctrl-C."""
-    passby, driver = Path(sys.argv[0]), story.cast.driver
-    program = str(passby) if passby.name == "passby" else "passby"
-    command = shlex.join((program, "--home", str(driver.home.path)))
-    others = [node for node in story.all_nodes if node is not driver]
-    notification = story.leave_half_done()
-    lines = (
-        "",
-        "Your turn. You have also saved a search for a frying pan, and there is a new match:",
-        f"  {notification}",
-        "Tap “Request” in your web app, and the seller will answer:",
-        f"  {driver.post('/v1/page')['link']}",
-        "Or use another terminal:",
-        f"  {command} route request frying pan",
-        f"  {command} refill",
-        f"  {command} trade show {story.result['trade']['id'][:8]}",
-        f"  {command} audit",
-        "The other people's web apps (each link works once, within ten minutes):",
-        *(f"  {node.name:8} {node.post('/v1/page')['link']}" for node in others),
-        "Press Ctrl-C to stop the nodes and delete their data.",
-    )
-    sellers = ScriptedSellers(driver, others, tell)
-    with suppress(KeyboardInterrupt):
-        print("\n".join(lines), flush=True)  # noqa: T201
-        if open_browser:
-            with spare_new_children():
-                show_page(driver.post("/v1/page")["link"], driver.home.path)
-        while True:
-            sellers.respond()
-            time.sleep(_RESPOND_EVERY_S)
+    return _runner.run(stay=stay, as_json=as_json, data=data, track=track, story_only=False)
 
 
 # --- A stand-alone interactive trade -------------------------------------------------------------

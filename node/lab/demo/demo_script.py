@@ -16,13 +16,14 @@ from datetime import UTC
 from functools import partial
 from importlib.resources import as_file, files
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from passby.geo.cells import cell_at, cell_text, ring
 from passby.node.clock import machine_clock
 from passby.node.features.imports.readers import BadRow, ReadOptions, read_file
 from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.home.config import with_value
+from passby.node.lab.demo import _steps
 from passby.node.lab.demo.founding_story import (
     HALF_ML,  # noqa: F401 - a public name of this module
     QUART_ML,  # noqa: F401 - a public name of this module
@@ -68,6 +69,9 @@ class Story:
         result: the output of `dev demo --json`.
     """
 
+    _households: ClassVar[tuple[str, ...]] = NAMES
+    """The names of the households that get a node."""
+
     def __init__(
         self, folder: Path, tell: Tell, guard: DemoGuard, data: Path | None, track: Path | None
     ) -> None:
@@ -83,6 +87,7 @@ class Story:
         self.nodes = [
             LocalNode(folder / name.lower(), name, cell_text(cell), port, machine_clock())
             for name, cell, port in zip(NAMES, cells, ports, strict=True)
+            if name in self._households
         ]
         driver, next_door = (
             LocalNode(
@@ -90,7 +95,7 @@ class Story:
             )
             for name, port in zip(("Robin", "Bo"), free_ports(2), strict=True)
         )
-        noor, milan, _sanne, _youssef, famke = self.nodes
+        noor, milan, *_others, famke = self.nodes
         self.cast = Cast(driver, next_door, seller=noor, car_owner=milan, maker=famke)
         self.all_nodes = [*self.nodes, driver, next_door]
         self._extra_nodes: list[LocalNode] = []
@@ -100,18 +105,19 @@ class Story:
     def play(self) -> None:
         """Start the nodes, play all scenes and finish with an audit."""
         self.start()
-        story = FoundingStory(self.cast, self._publish, self._narrate)
-        self.result["trade"] = story.play()
-        self.result["story"] = story.result
+        self._play_main_story()
         self._narrate("Meanwhile, in Amsterdam:")
         self._play_short_scenes()
         self._narrate("Finally, anyone can check the records:")
         self._check_proof()
-        self._audit()
+        self._audit("- Audit: ")
 
     def start(self) -> None:
         """Start the nodes and connect them."""
-        self._narrate(f"Starting {len(self.all_nodes)} nodes on this computer.")
+        self._narrate(
+            f"Starting {len(self.all_nodes)} nodes on this computer.\n"
+            f"The demo runs each “NAME$” command with --home {self._folder / 'NAME'}"
+        )
         _configure(self.cast.seller, "place", _SELLERS_ADDRESS)
         for node in self.all_nodes:
             self._start(node)
@@ -164,6 +170,11 @@ class Story:
         self._guard.watch([*node_pids, *others])
 
     # --- Scenes ----------------------------------------------------------------------------------
+
+    def _play_main_story(self) -> None:
+        story = FoundingStory(self.cast, self._publish, self._narrate)
+        self.result["trade"] = story.play()
+        self.result["story"] = story.result
 
     def _play_short_scenes(self) -> None:
         def narrate(line: str) -> None:
@@ -286,7 +297,7 @@ class Story:
             f"A copy with one bit changed {'fails' if forged_exit else 'passes'}."
         )
 
-    def _audit(self) -> None:
+    def _audit(self, introduction: str) -> None:
         # The driver's neighbour stores no chains from Amsterdam, so his audit would be incomplete.
         nodes = [*self.nodes, self.cast.driver]
         wait_for("the same heads on every node", partial(_heads_agree, nodes))
@@ -299,9 +310,10 @@ class Story:
         }
         audited = self.result["audit"]
         verdict = f"Exit code {audited['exit']}" if audited["exit"] else "No problems found"
+        commands = "\n".join(_steps.command_line(node, _steps.AUDIT) for node in nodes)
         self._narrate(
-            f"- Audit: you and the households each verify your own copy of the ledger, "
-            f"{audited['entries']:,} entries in all. {verdict}."
+            f"{introduction}you and the households each verify your own copy of the ledger:\n"
+            f"{commands}\n{audited['entries']:,} entries in all. {verdict}."
         )
 
 

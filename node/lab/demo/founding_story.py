@@ -1,15 +1,20 @@
 """The demo's main story, told to the user as a driver who passes a seller on the way to work.
 
+Each narrated step runs the `passby` commands that it prints. The API is used only to prepare the
+seller's bottle, to wait for other nodes and to read the results.
+
 Quoted notifications, prices, times and codes are the nodes' own responses. The route repeats every
 week, so the story works at any hour, but it does not wait for the pickup time to arrive.
 """
 
 from __future__ import annotations
 
+from operator import itemgetter
 from typing import Any, Final, NamedTuple
 
 from passby.geo.cells import distance_m, parse_cell, topic_cell
-from passby.node.features.routes.wording import WORKDAYS, schedule_text
+from passby.node.features.routes.wording import schedule_text
+from passby.node.lab.demo import _steps
 from passby.node.lab.demo.inventory_scenes import hand_on
 from passby.node.lab.demo.local_cluster import ListStep, LocalNode, Tell, wait_for
 from passby.node.market.expiry_price_text import describe_curve
@@ -20,21 +25,13 @@ UTRECHT: Final = (52.0907, 5.1214)
 """Latitude and longitude of the driver's home."""
 QUART_ML: Final = 946
 HALF_ML: Final = 473
-_ZAANDAM: Final = (52.4389, 4.8258)
-"""The driver's workplace. The straight line from home passes the seller's district."""
-_COMMUTE: Final = {
-    "places": [
-        {"name": name, "latitude": latitude, "longitude": longitude}
-        for name, (latitude, longitude) in (("Utrecht", UTRECHT), ("Zaandam", _ZAANDAM))
-    ],
-    "weekdays": WORKDAYS,
-    "depart_minute": 7 * 60 + 30,
-    "return_minute": 17 * 60 + 15,
-}
+_COMMUTE: Final = "--to Zaandam --days weekdays --at 07:30 --back 17:15"
+"""The straight line from the driver's home to Zaandam passes the seller's district."""
 _FLUID: Final = "Brake fluid DOT 5.1"
 _BATCH: Final = "B51"
 _CAR: Final = "Volvo V70"
-_ADVERT: Final = f"half a quart of {_FLUID} for {_CAR}, expires in five weeks, cost 12 euro new"
+_SHELF_LIFE: Final = "5 weeks"
+_ORIGINAL_PRICE: Final = "12EUR"
 _MILEAGE_KM: Final = 128_000
 _REFILL_EVERY_KM: Final = 30_000
 
@@ -59,7 +56,7 @@ class FoundingStory:
     """Plays the story on running, connected nodes. Call `play`, or its steps in the same order.
 
     Args:
-        publish: publishes a listing on a node and returns its ID.
+        publish: publishes the maker's listing in `prepare_bottle` and returns its ID.
         tell: receives each line of narration.
 
     Attributes:
@@ -70,7 +67,6 @@ class FoundingStory:
         self._cast = cast
         self._publish = publish
         self._narrate = tell
-        self._search = ""
         self.result: dict[str, Any] = {}
 
     def play(self) -> dict[str, Any]:
@@ -79,9 +75,10 @@ class FoundingStory:
         self.save_route_and_search()
         listing = self.list_leftover(bottle)
         self.show_notifications(listing)
-        trade = self._request(listing)
+        trade = self._request()
         summary = self._pick_up(trade, listing)
-        self._refill(self._subscribe())
+        self._subscribe()
+        self._refill()
         return summary
 
     def prepare_bottle(self) -> str:
@@ -98,81 +95,106 @@ class FoundingStory:
     def save_route_and_search(self) -> None:
         """Save the driver's commute and search, and add the car to two inventories."""
         driver, seller = self._cast.driver, self._cast.seller
-        for owner in (driver, self._cast.car_owner):
-            owner.post("/v1/garage", {"name": _CAR})
-        route = driver.post("/v1/routes", _COMMUTE)
-        self._search = save_search(driver, _FLUID, "MLT", HALF_ML)
         home, sellers_home = parse_cell(driver.cell), parse_cell(seller.cell)
         self.result["home_to_seller_m"] = distance_m(home, sellers_home)
         self.result["same_topic_cell"] = topic_cell(home) == topic_cell(sellers_home)
+        car_owner = self._cast.car_owner
+        self._narrate_step(
+            f"You drive a {_CAR}, and so does {car_owner.name} in Amsterdam.",
+            *(_steps.run(owner, f"item garage add {_CAR}") for owner in (driver, car_owner)),
+        )
+        command = _steps.run(driver, f"route add {_COMMUTE}")
+        route = driver.get("/v1/routes")["routes"][-1]
         schedule = schedule_text(route["weekdays"], route["depart_minute"], route["return_minute"])
-        self._narrate(f"You drive a {_CAR}. You save your commute: {route['name']}, {schedule}.")
-        self._narrate(f"You save a search for “{_FLUID}”. Neither is published.")
+        self._narrate_step(f"You save your commute: {route['name']}, {schedule}.", command)
+        self._narrate_step(
+            "You save a search for brake fluid. Your commute and your search stay private.",
+            _steps.run(driver, f"alert add '{_FLUID}' --amount {HALF_ML}ml --price 20EUR"),
+        )
 
     def list_leftover(self, bottle: str) -> str:
         """Have the seller list half a bottle at the suggested price. Return the listing's ID."""
         seller = self._cast.seller
-        parsed = seller.post("/v1/understand", {"words": _ADVERT, "measure": "us"})
-        suggestion = parsed["suggestion"]
+        # Without a terminal, the command needs the label of the suggestion in advance.
+        goods = f"{HALF_ML} ml of {_FLUID}, expires in {_SHELF_LIFE}, cost {_ORIGINAL_PRICE} new"
+        suggestion = seller.post("/v1/understand", {"words": goods})["suggestion"]
+        command = _steps.run(
+            seller,
+            f"item offer {bottle[:8]} --fits '{_CAR}' --best-before '{_SHELF_LIFE}' "
+            f"--original-price {_ORIGINAL_PRICE} --accept-price {suggestion['label']}",
+        )
+        listing = max(seller.get("/v1/book", own=1, limit=1000)["lots"], key=itemgetter("at_ms"))
         self.result["suggested_price"] = suggestion["price"]
         distance_km = self.result["home_to_seller_m"] / 1000
-        self._narrate(
+        self._narrate_step(
             f"{seller.name} lives in Amsterdam, {distance_km:.0f} km from you, and has half a "
-            f"bottle left over. She types:\n“{_ADVERT}”"
+            "quart left over. She lists it at the suggested price:",
+            command,
+            f"{describe_curve(listing['price'], local_zone())}.",
+            suggestion["reason"],
         )
-        self._narrate(
-            f"Her node suggests a price, and she publishes the listing:\n"
-            f"{describe_curve(suggestion['price'], local_zone())}.\n{suggestion['reason']}"
-        )
-        history = seller.post(f"/v1/things/{bottle}/publish")["entry"]
-        return self._publish(
-            seller, {**parsed["lot"], "price": suggestion["price"], "thing": history}
-        )
+        return str(listing["id"])
 
     def show_notifications(self, listing: str) -> None:
         """Wait for the notifications that the driver and the other car owner get for a listing."""
         driver, car_owner = self._cast.driver, self._cast.car_owner
         self.result["on_your_way"] = wait_for_notification(driver, "route", listing)
-        self._narrate(f"You get a notification:\n{self.result['on_your_way']}")
+        self._narrate_step(
+            "You get a notification:",
+            _steps.run(driver, "notifications"),
+            self.result["on_your_way"],
+        )
         self.result["fits"] = wait_for_notification(car_owner, "fits", listing)
-        self._narrate(
-            f"{car_owner.name} lives near {self._cast.seller.name} and has the same car. "
-            f"He searched for nothing, but is notified too:\n{self.result['fits']}"
+        self._narrate_step(
+            f"{car_owner.name} searched for nothing, but lives near {self._cast.seller.name} and "
+            "is notified because of his car:",
+            _steps.run(car_owner, "notifications"),
+            self.result["fits"],
         )
 
-    def _request(self, listing: str) -> str:
+    def _narrate_step(self, *lines: str) -> None:
+        self._narrate("\n".join(lines))
+
+    def _request(self) -> str:
         driver, seller = self._cast.driver, self._cast.seller
-        driver.post(f"/v1/pickups/{listing}/request")
-
-        def trade_id() -> str | None:
-            # If the price will have fallen by the pickup time, the request arrives as a bid.
-            accept_bids(seller, driver)
-            return next((trade["id"] for trade in driver.get("/v1/trades")["trades"]), None)
-
-        trade = wait_for(f"{seller.name}'s answer to your request", trade_id)
+        self._narrate_step(
+            "You request it for the time when you pass by.",
+            _steps.run(driver, "route request brake fluid"),
+        )
+        wait_for(f"your request on {seller.name}'s node", lambda: _has_request(seller))
+        command = _steps.run(seller, "accept")
+        trades = wait_for(
+            f"{seller.name}'s answer to your request", lambda: driver.get("/v1/trades")["trades"]
+        )
+        trade = str(trades[0]["id"])
         seller.wait_for_trade(trade)
-        if seller.get(f"/v1/trades/{trade}")["state"] == "PROPOSED":
-            seller.post(f"/v1/trades/{trade}/accept")
         for node in (driver, seller):
             node.wait_for_state(trade, "CONFIRMED")
         (leg,) = driver.get(f"/v1/trades/{trade}")["legs"]
         price = show_money(leg["total_minor"], leg["currency"])
-        self._narrate(f"You tap “Request”. {seller.name} accepts: {leg['amount']} ml for {price}.")
+        self._narrate_step(f"{seller.name} accepts: {leg['amount']} ml for {price}.", command)
         return trade
 
     def _pick_up(self, trade: str, listing: str) -> dict[str, Any]:
         driver, seller, path = self._cast.driver, self._cast.seller, f"/v1/trades/{trade}"
         code = driver.get(path)["code"]
-        self._narrate(f"Skip ahead to the pickup. You give {seller.name} your pickup code: {code}")
-        seller.post(f"{path}/handover", {"code": code})
+        self._narrate_step(
+            f"Skip ahead to the pickup. You look up your pickup code and give it to {seller.name}.",
+            _steps.run(driver, "trade show brake fluid"),
+            _steps.run(seller, f"handover --code '{code}'"),
+        )
         driver.wait_for_state(trade, "IN_CUSTODY")
-        driver.post(f"{path}/receive")
+        goods_receipt = _steps.run(driver, "receive")
         seller.wait_for_state(trade, "DELIVERED")
-        seller.post(f"{path}/paid")
+        payment_receipt = _steps.run(seller, "receive --money")
         for node in (driver, seller):
             node.wait_for_state(trade, "SETTLED")
-        driver.post(f"/v1/wishes/{self._search}/drop")
-        self._narrate("You both sign the handover. The bottle and its history are now yours.")
+        self._narrate_step(
+            "You both sign the handover. The bottle and its history are yours. Your search ends.",
+            goods_receipt,
+            payment_receipt,
+            _steps.run(driver, "alert remove brake fluid"),
+        )
         details = driver.get(path)
         open_offers = seller.get("/v1/book", own=1, limit=1000)["lots"]
         return {
@@ -183,33 +205,37 @@ class FoundingStory:
             "remaining_ml": sum(lot["remaining"] for lot in open_offers if lot["id"] == listing),
         }
 
-    def _subscribe(self) -> str:
-        """Have the maker offer refills and the driver subscribe. Return the subscription's path."""
+    def _subscribe(self) -> None:
         driver, maker = self._cast.driver, self._cast.maker
-        terms = {"price": "14.90 EUR", "every": f"{_REFILL_EVERY_KM} km", "amount": "500 ml"}
-        maker.post("/v1/own-refills", {"name": _FLUID, "batch": _BATCH, **terms})
-        self.result["refill_offer"] = wait_for_notification(driver, "refill")
-        self._narrate(
-            f"{maker.name} made the fluid. She has no customer list, but her offer reaches you as "
-            f"the new owner:\n{self.result['refill_offer']}"
+        command = _steps.run(
+            maker,
+            f"maker refill '{_FLUID}' --batch {_BATCH} --amount 500ml --price 14.90EUR "
+            f"--every {_REFILL_EVERY_KM}km",
         )
-        (offer,) = driver.get("/v1/refills")["refills"]
-        path = f"/v1/refills/{offer['id']}"
-        driver.post(f"{path}/subscribe")
-        subscription = driver.post(f"{path}/mileage", {"mileage": str(_MILEAGE_KM)})
-        self._narrate(f"You subscribe and enter your mileage:\n{subscription['text']}")
-        return path
+        self.result["refill_offer"] = wait_for_notification(driver, "refill")
+        self._narrate_step(
+            f"{maker.name} made the fluid. She has no customer list, but her offer reaches you as "
+            "the new owner:",
+            command,
+            _steps.run(driver, "notifications"),
+            self.result["refill_offer"],
+        )
+        self._narrate_step(
+            "You subscribe and enter your mileage:",
+            _steps.run(driver, "item refill subscribe brake fluid"),
+            _steps.run(driver, f"item refill mileage {_MILEAGE_KM} km"),
+            _refill_of(driver)["text"],
+        )
 
-    def _refill(self, path: str) -> None:
+    def _refill(self) -> None:
         driver, next_door = self._cast.driver, self._cast.next_door
-        price = {"minor": 400, "per_amount": 400, "currency": "EUR"}
-        self._publish(
-            next_door,
-            {"side": "offer", "name": _FLUID, "unit": "MLT", "amount": 400, "price": price},
+        self._narrate_step(
+            f"Later, your neighbour {next_door.name} has some fluid to spare.",
+            _steps.run(next_door, f"offer '400 ml of {_FLUID} for 4 euro'"),
         )
         wait_for("two sources for the refill", lambda: len(_refill_of(driver)["sources"]) == 2)
         mileage_km = _MILEAGE_KM + _REFILL_EVERY_KM
-        driver.post(f"{path}/mileage", {"mileage": str(mileage_km)})
+        command = _steps.run(driver, f"item refill mileage {mileage_km} km")
         due = wait_for_notification(driver, "refill", other_than=self.result["refill_offer"])
         refill = _refill_of(driver)
         self.result["refill_due"] = due
@@ -217,9 +243,12 @@ class FoundingStory:
         self.result["refill_sources"] = [
             source["lot"]["author_name"] for source in refill["sources"]
         ]
-        self._narrate(
+        self._narrate_step(
             f"Skip ahead to {mileage_km} km. Your node suggests your neighbour's surplus before "
-            f"the maker's offer:\n{due}"
+            "the maker's offer:",
+            command,
+            _steps.run(driver, "notifications"),
+            due,
         )
 
 
@@ -255,6 +284,13 @@ def wait_for_notification(
         return None
 
     return wait_for(f"a “{kind}” notification on {node.name}'s node", text)
+
+
+def _has_request(seller: LocalNode) -> bool:
+    # If the price will have fallen by the pickup time, the request arrives as a bid.
+    has_bid = any(not bid["answered"] for bid in seller.get("/v1/quotes")["bids"])
+    trades = seller.get("/v1/trades")["trades"]
+    return has_bid or any(trade["state"] == "PROPOSED" for trade in trades)
 
 
 def _refill_of(node: LocalNode) -> Any:
