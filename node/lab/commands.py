@@ -14,6 +14,8 @@ from passby.node.cli.file_arguments import EXISTING_FILE, FOLDER
 from passby.node.cli.formatting import count
 from passby.node.cli.framework import Session, clean, command
 from passby.node.lab.signal_cleanup import with_cleanup
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -24,10 +26,19 @@ if TYPE_CHECKING:
 
 
 @command(
-    "demo", "passby dev demo", "passby dev demo --exit --json", "passby dev demo --data mine.jsonld"
+    "demo",
+    "passby dev demo",
+    "passby dev demo --story-only",
+    "passby dev demo --exit --json",
+    "passby dev demo --data mine.jsonld",
 )
 @click.option(
     "--exit", "end", is_flag=True, help="Exit after the demo instead of opening the web app."
+)
+@click.option(
+    "--story-only",
+    is_flag=True,
+    help="Play only the main story and the audit, without the side scenes.",
 )
 @click.option(
     "--data",
@@ -41,11 +52,29 @@ if TYPE_CHECKING:
     metavar="FILE",
     help="CSV file with lat, lon and time columns. Its first trip is used in the GPS track scene.",
 )
-def demo_command(session: Session, *, end: bool, data: Path | None, track: Path | None) -> int:
+def demo_command(
+    session: Session, *, end: bool, data: Path | None, track: Path | None, story_only: bool = False
+) -> int:
     """Run a local demo in which you find an item along your commute."""
-    from passby.node.lab import demo
+    from passby.node.lab.demo import _runner
 
-    return demo.play(stay=not end, as_json=session.as_json, data=data, track=track)
+    if story_only and (data or track):
+        raise UsageError(
+            _("--data and --track apply to the side scenes, which --story-only skips."),
+            _("Run `passby dev demo` without --story-only."),
+        )
+    return _runner.run(
+        stay=not end, as_json=session.as_json, data=data, track=track, story_only=story_only
+    )
+
+
+_REQUIRED_FILES: Final = {
+    "import": "products.csv with the columns gtin and name",
+    "learn": "tracks.csv.gz with the columns trip, user, lat, lon and time",
+    "photos": "JPEG photos, and photos.csv with the columns file and things",
+    "routes": "tracks.csv.gz with the columns trip, user, lat, lon and time",
+}
+"""The files, with their columns, of each benchmark that cannot run without `--data`."""
 
 
 @command(
@@ -79,11 +108,9 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
 @click.option(
     "--data",
     type=FOLDER,
-    default=Path("../shared/data"),
-    show_default=True,
     metavar="FOLDER",
-    help="Data folder: with products.csv and tracks.csv.gz for `market`, `routes` and `learn`,"
-    " products.csv for `import`, or photos.csv for `photos`.",
+    help="Data folder. Required for `import` (products.csv), `routes` and `learn` (tracks.csv.gz),"
+    " and `photos` (photos.csv). With products.csv and tracks.csv.gz, `market` runs more tests.",
 )
 @click.option(
     "--nodes",
@@ -163,7 +190,7 @@ def bench_command(
     session: Session,
     *,
     what: str,
-    data: Path,
+    data: Path | None,
     nodes: int,
     processes: int,
     guest_count: int,
@@ -178,6 +205,11 @@ def bench_command(
     churn: bool,
 ) -> None:
     """Measure how fast passby is on this computer."""
+    if data is None and what in _REQUIRED_FILES:
+        raise UsageError(
+            _("The `{name}` benchmark needs --data FOLDER.", name=what),
+            _("The folder must contain {files}.", files=_(_REQUIRED_FILES[what])),
+        )
     from passby.node.lab.bench import (
         api_latency,
         growth,
@@ -204,14 +236,10 @@ def bench_command(
         "answers": api_latency.run,
         "growth": partial(growth.run, runs=runs, only=only, keep=keep, other_python=other_python),
         "guests": partial(guest_hosting.run, count=guest_count),
-        "import": partial(listing_import.run, data=data, runs=runs, other_python=other_python),
         "ledger": ledger.run,
-        "learn": partial(learn.run, data=data),
         "sync": sync.run,
         "market": partial(matching_speed_and_quality.run, data=data),
         "pages": web_latency.run,
-        "photos": partial(photo_recognition.run, data=data, home=session.path),
-        "routes": partial(route_notifications.run, data=data),
         "sensors": sensor_readings.run,
         "things": item_histories.run,
         "small": startup_time_and_memory.run,
@@ -227,6 +255,13 @@ def bench_command(
             mesh.run_at, rate, nodes=nodes, processes=processes, other_python=other_python
         ),
     }
+    if data is not None:
+        benchmarks |= {
+            "import": partial(listing_import.run, data=data, runs=runs, other_python=other_python),
+            "learn": partial(learn.run, data=data),
+            "photos": partial(photo_recognition.run, data=data, home=session.path),
+            "routes": partial(route_notifications.run, data=data),
+        }
     if seconds is not None:
         benchmarks["mesh"] = partial(benchmarks["mesh"], seconds=seconds)
     figures = benchmarks[what](lambda part: session.note(f"measuring: {part}"))
@@ -425,7 +460,7 @@ def _run_lines(result: SeedRun, scenario: Scenario, *, short: bool) -> list[str]
     if short:
         verdict = "holds" if result.verdict.holds else "FAILS"
         failed = [
-            f"    {reason}" for _, violations in result.verdict.each() for reason in violations
+            f"    {reason}" for _name, violations in result.verdict.each() for reason in violations
         ]
         summary = f"{figures.entries} entries, {_fault_summary(event_counts)}"
         agreed = f"agreed {_seconds(figures.agreed_after_s)}"

@@ -42,22 +42,24 @@ from passby.protocol.price import Price
 from passby.protocol.units import Unit
 
 
-def run(progress: Callable[[str], None], data: Path) -> dict[str, Any]:
+def run(progress: Callable[[str], None], data: Path | None) -> dict[str, Any]:
     """Run the market benchmarks and return their results.
 
-    `data` is the directory with `products.csv` and `tracks.csv.gz`. If it has no `products.csv`,
-    only the benchmarks that need no data files run. The allocation benchmark is skipped if SciPy is
-    missing.
+    `data` is the directory with `products.csv` and `tracks.csv.gz`. If it is None or has no
+    `products.csv`, only the benchmarks that need no data files run. The allocation benchmark is
+    skipped if SciPy is missing.
     """
     figures: dict[str, Any] = {}
-    has_data = (data / "products.csv").exists()
-    if not has_data:
-        progress(f"only what needs no products.csv, since {data} has none; --data names its folder")
+    if data is not None and not (data / "products.csv").exists():
+        progress(f"matching speed only, because the --data folder {data} has no products.csv")
+        data = None
+    elif data is None:
+        progress("matching speed only; the rest needs --data with products.csv and tracks.csv.gz")
     progress("a million open lots")
     figures |= matching_figures()
     progress("wishes by name among a hundred thousand offers")
     figures["by_name"] = name_figures()
-    if not has_data:
+    if data is None:
         return figures
     progress("a million lots, found by their words")
     figures |= word_figures(data)

@@ -1,4 +1,4 @@
-"""The options of `passby dev bench`."""
+"""The options of `passby dev bench` and `passby dev demo`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from unittest.mock import create_autospec
 import pytest
 
 from passby.node.cli import run
-from passby.node.lab.bench import mesh, mesh_churn
+from passby.node.lab.bench import matching_speed_and_quality, mesh, mesh_churn, route_notifications
 
 
 @pytest.mark.parametrize(
@@ -34,3 +34,49 @@ def test_mesh_processes_are_limited_to_the_node_count(monkeypatch, tmp_path) -> 
 
     assert run(["--home", str(tmp_path), "dev", "bench", "mesh", "--nodes", "4"]) == 0
     assert benchmark.call_args.kwargs["processes"] == 4
+
+
+@pytest.mark.parametrize(
+    ("name", "file"),
+    [
+        ("import", "products.csv"),
+        ("learn", "tracks.csv.gz"),
+        ("photos", "photos.csv"),
+        ("routes", "tracks.csv.gz"),
+    ],
+)
+def test_a_benchmark_that_needs_data_names_the_option_and_file(
+    capsys, tmp_path, name, file
+) -> None:
+    assert run(["--home", str(tmp_path), "dev", "bench", name]) == 2
+    error = capsys.readouterr().err
+    assert "needs --data FOLDER" in error
+    assert file in error
+
+
+def test_the_data_folder_is_passed_to_the_benchmark(monkeypatch, tmp_path) -> None:
+    benchmark = create_autospec(route_notifications.run, return_value={})
+    monkeypatch.setattr(route_notifications, "run", benchmark)
+
+    assert run(["--home", str(tmp_path), "dev", "bench", "routes", "--data", str(tmp_path)]) == 0
+    assert benchmark.call_args.kwargs["data"] == tmp_path
+
+
+@pytest.mark.parametrize("has_empty_folder", [False, True])
+def test_the_market_benchmark_runs_without_data(
+    monkeypatch, capsys, tmp_path, has_empty_folder
+) -> None:
+    monkeypatch.setattr(matching_speed_and_quality, "matching_figures", dict)
+    monkeypatch.setattr(matching_speed_and_quality, "name_figures", dict)
+    options = ["--data", str(tmp_path)] if has_empty_folder else []
+
+    assert run(["--home", str(tmp_path), "dev", "bench", "market", *options]) == 0
+    output = capsys.readouterr()
+    assert "by_name" in output.out
+    assert "--data" in output.err
+
+
+@pytest.mark.parametrize("option", ["--data", "--track"])
+def test_story_only_rejects_the_options_of_the_side_scenes(capsys, tmp_path, option) -> None:
+    assert run(["--home", str(tmp_path), "dev", "demo", "--story-only", option, __file__]) == 2
+    assert "without --story-only" in capsys.readouterr().err

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import pty
+import re
 import shlex
 import signal
 import subprocess
@@ -55,22 +56,23 @@ def lives(pid: int) -> bool:
     return state != "Z"
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="looks processes up in /proc")
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
 def test_however_the_demo_ends_its_nodes_and_homes_go_too(
     tmp_path: Path, how: signal.Signals
 ) -> None:
     demo = subprocess.Popen(
-        [sys.executable, "-m", "passby.node.cli", "demo", "--exit"],
+        [sys.executable, "-m", "passby.node.cli", "demo", "--story-only", "--exit"],
         env={**os.environ, "TMPDIR": str(tmp_path)},
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
         start_new_session=True,
     )
     try:
-        wait("all nodes", lambda: len(_pids(tmp_path)) == 7 or demo.poll() is not None, tmp_path)
+        wait("all nodes", lambda: len(_pids(tmp_path)) == 5 or demo.poll() is not None, tmp_path)
         pids = _pids(tmp_path)
-        assert len(pids) == 7
+        assert len(pids) == 5
     finally:
         demo.send_signal(how)
         demo.wait()
@@ -88,7 +90,7 @@ def read_until(lines: Iterable[str], text: str) -> str:
     raise AssertionError(f"the demo ended without printing {text!r}:\n{''.join(skipped)}")
 
 
-def check_result(result: dict[str, Any]) -> None:
+def check_story(result: dict[str, Any]) -> None:
     story = result["story"]
     assert story["home_to_seller_m"] >= 30_000
     assert not story["same_topic_cell"]
@@ -104,15 +106,53 @@ def check_result(result: dict[str, Any]) -> None:
         "taken_ml": 473,
         "remaining_ml": 0,
     }
+    assert result["audit"]["exit"] == 0
+
+
+def check_result(result: dict[str, Any]) -> None:
+    check_story(result)
+    assert result["nodes"] == 7
     assert result["proof"] == {"exit": 0, "forged_exit": 2}
     assert result["restart"] == {"caught_up": True, "acknowledged_lost": 0}
-    assert result["audit"]["exit"] == 0
     assert result.keys() >= {
         *("nodes", "lots_posted", "lots_seen_everywhere", "propagation_ms", "seconds"),
         *("delivery", "passing_by", "bottle", "shelf", "no_show"),
     }
 
 
+def test_story_only_prints_a_command_for_each_step_in_an_empty_environment(tmp_path: Path) -> None:
+    demo = subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "passby.node.cli",
+            "dev",
+            "demo",
+            "--story-only",
+            "--exit",
+            "--json",
+        ],
+        # Editing the checkout during a test run must not restart the nodes.
+        env={"TMPDIR": str(tmp_path), "PASSBY_NO_AUTO_RESTART": "1"},
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        encoding="utf-8",
+        check=False,
+    )
+
+    assert demo.returncode == 0, demo.stderr
+    result = json.loads(demo.stdout)
+    check_story(result)
+    assert result.keys() == {"nodes", "trade", "story", "audit", "seconds"}
+    assert result["nodes"] == 5
+    _start, _introduction, *steps = re.split(r"(?m)^ *\d+\.\d s  ", demo.stderr)[1:]
+    for step in steps:
+        assert re.search(r"(?m)^ +(robin|bo|noor|milan|famke)\$ passby \w", step), step
+    assert "robin$ passby audit" in steps[-1]
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.slow
 def test_the_story_plays_and_then_a_seller_answers_the_users_own_request(tmp_path: Path) -> None:
     passby = [sys.executable, "-m", "passby.node.cli"]
     terminal, stdin = pty.openpty()
