@@ -1,7 +1,7 @@
-"""Compare the commands and routes of the working tree with those of a baseline commit.
+"""Compare the commands and routes of the working tree with those of earlier commits.
 
-Both versions play the same scenario on real nodes. Each step must give the same exit code or HTTP
-status, and the working tree's JSON must have every field of the baseline's, with the same type.
+Each baseline and the working tree play the same scenario on real nodes. Each step must give the
+same exit code or HTTP status, and every JSON field of the baseline must remain, with the same type.
 Exits with 1 if there is an unexplained difference, or if the scenario omits a command or route.
 
 Each version runs in its own user, network and PID namespace with a scratch home directory, so this
@@ -15,7 +15,6 @@ import json
 import re
 import resource
 import shutil
-import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
@@ -24,27 +23,26 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from tests.compatibility.json_shapes import count_fields, lost_fields
-from tests.mixed_versions.former_node import ROOT, SOURCES, take_out
+from tests.compatibility.sandbox import read_lines, run_isolated
+from tests.mixed_versions.releases import ROOT, SOURCES, MissingHistoryError, extract
 
 if TYPE_CHECKING:
     from tests.compatibility.recorder import Outcome
 
-_BASELINE: Final = "104725b2"
+_BASELINES: Final = {
+    "104725b2": ("scenario.txt",),
+    "c55145d3": ("scenario.txt", "scenario_c55145d3.txt"),
+}
+"""The commits to compare with, and the files that make up the scenario of each."""
 _HERE: Final = Path(__file__).parent
-_RUN_WITHIN_S: Final = 3600
 _GENERATED_STEPS: Final = "include: generated steps"
 _SCENARIO_ONLY: Final = re.compile(
     r"(start|up|down|leave|move|name|open|autostart|demo|simulate|bench"
-    r"|sensor watch|maker mint --serials|(street|host) (on|off))\b"
+    r"|sensor watch|logs --follow|maker mint --serials|(street|host) (on|off|open))\b"
 )
 """Commands that start, stop or restart a node, or run for long. Only the scenario runs them."""
 _NOT_LITERAL: Final = re.compile(r"://|\d+\.\d+\.\d+\.\d+|[\s:][/~]|[<>*]|\.\.\.| -$")
 """Marks an example that names a host or an outside file, has a placeholder, or needs a shell."""
-_ISOLATED: Final = (
-    *("unshare", "--map-root-user", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"),
-    # The shell stays as PID 1 and reaps detached nodes. Without PATH, passby finds no systemctl.
-    *("sh", "-c", 'ip link set lo up && PATH=/nonexistent "$@"; exit $?', "sh"),
-)
 
 
 class _Step(NamedTuple):
@@ -53,12 +51,6 @@ class _Step(NamedTuple):
     line: str
     section: str
     subject: str
-
-
-def _lines(path: Path) -> list[str]:
-    """Return the lines of a file without comments, with indented lines joined to the one before."""
-    text = re.sub(r"\n +", " ", path.read_text("utf-8"))
-    return [line for line in text.splitlines() if line and not line.startswith("#")]
 
 
 def _classify(line: str, inventory: dict[str, Any]) -> _Step:
@@ -89,22 +81,20 @@ def _generated_steps(inventory: dict[str, Any]) -> Iterator[_Step]:
         yield _Step(f"anna: {alias} --help | text", "aliases", alias)
         if not _SCENARIO_ONLY.match(target):
             yield _Step(f"anna: {alias}", "aliases", alias)
-    examples = (
-        re.sub(r"\\\n *", "", "\n".join(command["examples"])).splitlines()
-        for command in inventory["commands"]
-    )
-    for example in dict.fromkeys(line for lines in examples for line in lines):
-        words = " ".join(example.split()[1:])
-        if not _SCENARIO_ONLY.match(words) and not _NOT_LITERAL.search(words):
+    for path in inventory["documented_paths"]:
+        yield _Step(f"anna: {path} --help | text", "help pages", path)
+    for words, internal in inventory["examples"].items():
+        if not _SCENARIO_ONLY.match(internal) and not _NOT_LITERAL.search(words):
             yield _Step(f"anna: {words} | text", "help examples", words)
 
 
-def _steps(inventory: dict[str, Any]) -> Iterator[_Step]:
-    for line in _lines(_HERE / "scenario.txt"):
-        if line == _GENERATED_STEPS:
-            yield from _generated_steps(inventory)
-        else:
-            yield _classify(line, inventory)
+def _steps(baseline: str, inventory: dict[str, Any]) -> Iterator[_Step]:
+    for name in _BASELINES[baseline]:
+        for line in read_lines(_HERE / name):
+            if line == _GENERATED_STEPS:
+                yield from _generated_steps(inventory)
+            else:
+                yield _classify(line, inventory)
 
 
 def _copy_working_tree(folder: Path) -> Path:
@@ -114,36 +104,9 @@ def _copy_working_tree(folder: Path) -> Path:
     return folder / "src"
 
 
-def _run(sources: Path, work: Path, program: str, *args: Path) -> Path:
-    """Run a program of this folder against `sources`. Return the file that has its output."""
-    (work / "home").mkdir(mode=0o700, parents=True, exist_ok=True)
-    environment = {
-        "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
-        "PYTHONPATH": str(sources),
-        "LANG": "C.UTF-8",
-        "HF_HUB_OFFLINE": "1",
-        **dict.fromkeys(("HOME", "XDG_RUNTIME_DIR", "TMPDIR"), str(work / "home")),
-    }
-    log = work / f"{program}.log"
-    with log.open("wb") as output:
-        result = subprocess.run(
-            [*_ISOLATED, sys.executable, "-P", _HERE / f"{program}.py", *args],
-            cwd=work,
-            env=environment,
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=output,
-            timeout=_RUN_WITHIN_S,
-            check=False,
-        )
-    if result.returncode:
-        sys.exit(f"{program}.py failed:\n" + "\n".join(log.read_text("utf-8").splitlines()[-20:]))
-    return log
-
-
 def _record(sources: Path, work: Path, scenario: Path) -> list[Outcome]:
     print(f"Running the {work.name} version in {work} ...", flush=True)
-    _run(sources, work, "recorder", scenario, work / "recording.json")
+    run_isolated(sources, work, _HERE / "recorder.py", scenario, work / "recording.json")
     outcomes: list[Outcome] = json.loads((work / "recording.json").read_text("utf-8"))
     return outcomes
 
@@ -177,16 +140,17 @@ def _report_coverage(
             if failing := compared - old_ok:
                 notes.append(f"Compared only as errors: {', '.join(sorted(failing))}")
             if missing := required[section] - compared:
-                notes.append(f"MISSING from scenario.txt: {', '.join(sorted(missing))}")
+                notes.append(f"MISSING from the scenario: {', '.join(sorted(missing))}")
                 omitted += len(missing)
     fields = sum(count_fields(old["values"]) for _, old, _ in results)
     print(f"JSON fields compared, summed over all steps: {fields}", *notes, sep="\n")
     return omitted
 
 
-def _report_differences(results: list[tuple[_Step, Outcome, Outcome]]) -> int:
+def _report_differences(baseline: str, results: list[tuple[_Step, Outcome, Outcome]]) -> int:
     """Print each difference. Return the number that `known_differences.txt` does not explain."""
-    known = [line.split(" :: ") for line in _lines(_HERE / "known_differences.txt")]
+    rows = (line.split(" :: ") for line in read_lines(_HERE / "known_differences.txt"))
+    known = [(pattern, why) for commits, pattern, why in rows if baseline in commits.split()]
     explained: dict[str, list[str]] = {}
     unexplained = 0
     for step, old, new in results:
@@ -205,11 +169,13 @@ def _report_differences(results: list[tuple[_Step, Outcome, Outcome]]) -> int:
     return unexplained
 
 
-def _compare(folder: Path) -> int:
-    old_sources = take_out(_BASELINE, folder / "old-sources")
-    new_sources = _copy_working_tree(folder / "new-sources")
-    inventory = json.loads(_run(old_sources, folder / "old", "inventory").read_text("utf-8"))
-    steps = list(_steps(inventory))
+def _compare(baseline: str, new_sources: Path, folder: Path) -> int:
+    """Print the report for one baseline. Return the number of problems."""
+    print(f"\nComparing with {baseline}")
+    old_sources = extract(baseline, folder / "sources")
+    listing = run_isolated(old_sources, folder / "old", _HERE / "inventory.py")
+    inventory = json.loads(listing.read_text("utf-8"))
+    steps = list(_steps(baseline, inventory))
     scenario = folder / "steps.txt"
     scenario.write_text("\n".join(step.line for step in steps), encoding="utf-8")
     with ThreadPoolExecutor() as pool:
@@ -217,10 +183,7 @@ def _compare(folder: Path) -> int:
             _record, (old_sources, new_sources), (folder / "old", folder / "new"), (scenario,) * 2
         )
     results = [row for row in zip(steps, old, new, strict=True) if row[0].section != "setup"]
-    problems = _report_coverage(inventory, results) + _report_differences(results)
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    print(f"CPU time: {usage.ru_utime + usage.ru_stime:.0f} s")
-    return 1 if problems else 0
+    return _report_coverage(inventory, results) + _report_differences(baseline, results)
 
 
 def _main() -> int:
@@ -228,14 +191,22 @@ def _main() -> int:
     parser.add_argument(
         "--keep", action="store_true", help="keep the recordings, logs and data directories"
     )
-    keep = parser.parse_args().keep
+    parser.add_argument("--baseline", choices=_BASELINES, help="compare with this commit only")
+    args = parser.parse_args()
     # A short name, because the path of a Unix socket is limited to about 100 bytes.
     folder = Path(tempfile.mkdtemp(prefix="pb-"))
     try:
-        return _compare(folder)
+        new_sources = _copy_working_tree(folder / "sources")
+        baselines = [args.baseline] if args.baseline else _BASELINES
+        problems = sum(_compare(commit, new_sources, folder / commit) for commit in baselines)
+    except MissingHistoryError as error:
+        sys.exit(str(error))
     finally:
-        if not keep:
+        if not args.keep:
             shutil.rmtree(folder)
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    print(f"CPU time: {usage.ru_utime + usage.ru_stime:.0f} s")
+    return 1 if problems else 0
 
 
 if __name__ == "__main__":

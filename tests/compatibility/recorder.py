@@ -219,7 +219,10 @@ def _record(scenario: Path, recording: Path) -> None:
     outcomes = []
     for step in scenario.read_text("utf-8").splitlines():
         print(time.strftime("%X"), step, flush=True)
-        outcomes.append(_play(step, variables))
+        outcome = _play(step, variables)
+        if outcome and not outcome["succeeded"]:
+            print(f"  failed with {outcome['code']}: {outcome['output']!r}", flush=True)
+        outcomes.append(outcome)
     recording.write_text(json.dumps(outcomes), encoding="utf-8")
 
 

@@ -27,7 +27,7 @@ def former_imported(sources: Path, folder: Path) -> Iterator[None]:
     """Have the passby that lies in `sources` be `passby_of_before` within the block.
 
     Args:
-        sources: of the former version, as `take_out` returns them.
+        sources: of the former version, as `extract` returns them.
         folder: where they are written down under that name.
     """
     package = sources / "passby"

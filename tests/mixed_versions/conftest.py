@@ -1,13 +1,31 @@
-"""The former version's sources, for all tests here."""
+"""Earlier releases, each extracted and imported once per test process."""
 
 from __future__ import annotations
 
-from pathlib import Path
+import os
+from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
-from tests.mixed_versions.former_node import take_out
+from tests.mixed_versions.releases import MissingHistoryError, Release, extract
+
+
+def _release(commit: str, folders: pytest.TempPathFactory) -> Iterator[Release]:
+    try:
+        sources = extract(commit, folders.mktemp(commit))
+    except MissingHistoryError as error:
+        if os.environ.get("CI"):
+            raise
+        pytest.skip(str(error))
+    with closing(Release(sources)) as release:
+        yield release
 
 
 @pytest.fixture(scope="session")
-def sources(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return take_out("ed8d3b1", tmp_path_factory.mktemp("former") / "sources")
+def first_release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
+    yield from _release("ed8d3b1", tmp_path_factory)
+
+
+@pytest.fixture(scope="session")
+def latest_release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
+    yield from _release("c55145d3", tmp_path_factory)

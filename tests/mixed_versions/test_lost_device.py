@@ -9,7 +9,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.mixed_versions.former_node import TODAY, FormerNode, audited
+from tests.mixed_versions.audit_ledger import audit_ledger
+from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.releases import Release
 from tests.node.cli.neighbours import Neighbour, join, until
 from tests.node.features.devices.test_recovery_commands import Again, begun, end, restored, typed
 
@@ -62,11 +64,11 @@ def finish(giver: Neighbour, taker: Any, trade: str) -> None:
 
 
 async def test_the_next_laptop_finishes_what_the_lost_one_began(
-    sources: Path, tmp_path: Path
+    first_release: Release, tmp_path: Path
 ) -> None:
     lost = begun(tmp_path, "Anna")
     bo = Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
-    cora = FormerNode(sources, tmp_path / "c", "Cora", "52.378,4.884")
+    cora = FormerNode(first_release, tmp_path / "c", "Cora", "52.378,4.884")
     stock = tmp_path / "stock.csv"
     rows = [f"Jar {number},food/jars,3,2EUR" for number in range(1, ROWS + 1)]
     stock.write_text("\n".join(["name,category,amount,price", *rows]) + "\n")
@@ -124,8 +126,8 @@ async def test_the_next_laptop_finishes_what_the_lost_one_began(
             assert typed(anna, "book", "--own")["lots"] == []
             for one in (anna, bo):
                 assert typed(one, "audit")["findings"] == []
-        said = audited(cora.ledger, machine_clock(), sources)
+        said = first_release.audit(cora.ledger, machine_clock())
         assert not any("fork" in finding for finding in said.findings)
-        assert audited(cora.ledger, machine_clock(), TODAY).exit_code == 0
+        assert audit_ledger(cora.ledger, machine_clock()).exit_code == 0
     finally:
         end(lost, bo, Again(tmp_path / "again"))

@@ -18,6 +18,7 @@ import pytest
 import trio
 from tests.mixed_versions.both_imported import former, former_imported
 from tests.mixed_versions.former_node import AWAITED, CALLED_OFF
+from tests.mixed_versions.releases import Release
 
 from passby.ledger.audit import audit
 from passby.node.lab.simulate.memory_network import MemoryWorld
@@ -103,9 +104,11 @@ async def trade_on(new: Node, old: Node, things: bytes, others: bytes, rounds: i
                 await see(trade, "CANCELLED", new, old)
 
 
-def test_an_hour_with_all_that_is_new_costs_nobody_any_score(sources: Path, tmp_path: Path) -> None:
+def test_an_hour_with_all_that_is_new_costs_nobody_any_score(
+    first_release: Release, tmp_path: Path
+) -> None:
     with (
-        former_imported(sources, tmp_path),
+        former_imported(first_release.sources, tmp_path),
         patch.object(handover, "stretch", quick),
         patch.object(former("node.codes"), "stretch", quick),
     ):

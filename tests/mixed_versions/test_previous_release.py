@@ -10,7 +10,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.mixed_versions.former_node import AWAITED, CALLED_OFF, TODAY, FormerNode, audited
+from tests.mixed_versions.audit_ledger import audit_ledger
+from tests.mixed_versions.former_node import AWAITED, CALLED_OFF, FormerNode
+from tests.mixed_versions.releases import Release
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import HOME, Household, Street, street
 
@@ -121,10 +123,10 @@ class Lane:
 
 
 async def test_a_node_of_before_takes_nothing_new_for_an_offence(
-    sources: Path, tmp_path: Path
+    first_release: Release, tmp_path: Path
 ) -> None:
-    bo = FormerNode(sources, tmp_path / "bo", "Bo", "52.377,4.884")
-    dora = FormerNode(sources, tmp_path / "dora", "Dora", "52.376,4.884")
+    bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    dora = FormerNode(first_release, tmp_path / "dora", "Dora", "52.376,4.884")
     async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
         ann, cleo = (Household(here, name, HOME, NETWORK_ID) for name in ("ann", "cleo"))
         for one in (ann, cleo):
@@ -151,11 +153,11 @@ async def test_a_node_of_before_takes_nothing_new_for_an_offence(
     assert not dora.complaints()
     # Each of them holds the chains of all.
     for ledger in (tmp_path / "ann.db", tmp_path / "cleo.db", bo.ledger, dora.ledger):
-        today = audited(ledger, here.clock(), TODAY)
+        today = audit_ledger(ledger, here.clock())
         assert (today.exit_code, today.trades) == (0, 5)
         assert [CALLED_OFF in finding for finding in today.findings] == [True, True]
     for ledger in (bo.ledger, dora.ledger):
-        former = audited(ledger, here.clock(), sources)
+        former = first_release.audit(ledger, here.clock())
         assert (former.exit_code, former.trades) == (3, 5)
         assert former.findings == 2 * [f"incomplete {AWAITED}"]
 

@@ -7,6 +7,7 @@ from typing import cast
 
 import pytest
 from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.releases import Release
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import BRAKE_FLUID, street
 
@@ -20,9 +21,9 @@ pytestmark = pytest.mark.e2e
 
 
 async def test_a_question_costs_no_score_and_the_thread_goes_on_with_the_trade(
-    sources: Path, tmp_path: Path
+    first_release: Release, tmp_path: Path
 ) -> None:
-    bo = FormerNode(sources, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.377,4.884")
     async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
         ann = await here.open("ann")
         link = (await bo.get("/v1/invite"))["link"]

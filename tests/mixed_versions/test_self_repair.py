@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.releases import Release
 from tests.mixed_versions.test_previous_release import EGGS
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.storage.ledger_damage import connect
@@ -23,9 +24,9 @@ async def list_eggs(seller: FormerNode) -> bytes:
 
 
 async def test_an_older_peer_returns_a_lost_entry_a_payload_and_the_end_of_a_chain(
-    sources: Path, tmp_path: Path
+    first_release: Release, tmp_path: Path
 ) -> None:
-    bo = FormerNode(sources, tmp_path / "bo", "Bo", "52.375,4.884")
+    bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.375,4.884")
     async with street(Libp2pMaker(), tmp_path) as here, bo.running():
         ann = await here.open("ann")
         lots = [await list_eggs(bo) for _ in range(3)]

@@ -6,7 +6,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.mixed_versions.former_node import TODAY, FormerNode, audited
+from tests.mixed_versions.audit_ledger import audit_ledger
+from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.releases import Release
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import Household, Street, street
 
@@ -70,8 +72,10 @@ class Pair:
         return [(str(mark.kind), mark.is_put_right) for mark in found]
 
 
-async def test_marks_are_no_faults_to_a_node_of_before(sources: Path, tmp_path: Path) -> None:
-    bo = FormerNode(sources, tmp_path / "bo", "Bo", "52.377,4.884")
+async def test_marks_are_no_faults_to_a_node_of_before(
+    first_release: Release, tmp_path: Path
+) -> None:
+    bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.377,4.884")
     async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
         ann = await here.open("ann")
         link = (await bo.get("/v1/invite"))["link"]
@@ -95,9 +99,9 @@ async def test_marks_are_no_faults_to_a_node_of_before(sources: Path, tmp_path: 
         await pair.both_see(ladder, TradeState.RETURNED)
         assert pair.marks(ladder) == [("late", True)]
     assert not bo.complaints()
-    former = audited(bo.ledger, here.clock(), sources)
+    former = first_release.audit(bo.ledger, here.clock())
     assert (former.exit_code, former.trades, former.findings) == (0, 4, [])
-    today = audited(tmp_path / "ann.db", here.clock(), TODAY)
+    today = audit_ledger(tmp_path / "ann.db", here.clock())
     assert (today.exit_code, len(today.findings)) == (0, 3)
     assert all("trade incident" in finding for finding in today.findings)
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.mixed_versions.former_node import FormerNode, audited
+from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.releases import Release
 from tests.mixed_versions.test_previous_release import Lane
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import HOME, Household, street
@@ -16,9 +17,9 @@ pytestmark = pytest.mark.e2e
 
 
 async def test_an_older_node_buys_by_the_pound_and_skips_millimetres(
-    sources: Path, tmp_path: Path
+    first_release: Release, tmp_path: Path
 ) -> None:
-    bo = FormerNode(sources, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.377,4.884")
     async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
         ann, cleo = (Household(here, name, HOME, NETWORK_ID) for name in ("ann", "cleo"))
         for household in (ann, cleo):
@@ -40,4 +41,4 @@ async def test_an_older_node_buys_by_the_pound_and_skips_millimetres(
         assert not (await bo.get(path))["faults"]
         await lane.nobody_minds()
     assert not bo.complaints()
-    assert audited(bo.ledger, here.clock(), sources).exit_code == 0
+    assert first_release.audit(bo.ledger, here.clock()).exit_code == 0
