@@ -1,0 +1,150 @@
+"""Unpack the sample, run a node on it at the time when it was made, and compare its responses."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import tarfile
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+
+from passby.node.api.client import Client
+from passby.node.home.data_directory import Home
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.protocol.errors import LocalError
+
+HERE: Final = Path(__file__).parent
+ARCHIVE: Final = HERE / "format_3.tar.xz"
+"""The data directory `anna`, its backup `anna.backup` and its recovery phrase `anna.words`."""
+RESPONSES: Final = HERE / "format_3.json"
+"""What c55145d3 reported for the data directory, and for a device restored from the backup."""
+_WITHIN_S: Final = 120
+_UNSET: Final = ("LANG", "LC_", "PASSBY_", "XDG_")
+"""Prefixes of the environment variables that the node does not inherit."""
+
+
+class SampleNode:
+    """A copy of the sample.
+
+    Args:
+        folder: an empty directory to unpack it into.
+        sources: the PYTHONPATH of the version to run. The default is the working tree.
+    """
+
+    def __init__(self, folder: Path, sources: Path = HERE.parents[1] / "src") -> None:
+        with tarfile.open(ARCHIVE) as archive:
+            # Unlike a `filter` argument, this also works before Python 3.11.4.
+            archive.extraction_filter = lambda member, _path: member
+            archive.extractall(folder)  # noqa: S202 - our own archive
+            self._now_ms = int(archive.getmember("anna").mtime) * 1000
+        self._folder = folder
+        self._placeholders: dict[str, str] = {}
+        self._environment = {
+            **{key: value for key, value in os.environ.items() if not key.startswith(_UNSET)},
+            "PYTHONPATH": str(sources),
+            "PYTHONUTF8": "1",
+            "PASSBY_NO_AUTO_RESTART": "1",
+            "HOME": str(folder),
+            "TZ": "UTC",
+        }
+        self.home = Home(folder / "anna")
+
+    def restore(self) -> None:
+        """Switch to a new data directory that is restored from the backup."""
+        self.home = Home(self._folder / "restored")
+        self.command("restore", "anna.backup", "--words-file", "anna.words")
+        self._placeholders[self.home.ledger_key().public.hex()] = "NEW DEVICE"
+
+    def unlock(self) -> None:
+        """Allow the running node to append to its chain, which a copied directory may not."""
+        self.command("device", "unlock", "--words-file", "anna.words")
+
+    def command(self, *args: str) -> Any:
+        """Run a command, assert that it succeeds, and return its JSON output."""
+        with self._start(*args, "--json", stdout=subprocess.PIPE) as process:
+            output, _ = process.communicate()
+        assert process.returncode == 0, output
+        return json.loads(output)
+
+    def post(self, path: str, **body: Any) -> Any:
+        return Client(self.home, "").call("POST", path, body=body)
+
+    def get(self, path: str) -> Any:
+        """Return a route's response as a JSON value. A photo is represented by its hash.
+
+        For a POST route that only reads, `path` is followed by `#` and the JSON body.
+        """
+        path, _, query = path.partition("#")
+        if query:
+            return self.post(path, **json.loads(query))
+        body = Client(self.home, "").content(path)
+        if path.startswith("/v1/pictures/"):
+            return sha256(body).hexdigest()
+        text = body.decode()
+        for value, placeholder in self._placeholders.items():
+            text = text.replace(value, placeholder)
+        if path == "/v1/everything":
+            return [json.loads(line) for line in text.splitlines()]
+        response = json.loads(text)
+        if path.startswith("/v1/book"):  # the order of equally near listings is unspecified
+            response["lots"].sort(key=lambda listing: listing["id"])
+        if path == "/v1/settings":
+            return {setting["key"]: setting["value"] for setting in response["settings"]}
+        return response
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Run the daemon within the block, and assert that it stops cleanly."""
+
+        def responds() -> bool:
+            assert daemon.poll() is None, "the node has exited; see the captured stderr"
+            with suppress(LocalError):
+                return bool(self.get("/v1/id"))
+            return False
+
+        with self._start("up") as daemon:
+            try:
+                wait_for("the node's start", responds, _WITHIN_S)
+                # Enabled only after the start, this shows the board without starting the gateway.
+                self.post("/v1/settings", key="guests", value="127.0.0.1:4591")
+                yield
+                self.post("/v1/settings", key="guests", value="off")
+                daemon.terminate()
+                assert daemon.wait(_WITHIN_S) == 0
+            finally:
+                daemon.kill()
+
+    def _start(self, *args: str, stdout: int | None = None) -> subprocess.Popen[bytes]:
+        program = [sys.executable, "-P", HERE / "frozen_cli.py", str(self._now_ms)]
+        return subprocess.Popen(
+            [*program, "--home", self.home.path, *args],
+            cwd=self._folder,
+            env=self._environment,
+            stdin=subprocess.DEVNULL,
+            stdout=stdout,
+        )
+
+
+def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
+    """Describe each value in `old` that `new` has lost or changed. New object keys are allowed."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        for key, value in old.items():
+            if key in new:
+                yield from differences(value, new[key], f"{path}.{key}")
+            else:
+                yield f"{path}.{key} is missing"
+    elif isinstance(old, list) and isinstance(new, list):
+        if len(old) != len(new):
+            yield f"{path} had {len(old)} elements, has {len(new)}"
+        else:
+            for index, (before, after) in enumerate(zip(old, new, strict=True)):
+                yield from differences(before, after, f"{path}[{index}]")
+    elif old != (pytest.approx(new, rel=1e-6) if isinstance(new, float) else new):
+        yield f"{path} was {old!r}, is {new!r}"
