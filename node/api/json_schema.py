@@ -122,6 +122,11 @@ def _declaring(record: Any, name: str) -> Iterator[Any]:
     object with the base that declared the field, and that object names the base's module.
     """
     yield record
+    if hasattr(record, "__orig_bases__"):
+        for base in record.__orig_bases__:
+            if is_typeddict(base) and name in base.__annotations__:
+                yield from _declaring(base, name)
+        return
     annotation = record.__annotations__[name]
     module = sys.modules[getattr(annotation, "__forward_module__", None) or record.__module__]
     for other in list(vars(module).values()):

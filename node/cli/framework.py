@@ -90,9 +90,14 @@ class LocalisedContext(click.Context):
         return f"{ctx.info_name or ''} {documented(' '.join(names))}".strip()
 
 
+def _translated_help(command: click.Command) -> str:
+    # Python 3.13 strips the indentation of docstrings, so the catalogue's keys have none.
+    return _(inspect.cleandoc(command.help or ""))
+
+
 def summary_of(command: click.Command) -> str:
     """Return the first sentence of a command's help, in the current language."""
-    paragraph = " ".join(inspect.cleandoc(_(command.help or "")).split("\n\n")[0].split())
+    paragraph = " ".join(_translated_help(command).split("\n\n")[0].split())
     return re.split(r"(?<=[a-z`)]{2}\.) (?=[A-ZÄÖÜ])", paragraph)[0].removesuffix(".")
 
 
@@ -104,7 +109,7 @@ def translated(command: click.Command) -> Iterator[None]:
         return
     options = [parameter for parameter in command.params if isinstance(parameter, click.Option)]
     originals = (command.help, command.epilog, [option.help for option in options])
-    command.help, command.epilog = _(command.help or ""), _(command.epilog or "")
+    command.help, command.epilog = _translated_help(command), _(command.epilog or "")
     for option in options:
         option.help = _(option.help or "")
     try:

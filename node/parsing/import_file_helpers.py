@@ -6,6 +6,7 @@ import json
 import lzma
 import zipfile
 import zlib
+from importlib import import_module
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
@@ -66,9 +67,17 @@ def _reject_constant(value: str) -> NoReturn:
     raise ValueError(value)
 
 
-DAMAGED_ZIP: Final = (
+def _zstd_errors() -> tuple[type[Exception], ...]:
+    """Return the error of Zstandard, which `zipfile` can decompress since Python 3.14."""
+    try:
+        return (import_module("compression.zstd").ZstdError,)
+    except ImportError:
+        return ()
+
+
+DAMAGED_ZIP: Final[tuple[type[Exception], ...]] = (
     zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, LookupError, RuntimeError, OSError,
-    ValueError,
+    ValueError, *_zstd_errors(),
 )  # fmt: skip
 """Exceptions that reading a corrupt ZIP archive can raise, not all documented by `zipfile`.
 

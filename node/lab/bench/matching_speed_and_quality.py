@@ -68,7 +68,7 @@ def run(progress: Callable[[str], None], data: Path | None) -> dict[str, Any]:
     progress("meetings along real trips")
     figures["passing_by"] = route_matching.figures(data)
     if find_spec("scipy") is None:
-        progress("not who gets what, which needs a solver: pip install '.[solver]' in a clone")
+        progress("skipping the allocation, which needs a solver: pip install scipy")
         return figures
     progress("who gets what in a town of two hundred")
     figures |= market_efficiency.figures(data)
