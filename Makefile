@@ -2,11 +2,14 @@
 # ARGS="..." is passed to passby and T="..." to pytest.
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo test test-deps browser quick fuzz api-fuzz api-client check format bench cover interop package release image clean FORCE
+.PHONY: help install demo test test-all test-deps browser quick fuzz api-fuzz api-client check format bench cover interop package release image clean FORCE
 
 ARGS ?=
 T ?=
 BIN := .venv/bin
+SUITE := all
+PYTEST := $(BIN)/python -m pytest
+BY_FILE := --dist loadfile --no-loadscope-reorder
 
 # Rebuild .venv if the checkout has moved, its interpreter is gone or PYTHON= has changed.
 STALE := $(shell [ "$$(cat .venv/.made-in 2>/dev/null)" = "$$(pwd -P)" ] && $(BIN)/python -c '' \
@@ -22,15 +25,19 @@ help: ## list the targets
 
 install: .venv/.installed ## create .venv with passby and the development tools
 
-.venv/.installed: pyproject.toml constraints.txt scripts/install.sh $(if $(STALE),FORCE)
+.venv/.installed: pyproject.toml constraints.txt scripts/install.sh scripts/dependencies.py $(if $(STALE),FORCE)
 	@PYTHON='$(PYTHON)' sh scripts/install.sh
 
-demo: .venv/.installed ## play the main story on local nodes; ARGS="--exit" stops afterwards
-	@$(BIN)/passby dev demo $(ARGS)
+demo: .venv/.installed ## play the founding story and the audit on local nodes; ARGS="--exit" stops afterwards
+	@$(BIN)/passby dev demo --story-only $(ARGS)
 
-test: .venv/.installed ## run the tests; T="tests/ledger -k fork" selects some
+test: .venv/.installed ## run the core tests; T="tests/ledger -k fork" selects any tests instead
+	@$(PYTEST) $(or $(T),--suite core -n logical --maxprocesses 4 $(BY_FILE))
+
+# Many of these tests wait for other processes, so four workers suit even two cores.
+test-all: .venv/.installed ## run the core and extended tests; SUITE=extended omits the core
 	@sh scripts/test-deps.sh --check
-	@$(BIN)/python -m pytest --durations=20 $(or $(T),-n 4 --dist loadfile --no-loadscope-reorder)
+	@$(PYTEST) --durations=20 --suite $(SUITE) -n 4 $(BY_FILE) $(T)
 
 test-deps: ## install system packages for the optional tests (needs root; enables no service)
 	@sh scripts/test-deps.sh
@@ -38,7 +45,7 @@ test-deps: ## install system packages for the optional tests (needs root; enable
 browser: .venv/.installed ## test the web app in Chromium (see test-deps)
 	@sh scripts/browser.sh $(T)
 
-quick: .venv/.installed ## run the tests that are not marked slow or e2e (about three minutes)
+quick: .venv/.installed ## run the tests that are not marked slow or e2e, with few examples
 	@HYPOTHESIS_PROFILE=quick $(BIN)/python -m pytest -m "not slow and not e2e" -n 2 --dist loadfile
 
 check: .venv/.installed ## check lint, formatting, types and import contracts; count changed lines

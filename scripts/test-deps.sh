@@ -2,7 +2,7 @@
 # Install the system programs that optional tests need, without starting or enabling any service.
 #
 #   test-deps.sh                        install the missing programs (`make test-deps`)
-#   test-deps.sh --check                only report the missing programs (`make test`)
+#   test-deps.sh --check                only report the missing programs (`make test-all`)
 #   test-deps.sh --install PACKAGE...   install these packages the same way (scripts/install.sh)
 #
 # Installing needs root and apt-get. Debian has no kubo, so that comes from conda-forge and needs

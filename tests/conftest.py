@@ -7,21 +7,20 @@ import os
 import shutil
 import sys
 import tempfile
+from importlib import import_module
 from pathlib import Path
 
 import pytest
-from tests import environment
+from hypothesis.internal.entropy import deterministic_PRNG
+from tests import environment, suites
 from tests.examples import load_profile
 from tests.shell import start_node
 
 _home = pytest.StashKey[Path]()
 
-# Files and folders that take a minute or more. Begun last, they would keep one core waiting.
-LONGEST = (
-    *("test_web_crawl.py", "test_i18n_completeness.py", "stateful/", "sim/", "crash/"),
-    *("mixed_versions/", "guest_hosting/"),
-    *("browser_accessibility.py", "browser_guests.py", "browser_trading_mobile.py"),
-)
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--suite", choices=("core", "extended", "all"), default="all")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -31,17 +30,24 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[_home] = Path(tempfile.mkdtemp(prefix="pb-"))
     environment.isolate(config.stash[_home])
 
-    # Collecting the tests creates almost no garbage, but searching for it takes a fifth of the time.
+    # Test collection creates almost no garbage, but searching for it takes a fifth of the time.
     gc.disable()
 
+    # libp2p can be imported without its compiled dependencies only through passby.
+    import_module("passby.node.net_libp2p")
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Begin with what takes longest."""
-    items.sort(key=lambda item: not any(part in item.nodeid.split("::")[0] for part in LONGEST))
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Select the tests of the chosen suite, and start the longest files first."""
+    if (suite := config.getoption("suite")) != "all":
+        others = [item for item in items if suites.suite_of(item) != suite]
+        config.hook.pytest_deselected(items=others)
+        items[:] = [item for item in items if suites.suite_of(item) == suite]
+    items.sort(key=suites.is_long, reverse=True)
 
 
 def pytest_collection_finish() -> None:
-    """Look for garbage again, but never among what was loaded so far; have nodes start fast."""
+    """Make nodes start by forking, and collect garbage again among new objects only."""
     if "passby.node.lab.demo.local_cluster" in sys.modules:
         from passby.node.lab.demo import local_cluster
 
@@ -50,10 +56,11 @@ def pytest_collection_finish() -> None:
         workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
         local_cluster._PORTS = local_cluster._PORTS[worker % workers :: workers]
         local_cluster.Popen = start_node  # type: ignore[assignment, misc]  # as far as it is used there
-    gc.freeze()
+    # On Python 3.14, Hypothesis warns if it creates its generator after `gc.freeze`.
+    with deterministic_PRNG():
+        gc.freeze()
     gc.enable()
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:
-    """Take the empty home away."""
     shutil.rmtree(config.stash[_home], ignore_errors=True)

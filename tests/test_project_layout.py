@@ -79,7 +79,7 @@ def test_no_other_python_package_lies_at_the_top() -> None:
         if path.name not in ignored and not (path / "pyvenv.cfg").exists()
         if path.suffix == ".py" or any(path.rglob("*.py"))
     }
-    assert tops == {*STOREYS, "src", "tests", "docs", "scripts", "examples"}
+    assert tops == {*STOREYS, "src", "tests", "scripts", "examples"}
 
 
 @pytest.mark.parametrize("storey", STOREYS)

@@ -54,6 +54,7 @@ def test_one_file_installs_starts_and_is_replaced_by_a_newer_one(tmp_path: Path)
 
 
 @pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="needs dpkg")
+@pytest.mark.system
 def test_a_debian_package_says_what_it_is_for(tmp_path: Path) -> None:
     target = Target("linux", "aarch64", 13)
     path = release.debian_package(target, parts(tmp_path, "1.0+5.gab"), "1.0+5.gab", tmp_path)

@@ -113,12 +113,12 @@ state | diff before -
     assert f"exit code {code}\n" in result.stdout
 
 
-def test_make_test_only_reports_a_missing_program_and_test_deps_fails(overlay: Path) -> None:
+def test_make_test_all_only_reports_a_missing_program_and_test_deps_fails(overlay: Path) -> None:
     script = f"""ENDING={_REPOSITORY}
 rm -f /usr/sbin/mosquitto /usr/local/sbin/mosquitto
 mkdir -p .venv/bin
 ln -s /bin/true .venv/bin/python
-make -s --old-file .venv/.installed test
+make -s --old-file .venv/.installed test-all
 test -z "$(ls /var/lib/apt/lists)"
 echo 'apt-get has not run'
 make -s test-deps

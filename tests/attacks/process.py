@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any, Final
 
 import trio
-from libp2p.peer.id import ID
 from tests.node.networks import eventually
 from tests.node.street import HOME
 
@@ -24,6 +23,9 @@ from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.network.interface import PeerId
 from passby.protocol.errors import LocalError
 from passby.protocol.gossip_topics import topic_for
+
+# isort: split
+from libp2p.peer.id import ID
 
 MIB: Final = 2**20
 GROWTH_MAX: Final = 64 * MIB

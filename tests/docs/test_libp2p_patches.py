@@ -79,7 +79,8 @@ def test_every_overridden_method_is_listed_and_no_other() -> None:
         f"{cls.__name__}.{name}"
         for cls, bases in _subclasses()
         for name, _ in inspect.getmembers(cls, inspect.isfunction)
-        if name != "__init__" and name in vars(cls) and hasattr(bases[0], name)
+        if name not in ("__init__", "__annotate_func__")
+        if name in vars(cls) and hasattr(bases[0], name)
     }
     assert overridden == {name for name in _LISTED if re.fullmatch(r"[A-Z]\w+\.\w+", name)}
 

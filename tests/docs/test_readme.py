@@ -69,7 +69,7 @@ def follow_quick_start(readme):
         if command == [".", ".venv/bin/activate"]:
             os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
         elif command[0] == "make":
-            # This test is part of `make test`, and the demo has its own tests.
+            # CI runs `make test`, and the demo has its own tests.
             subprocess.run([*command, "--dry-run"], cwd=ROOT, check=True, capture_output=True)
         elif command == ["passby", "start"]:
             set_up_in_the_browser(command)

@@ -16,7 +16,10 @@ from passby.node import version
 from passby.node.cli import run
 from passby.node.version import RELEASE, of_checkout, own_version
 
-pytestmark = pytest.mark.skipif(shutil.which("git") is None, reason="needs git")
+pytestmark = [
+    pytest.mark.system,
+    pytest.mark.skipif(shutil.which("git") is None, reason="needs git"),
+]
 ROOT = Path(__file__).resolve().parents[2]
 
 

@@ -17,7 +17,6 @@ from pathlib import Path
 from typing import Any
 
 import trio
-from libp2p.relay.circuit_v2.pb.dcutr_pb2 import HolePunch
 from multiaddr import Multiaddr
 from tests.node.networks import echo
 from tests.routers.lab import Namespace, until
@@ -30,6 +29,9 @@ from passby.node.net_libp2p.port_observers import tcp_endpoint
 from passby.node.net_libp2p.public_reachability import PublicReachability
 from passby.node.network.reachability import Reachability, RelayFinder
 from passby.protocol.errors import RemoteError
+
+# isort: split
+from libp2p.relay.circuit_v2.pb.dcutr_pb2 import HolePunch
 
 _ECHO = "/passby/test-echo/1"
 

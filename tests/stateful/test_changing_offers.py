@@ -126,6 +126,7 @@ class ChangingOffers(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
         self.dice = random.Random(0)
+        self.devices: list[Device] = []
         self.trades: list[bytes] = []
         self.broke: set[bytes] = set()
         self.first_lie_seq: dict[bytes, int] = {}
@@ -336,6 +337,8 @@ class ChangingOffers(RuleBasedStateMachine):
 
     def teardown(self) -> None:
         try:
+            if not self.devices:  # Hypothesis can stop before `begin`
+                return
             self.everybody_works()
             for which in (LAPTOP, PHONE):
                 if self.devices[which].here:

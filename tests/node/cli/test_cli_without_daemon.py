@@ -410,6 +410,7 @@ def test_rules_come_and_go_also_while_the_node_sleeps(home: Path, capsys: Captur
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only a machine with Linux takes guests")
+@pytest.mark.system
 def test_the_link_of_a_guest_says_which_browsers_open_it(home: Path, capsys: Capture) -> None:
     assert run(["--home", str(home), "host", "on"]) == 0
     assert run(["--home", str(home), "host", "add", "Marta", "--anyway"]) == 0

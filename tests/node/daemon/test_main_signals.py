@@ -62,6 +62,7 @@ def test_a_background_node_survives_sighup_and_frees_its_ports_before_its_lock(
             started.wait()
 
 
+@pytest.mark.core
 def test_a_node_in_a_terminal_stops_cleanly_on_sighup_and_also_logs_to_the_file(
     tmp_path: Path,
 ) -> None:

@@ -140,6 +140,7 @@ def analyzed(*words: str, runtime: Path) -> str:
 
 
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="no systemd here")
+@pytest.mark.system
 def test_systemd_finds_nothing_wrong_with_the_units(tmp_path: Path) -> None:
     version = int(re.findall(r"systemd (\d+)", analyzed("--version", runtime=tmp_path))[0])
     unit, program = tmp_path / "passby.service", tmp_path / "50% of $HOME" / "$$python"

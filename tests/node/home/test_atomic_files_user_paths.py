@@ -106,6 +106,7 @@ def test_a_folder_is_no_file(tmp_path: Path) -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root makes files of another user")
 @pytest.mark.parametrize("kind", ["file", "link"])
+@pytest.mark.system
 def test_what_belongs_to_another_user_stays_theirs(tmp_path: Path, kind: str) -> None:
     path = tmp_path / "theirs"
     if kind == "file":

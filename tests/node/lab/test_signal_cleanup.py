@@ -112,5 +112,6 @@ def test_stubborn_descendants_are_killed_but_the_browser_and_nohup_are_respected
 
 
 @pytest.mark.skipif(not Path("/bin/ps").exists(), reason="needs ps")
+@pytest.mark.system
 def test_ps_lists_processes_on_systems_without_proc() -> None:
     assert _parents_from_ps()[os.getpid()] == os.getppid()

@@ -160,6 +160,7 @@ async def test_what_is_said_after_a_burst_and_a_quick_restart_is_heard() -> None
             await eventually(lambda: not listener.peers())
 
 
+@pytest.mark.system
 async def test_who_comes_by_ipv6_is_seen_where_they_are() -> None:
     try:
         with socket.create_server(("::1", 0), family=socket.AF_INET6) as free:

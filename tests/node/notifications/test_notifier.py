@@ -251,6 +251,7 @@ async def gnome(abilities: Sequence[str] = ("body",)) -> AsyncIterator[list[tupl
     ("abilities", "text"),
     [(["body"], "<b>Hello</b> & bye"), (["body-markup"], "&lt;b&gt;Hello&lt;/b&gt; &amp; bye")],
 )
+@pytest.mark.system
 async def test_a_desktop_shows_the_text_and_reads_no_markup_in_it(
     abilities: list[str], text: str
 ) -> None:
@@ -276,6 +277,7 @@ async def test_notices_stay_on_gnome_while_the_node_runs_and_that_of_a_command_f
 
 @pytest.mark.e2e
 @pytest.mark.usefixtures("bus")
+@pytest.mark.system
 async def test_a_node_that_starts_before_the_desktop_tells_it_what_came_meanwhile(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -33,7 +33,7 @@ def test_a_document_is_read_in_any_letters(saved: bytes, tmp_path: Path) -> None
     ("saved", "reason"),
     [
         (b"", "is empty"),
-        (b'{"a": 1,}', "line 1, column 9"),
+        (b'{"a": 1,}', "line 1, column [89]"),  # Python 3.13 points at the comma
         (b'{"a": NaN}', "values that aren't valid JSON"),
         (b"[" * 100_000, "values that aren't valid JSON"),
         ('{"name": "Тормозная жидкость"}'.encode("cp1251"), "legacy text encoding"),

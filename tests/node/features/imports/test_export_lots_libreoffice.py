@@ -98,6 +98,7 @@ def test_a_saved_table_holds_the_offers_that_were_exported(name: str) -> None:
 
 @pytest.mark.skipif(SOFFICE is None, reason="LibreOffice is not installed")
 @pytest.mark.parametrize("locale", ["en-US", "de-DE"])
+@pytest.mark.system
 def test_what_is_opened_and_saved_there_holds_the_same_offers(locale: str, tmp_path: Path) -> None:
     path = tmp_path / "lots.csv"
     path.write_text(table(LOTS, NOW_MS), encoding="utf-8")

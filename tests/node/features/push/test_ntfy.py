@@ -85,6 +85,7 @@ async def test_a_stored_topic_that_ntfy_rejects_is_explained(server: Server) -> 
     assert not server.requests
 
 
+@pytest.mark.system
 async def test_ipv6_loopback_is_reached() -> None:
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()

@@ -25,6 +25,7 @@ def town(monkeypatch: pytest.MonkeyPatch) -> Town:
 
 
 @needs_data
+@pytest.mark.system
 def test_a_town_wants_half_as_much_again_as_it_has(town: Town) -> None:
     supply = sum(lot.pieces for lot in town.lots)
     wanted = sum(wish.request.amount for wish in town.wishes)
@@ -33,6 +34,7 @@ def test_a_town_wants_half_as_much_again_as_it_has(town: Town) -> None:
 
 @needs_data
 @pytest.mark.parametrize("first_come", [False, True])
+@pytest.mark.system
 def test_the_same_seed_trades_the_same_and_nothing_is_oversold(
     town: Town, first_come: bool
 ) -> None:
@@ -45,6 +47,7 @@ def test_the_same_seed_trades_the_same_and_nothing_is_oversold(
 
 
 @needs_data
+@pytest.mark.system
 def test_no_way_of_trading_is_worth_more_than_the_solvers_bound(town: Town) -> None:
     pytest.importorskip("scipy")
     everybody = range(PEOPLE)
@@ -57,6 +60,7 @@ def test_no_way_of_trading_is_worth_more_than_the_solvers_bound(town: Town) -> N
 
 
 @needs_data
+@pytest.mark.system
 def test_the_solver_finds_the_one_trade_of_two_people(town: Town) -> None:
     pytest.importorskip("scipy")
     alone = market_efficiency.best_minor(town, {wish.taker for wish in town.wishes[:1]})

@@ -120,6 +120,7 @@ def check_result(result: dict[str, Any]) -> None:
     }
 
 
+@pytest.mark.core
 def test_story_only_prints_a_command_for_each_step_in_an_empty_environment(tmp_path: Path) -> None:
     demo = subprocess.run(
         [

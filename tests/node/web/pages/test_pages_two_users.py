@@ -147,7 +147,8 @@ def test_a_photo_is_seen_on_the_neighbours_page(
 def test_a_photo_that_cannot_be_read_costs_no_word(both: tuple[LocalNode, LocalNode]) -> None:
     with pytest.raises(HTTPError) as refused:
         Browser(both[0]).send("/offer", what="wooden ladder", text="Four metres", photo=b"no photo")
-    page = refused.value.read().decode()
+    with refused.value:
+        page = refused.value.read().decode()
     assert refused.value.code == 422
     assert "This photo cannot be read." in page
     assert 'value="wooden ladder"' in page

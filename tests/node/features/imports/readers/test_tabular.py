@@ -133,6 +133,7 @@ def test_random_rows_make_lots_or_bad_rows(tmp_path: Path, row: bytes) -> None:
 
 
 @pytest.mark.skipif(not PRODUCTS.exists(), reason="../shared/data/products.csv is not here")
+@pytest.mark.system
 def test_ten_thousand_real_products_all_become_lots() -> None:
     rows = list(read_file(PRODUCTS, READING, FREE))
     assert len(rows) == 10_000
