@@ -67,17 +67,14 @@ def _reject_constant(value: str) -> NoReturn:
     raise ValueError(value)
 
 
-def _zstd_errors() -> tuple[type[Exception], ...]:
-    """Return the error of Zstandard, which `zipfile` can decompress since Python 3.14."""
-    try:
-        return (import_module("compression.zstd").ZstdError,)
-    except ImportError:
-        return ()
+try:  # `zipfile` can decompress Zstandard since Python 3.14
+    _ZSTD_ERROR: type[Exception] = import_module("compression.zstd").ZstdError
+except ImportError:
+    _ZSTD_ERROR = zipfile.BadZipFile
 
-
-DAMAGED_ZIP: Final[tuple[type[Exception], ...]] = (
+DAMAGED_ZIP: Final = (
     zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, LookupError, RuntimeError, OSError,
-    ValueError, *_zstd_errors(),
+    ValueError, _ZSTD_ERROR,
 )  # fmt: skip
 """Exceptions that reading a corrupt ZIP archive can raise, not all documented by `zipfile`.
 

@@ -47,6 +47,7 @@ def failed_checks(node: Neighbour, capsys: Capture) -> dict[str, str]:
     }
 
 
+@pytest.mark.core
 def test_repair_works_on_a_running_and_on_a_stopped_node(anna: Neighbour, capsys: Capture) -> None:
     for is_running in (True, False):
         if not is_running:
