@@ -28,8 +28,9 @@ install: .venv/.installed ## create .venv with passby and the development tools
 .venv/.installed: pyproject.toml constraints.txt scripts/install.sh scripts/dependencies.py $(if $(STALE),FORCE)
 	@PYTHON='$(PYTHON)' sh scripts/install.sh
 
+# --data and --track are inputs of the side scenes, so they select the full demo.
 demo: .venv/.installed ## play the founding story and the audit on local nodes; ARGS="--exit" stops afterwards
-	@$(BIN)/passby dev demo --story-only $(ARGS)
+	@$(BIN)/passby dev demo $(if $(filter --data% --track%,$(ARGS)),,--story-only) $(ARGS)
 
 test: .venv/.installed ## run the core tests; T="tests/ledger -k fork" selects any tests instead
 	@$(PYTEST) $(or $(T),--suite core -n logical --maxprocesses 4 $(BY_FILE))

@@ -19,7 +19,6 @@ from typing import Any, Final, TypeVar
 from passby.node.api.client import Client
 from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
-from passby.node.lab.demo import _steps
 from passby.protocol.errors import LocalError
 
 T = TypeVar("T")
@@ -170,7 +169,7 @@ class LocalNode:
 
     def audit(self) -> dict[str, Any]:
         """Run `passby audit --all` and return its JSON report, with the exit code under "exit"."""
-        process = self.run_command(*_steps.AUDIT.split())
+        process = self.run_command("audit", "--all", "--json")
         try:
             report: dict[str, Any] = json.loads(process.stdout.splitlines()[-1])
         except (IndexError, ValueError):
