@@ -129,8 +129,12 @@ def _declaring(record: Any, name: str) -> Iterator[Any]:
         return
     annotation = record.__annotations__[name]
     module = sys.modules[getattr(annotation, "__forward_module__", None) or record.__module__]
-    for other in list(vars(module).values()):
-        if is_typeddict(other) and other.__annotations__.get(name) is annotation:
+    candidates = filter(is_typeddict, list(vars(module).values()))
+    # Unrelated classes can share an annotation such as `str`. A base shares all of its own, and the
+    # nearest base has the most.
+    for other in sorted(candidates, key=lambda other: -len(other.__annotations__)):
+        fields = other.__annotations__
+        if name in fields and all(record.__annotations__.get(key) is fields[key] for key in fields):
             yield other
 
 

@@ -16,6 +16,8 @@ from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any
 
+from passby.node.net_libp2p import _omitted
+
 
 @contextmanager
 def stand_ins(*modules: str) -> Iterator[None]:
@@ -77,7 +79,8 @@ def open_package(name: str) -> None:
             if not started:
                 started.append(name)
                 try:
-                    exec_module(package)
+                    with stand_ins(*_omitted.missing_modules()):
+                        exec_module(package)
                 except BaseException:
                     started.clear()
                     raise

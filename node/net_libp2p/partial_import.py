@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import os
 from importlib import import_module
-from importlib.util import find_spec
 from typing import Final
 
+from passby.node.net_libp2p import _omitted
 from passby.node.net_libp2p.lazy_imports import open_package, stand_ins
 
 _PACKAGES: Final = ("", ".transport", ".security", ".relay", ".relay.circuit_v2")
@@ -35,17 +35,9 @@ _DEFERRED: Final = (
     "prometheus_client",
     "psutil",
 )
-_NOT_PACKAGED: Final = (
-    "coincurve",
-    "fastecdsa",
-    "fastecdsa.encoding",
-    "fastecdsa.encoding.sec1",
-    "miniupnpc",
-)
-"""Dependencies of libp2p that passby's release packages leave out."""
 
 if os.environ.get("PASSBY_NO_LAZY_IMPORTS"):
-    with stand_ins(*(name for name in _NOT_PACKAGED if not find_spec(name.partition(".")[0]))):
+    with stand_ins(*_omitted.missing_modules()):
         import_module("libp2p")
 else:
     for _package in _PACKAGES:

@@ -91,6 +91,8 @@ def add_data(node: SampleNode) -> None:
         assert earlier in str(node.get(f"/v1/{path}"))
 
 
+@pytest.mark.e2e
+@pytest.mark.core
 def test_the_directory_opens_whole_accepts_writes_and_audits_clean(
     recorded: Any, tmp_path: Path
 ) -> None:
@@ -104,6 +106,8 @@ def test_the_directory_opens_whole_accepts_writes_and_audits_clean(
     assert audit["entries"] > recorded["directory"]["/v1/status"]["entries"]
 
 
+@pytest.mark.e2e
+@pytest.mark.core
 def test_the_backup_restores_the_same_data_and_accepts_writes(
     recorded: Any, tmp_path: Path
 ) -> None:

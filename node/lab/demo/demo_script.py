@@ -312,7 +312,7 @@ class Story:
         verdict = f"Exit code {audited['exit']}" if audited["exit"] else "No problems found"
         commands = "\n".join(_steps.command_line(node, _steps.AUDIT) for node in nodes)
         self._narrate(
-            f"{introduction}you and the households each verify your own copy of the ledger:\n"
+            f"{introduction}you and the people in Amsterdam each audit your own ledger:\n"
             f"{commands}\n{audited['entries']:,} entries in all. {verdict}."
         )
 

@@ -128,7 +128,9 @@ class FoundingStory:
         distance_km = self.result["home_to_seller_m"] / 1000
         self._narrate_step(
             f"{seller.name} lives in Amsterdam, {distance_km:.0f} km from you, and has half a "
-            "quart left over. She lists it at the suggested price:",
+            "quart left over.",
+            f"The bottle is item {bottle[:8]} in her inventory (see `passby item add`).",
+            f"passby suggests the price {suggestion['label']}, and she lists it at that price:",
             command,
             f"{describe_curve(listing['price'], local_zone())}.",
             suggestion["reason"],

@@ -20,8 +20,6 @@ from passby.node.net_libp2p.hardening import new_host
 new_host(create_new_key_pair())
 print(*sys.modules)
 
-from importlib.util import find_spec
-
 # A peer may have a key of another kind. coincurve has no wheel for Python 3.14.
 if sys.version_info < (3, 14):
     from libp2p.crypto import secp256k1
@@ -30,13 +28,9 @@ if sys.version_info < (3, 14):
     key = secp256k1.create_new_key_pair().public_key
     assert deserialize_public_key(key.serialize()) == key
 
-# A program that uses passby has all of libp2p that is installed, and passby keeps its log.
+# A program that uses passby has all of libp2p, and passby keeps its log.
 import psutil
-from passby.node.net_libp2p.lazy_imports import stand_ins
-from passby.node.net_libp2p.partial_import import _NOT_PACKAGED
-
-with stand_ins(*(name for name in _NOT_PACKAGED if not find_spec(name.partition(".")[0]))):
-    from libp2p import new_host
+from libp2p import new_host
 from libp2p.security import tls
 from libp2p.transport import WebsocketTransport
 

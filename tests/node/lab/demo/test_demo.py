@@ -134,7 +134,7 @@ def test_story_only_prints_a_command_for_each_step_in_an_empty_environment(tmp_p
             "--json",
         ],
         # Editing the checkout during a test run must not restart the nodes.
-        env={"TMPDIR": str(tmp_path), "PASSBY_NO_AUTO_RESTART": "1"},
+        env={"TMPDIR": str(tmp_path), "TZ": "UTC", "PASSBY_NO_AUTO_RESTART": "1"},
         stdin=subprocess.DEVNULL,
         capture_output=True,
         encoding="utf-8",
