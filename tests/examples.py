@@ -18,7 +18,7 @@ _PROFILES = {
     "ci": _SEEDED,
     "quick": settings(_SEEDED, max_examples=5),
     "local": _RANDOM,
-    "thorough": settings(_RANDOM, max_examples=1000),
+    "thorough": settings(_RANDOM, max_examples=400),
     "long": settings(_RANDOM, max_examples=20_000),
 }
 

@@ -111,7 +111,9 @@ def test_an_answer_is_about_what_is_open(pair: Pair, capsys: Capture) -> None:
     until(lambda: "receive" in told(bo, capsys, "trades"))
     assert "received" in told(bo, capsys, "got it, thanks")
     assert "paid" in told(anna, capsys, "the money from bo is here, thank you")
-    until(lambda: "5 out of 5: lovely" in told(bo, capsys, "thanks anna, lovely, 5 stars"))
+    # A review that is written before the receipt arrives is only saved for later.
+    until(lambda: bo.says(capsys, "trade", "show", "garden bench")["state"] == "SETTLED")
+    assert "5 out of 5: lovely" in told(bo, capsys, "thanks anna, lovely, 5 stars")
 
 
 def test_a_reason_goes_along_with_a_no_and_what_is_agreed_asks_first(
