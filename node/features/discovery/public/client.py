@@ -109,7 +109,8 @@ class KadClient:
         """Return as soon as one bootstrap node or remembered server has responded.
 
         The requests to the other bootstrap nodes continue in `background`, so that the remembered
-        servers are never the only view of the network.
+        servers are never the only view of the network. So do those to remembered servers, until
+        READ_WIDTH servers have responded, because a server that has just restarted knows no others.
 
         Raises:
             OfflineError: none responded.
@@ -140,17 +141,17 @@ class KadClient:
 
         async def try_remembered(server: Server) -> None:
             async with limiter:
-                report.send_nowait(None if await try_servers([server]) is None else "")
+                has_enough = len(self._table.responsive()) >= READ_WIDTH
+                has_joined = has_enough or await try_servers([server]) is None
+                report.send_nowait(None if has_joined else "")
 
         for address in self._table.bootstrap:
             background.start_soon(try_bootstrap, address)
+        for server in remembered:
+            background.start_soon(try_remembered, server)
         causes: list[str] = []
-        async with trio.open_nursery() as nursery:
-            for server in remembered:
-                nursery.start_soon(try_remembered, server)
-            while len(causes) < attempts and (cause := await outcomes.receive()) is not None:
-                causes.append(cause)
-            nursery.cancel_scope.cancel()
+        while len(causes) < attempts and (cause := await outcomes.receive()) is not None:
+            causes.append(cause)
         if len(causes) == attempts:
             raise OfflineError(next(filter(None, causes), ""))
 

@@ -116,15 +116,17 @@ class ServerTable:
             self._remove(next(iter(self._servers)))
 
     def failed(self, server: Server, now_s: float) -> None:
-        """Back off from a server's addresses, and forget the server if it was known there.
+        """Back off from a server's addresses, and demote the server if it was known there.
 
         Failures are recorded by address, or one server could discredit another by naming it with a
-        false address.
+        false address. A demoted server is the first to be evicted, but is not forgotten: if this
+        node loses its connection during a lookup, nearly all servers seem to fail.
         """
         for address in server.addresses:
             self._failures.extend((server.peer, address), now_s)
             if self._servers.get(server.peer) == Server(server.peer, (address,)):
-                self._remove(server.peer)
+                self._responded.discard(server.peer)
+                self._servers = {server.peer: self._servers[server.peer]} | self._servers
 
     def is_backing_off(self, peer: PeerId, address: str, now_s: float) -> bool:
         """Return whether a server failed at this address too recently to be tried again."""

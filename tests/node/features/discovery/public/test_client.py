@@ -137,3 +137,31 @@ async def test_the_nearest_servers_get_the_record_before_the_others_are_known(au
         assert all(server.providers[key] for server in by_distance[:READ_WIDTH])
         await trio.sleep(20)
         assert all(server.providers[key] for server in by_distance)
+
+
+async def test_remembered_servers_are_found_after_they_have_lost_their_routing_tables(
+    tmp_path, autojump_clock
+):
+    dht, path = SimulatedDht(5), tmp_path / "discovery-servers.json"
+    async with SimulatedHome(dht, "ann", "90.1.0.2", path=path).running():
+        await trio.sleep(60)
+    dht.servers[0].is_up = False
+    for number, server in enumerate(dht.servers):
+        server.routing_table, server.dial_s = list, number / 2
+    async with SimulatedHome(dht, "ann", "90.1.0.2", path=path).running() as ann:
+        await trio.sleep(60)
+        assert ann.discovery.progress()["servers"] == 4
+
+
+async def test_servers_that_failed_during_an_outage_are_tried_again(tmp_path, autojump_clock):
+    dht, path = SimulatedDht(5), tmp_path / "discovery-servers.json"
+    async with SimulatedHome(dht, "ann", "90.1.0.2", path=path).running():
+        await trio.sleep(10)
+        for server in dht.servers[:-1]:
+            server.is_up = False
+        await trio.sleep(600)
+    for server in dht.servers[1:]:
+        server.is_up = not server.is_up
+    async with SimulatedHome(dht, "ann", "90.1.0.2", path=path).running() as ann:
+        await trio.sleep(60)
+        assert ann.discovery.progress()["servers"] == 3

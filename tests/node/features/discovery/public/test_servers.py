@@ -78,8 +78,8 @@ def test_a_false_address_does_not_discredit_a_server():
     )
     table.responded(Server(PEER, (address,)), address)
     table.failed(Server(PEER, (false,)), 0)
-    assert PEER in table
+    assert table.responsive()
     assert not table.is_backing_off(PEER, address, 0)
     table.failed(Server(PEER, (address,)), 0)
-    assert PEER not in table
+    assert not table.responsive()
     assert table.is_backing_off(PEER, address, BACKOFF_FIRST_S - 1)
