@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import trio
 from jinja2 import BaseLoader, Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup, escape
-from starlette.datastructures import MutableHeaders
+from starlette.datastructures import MutableHeaders, QueryParams
 from starlette.requests import Request
 from starlette.responses import FileResponse, Response
 from starlette.staticfiles import StaticFiles
@@ -22,6 +22,7 @@ from passby.node import installation
 from passby.node.home.backup import BACKUP_MAX
 from passby.node.manifest import manifests
 from passby.node.parsing.display_formatting import long_distance
+from passby.node.web import _static_versions
 from passby.node.web.security import HEADERS
 from passby.node.web.text_direction import IsolatingTemplate, mark
 from passby.protocol.errors import LocalError, UsageError
@@ -98,6 +99,7 @@ def make_environment() -> Environment:
         "gettext_plural": _plural,
         "language": current_language,
         "direction": direction,
+        "static_url": _static_versions.url,
     }
     return environment
 
@@ -236,30 +238,25 @@ async def _read_restore_form(request: Request, size: str) -> SentForm:
 class _CachedStaticFiles(StaticFiles):
     """Serves static files with cache headers.
 
-    Files in subdirectories are cached indefinitely. The top-level style sheet and scripts are
-    revalidated, because they change when passby is upgraded.
+    Files in subdirectories, and URLs that name a file's current version, are cached indefinitely.
+    Other URLs are revalidated, because their files change when passby is upgraded.
     """
 
     def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
         """Find a static file of the web app or of a feature."""
-        self.all_directories = [
-            FOLDER / "static",
-            *(manifest.path(manifest.static) for manifest in manifests() if manifest.static),
-        ]
+        self.all_directories = [*_static_versions.folders()]
         return super().lookup_path(path)
 
     async def get_response(self, path: str, scope: Scope) -> Response:
         """Serve a static file with its `Cache-Control` header, applying any requested theme."""
         response = await super().get_response(path, scope)
-        theme = scope["query_string"].decode("latin-1")
-        if (
-            path == "style.css"
-            and theme in _DARK_MEDIA_QUERY
-            and isinstance(response, FileResponse)
-        ):
+        query = QueryParams(scope["query_string"])
+        theme = next((name for name in _DARK_MEDIA_QUERY if name in query), None)
+        if path == "style.css" and theme and isinstance(response, FileResponse):
             text = in_theme(await trio.Path(response.path).read_text("utf-8"), theme)
             response = Response(text, 200, {"ETag": response.headers["ETag"]}, "text/css")
-        response.headers["Cache-Control"] = FOR_EVER if "/" in path else "no-cache"
+        is_immutable = "/" in path or query.get("v", "") == _static_versions.version(path)
+        response.headers["Cache-Control"] = FOR_EVER if is_immutable else "no-cache"
         return response
 
 

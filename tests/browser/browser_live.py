@@ -53,7 +53,7 @@ def test_a_yes_shows_by_itself(browser: Browser, street: list[LocalNode], where:
         tabs = [first] if where == "the only tab" else [first, first.context.new_page()]
         held: list[Route] = []
         if where == "a page that still loads":
-            tabs[1].route("**/live.js", held.append)
+            tabs[1].route("**/live.js?*", held.append)
         for tab in tabs:
             tab.goto(address, wait_until="commit")
             expect(tab.get_by_text(ASKED)).to_be_visible()

@@ -254,6 +254,10 @@ def test_messages_are_sent_once_across_reloads_tabs_lost_responses_and_a_restart
         wait_for("a retry", lambda: len(network.lost) > 1)
         assert network.lost[0] == "HTTP/1.1 200"
         assert chat(bo, trade) == texts[:1]
+        # Both tabs return to the live page. A page whose HTML is cut off cannot recover by itself.
+        for tab in (page, other):
+            expect(tab.locator("#talk .me")).to_contain_text(texts[:1])
+            tab.wait_for_load_state()
         network.set_signal("none")
         bo.stop()
         bo.start()
@@ -274,6 +278,25 @@ def test_messages_are_sent_once_across_reloads_tabs_lost_responses_and_a_restart
         expect(other.locator("#talk").get_by_text("Here now")).to_be_visible()
         other.locator(".outbox").get_by_role("button", name="Delete").click()
         expect(page.locator(".outbox")).to_have_count(0)
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", LAN_NAME])
+def test_a_page_works_if_the_signal_is_lost_just_after_its_html_has_arrived(browser, street, host):
+    anna, bo = street
+    trade = agreed(anna, bo, f"Toaster at {host}")
+    with mobile(browser) as (page, network):
+        page.goto(bo.post("/v1/page")["link"].replace("127.0.0.1", host))
+        page.wait_for_url(lambda url: "/enter/" not in url)
+        go(page, f"/trade/{trade}")
+        network.lose_signal_after = f"/trade/{trade}?again"
+        go(page, network.lose_signal_after)
+        assert network.signal == "none"
+        expect(page.get_by_role("link", name="Skip to content")).not_to_be_in_viewport()
+        write(page, "In a tunnel")
+        expect(page.get_by_text(WAITING)).to_be_visible()
+        network.lose_signal_after = ""
+        network.set_signal("good")
+        expect(page.locator("#talk .me")).to_contain_text(["In a tunnel"])
 
 
 def test_plain_http_offers_an_image_in_any_script_and_queues_messages(

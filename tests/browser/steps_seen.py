@@ -74,13 +74,13 @@ class Side:
             return
         (tab,) = self._tabs
         held: list[Route] = []
-        tab.route("**/live.js", held.append)
+        tab.route("**/live.js?*", held.append)
         tab.reload(wait_until="commit")
         tab.locator(".steps").wait_for()
         yield
         for script in held:
             script.continue_()
-        tab.unroute("**/live.js")
+        tab.unroute("**/live.js?*")
 
 
 def trade_steps(anna: Side, bo: Side, lot: str) -> Iterator[Try]:

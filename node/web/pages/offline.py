@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from html import unescape
 from importlib.metadata import version
 from itertools import islice
 from typing import Final, TypedDict
@@ -83,7 +84,7 @@ async def _offline_copy(visit: RequestContext) -> Response:
             proof=visit.proof,
             trades=pages,
             fallback=fallback,
-            files=sorted({*files, *_FONTS}),
+            files=sorted({*map(unescape, files), *_FONTS}),
         )
     )
 

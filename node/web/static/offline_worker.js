@@ -43,7 +43,8 @@
   }
 
   async function file(request) {
-    return await savedTrades.file(request) ?? await caches.match(request) ?? fetch(request);
+    // `host_gone.js` stores its files without a version in the URL.
+    return await savedTrades.file(request) ?? await caches.match(request, { ignoreSearch: true }) ?? fetch(request);
   }
 
   self.addEventListener("install", () => self.skipWaiting());

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from html import unescape
 from pathlib import Path
 
 import pytest
@@ -50,7 +51,8 @@ def test_a_theme_that_is_typed_asks_the_device_nothing(
     origin, cookie = owner
     done = run_passby("--home", str(anna.home.path), "config", "set", "theme", "dark")
     assert (done.stdout, done.stderr) == ("theme is now dark.\n", "")
-    assert "/static/style.css?dark" in ask(origin, "/", Cookie=cookie).page
+    (link,) = re.findall(r'/static/style\.css[^"]*', ask(origin, "/", Cookie=cookie).page)
+    assert "color-scheme: dark;" in ask(origin, unescape(link)).page
     assert "prefers-color-scheme" in ask(origin, "/static/style.css").page
     for theme in ("light", "dark"):
         style = ask(origin, f"/static/style.css?{theme}").page

@@ -82,5 +82,5 @@ def test_private_pages_are_not_stored_and_the_files_of_saved_pages_are(
     for path in ("/", "/messages", "/things", "/node", "/offline/trades"):
         assert cache_control(path) == ["no-store"]
     files = _copy(both[0])["files"]
-    assert "/static/style.css" in files
+    assert any(path.startswith("/static/style.css?v=") for path in files)
     assert all(cache_control(path) != ["no-store"] for path in files)
