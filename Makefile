@@ -35,10 +35,10 @@ demo: .venv/.installed ## play the founding story and the audit on local nodes; 
 test: .venv/.installed ## run the core tests; T="tests/ledger -k fork" selects any tests instead
 	@$(PYTEST) $(or $(T),--suite core -n logical --maxprocesses 4 $(BY_FILE))
 
-# Many of these tests wait for other processes, so four workers suit even two cores.
+# Many of these tests wait for other processes, so five workers suit even two cores.
 test-all: .venv/.installed ## run the core and extended tests; SUITE=extended omits the core
 	@sh scripts/test-deps.sh --check
-	@$(PYTEST) --durations=20 --suite $(SUITE) -n 4 $(BY_FILE) $(T)
+	@$(PYTEST) --durations=20 --suite $(SUITE) -n 5 $(BY_FILE) $(T)
 
 test-deps: ## install system packages for the optional tests (needs root; enables no service)
 	@sh scripts/test-deps.sh

@@ -14,7 +14,7 @@ import pytest
 from hypothesis.internal.entropy import deterministic_PRNG
 from tests import environment, suites
 from tests.examples import load_profile
-from tests.shell import start_node
+from tests.shell import GC_THRESHOLD, start_node
 
 _home = pytest.StashKey[Path]()
 
@@ -59,6 +59,7 @@ def pytest_collection_finish() -> None:
     # On Python 3.14, Hypothesis warns if it creates its generator after `gc.freeze`.
     with deterministic_PRNG():
         gc.freeze()
+    gc.set_threshold(GC_THRESHOLD)
     gc.enable()
 
 

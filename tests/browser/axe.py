@@ -1,14 +1,20 @@
 """Accessibility checks with axe-core."""
 
-from axe_playwright_python.base import AxeResults
-from axe_playwright_python.sync_playwright import Axe
+import json
+
+from axe_playwright_python.base import AXE_SCRIPT, AxeResults
 from playwright.sync_api import Page
+
+# Describing the elements that pass, and sending them as objects, would add a third to the time.
+_RUN = "axe.run({ reporter: 'no-passes' }).then(JSON.stringify)"
 
 
 def run_axe(page: Page) -> AxeResults:
-    """Wait until `page` is fully parsed, and return its accessibility results.
+    """Wait until `page` is fully parsed, and return its accessibility violations.
 
     Playwright's `click` on a link can return while the next page is still being parsed.
     """
     page.wait_for_load_state("domcontentloaded")
-    return Axe().run(page)
+    if not page.evaluate("'axe' in window"):
+        page.evaluate(AXE_SCRIPT)
+    return AxeResults(json.loads(page.evaluate(_RUN)))

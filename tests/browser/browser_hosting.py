@@ -6,7 +6,6 @@ import base64
 import hashlib
 import io
 import re
-import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -19,7 +18,7 @@ from PIL import Image
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 from tests.browser.browser_settings import PHONE, is_sound
 from tests.browser.invited import offer
-from tests.browser.street import PATIENCE_MS, browsing
+from tests.browser.street import PATIENCE_MS, browsing, chromium
 from tests.node.features.guest_hosting.acme_network import (
     DIRECTORY,
     DOMAIN,
@@ -42,12 +41,8 @@ def _browser_that_trusts(authority: Pebble) -> Iterator[Browser]:
     key = x509.load_pem_x509_certificate(authority.intermediate.encode()).public_key()
     digest = hashlib.sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))
     trust = f"--ignore-certificate-errors-spki-list={base64.b64encode(digest.digest()).decode()}"
-    program = next(
-        filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome")))
-    )
-    expect.set_options(timeout=PATIENCE_MS)
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=program, args=["--no-sandbox", trust])
+        browser = chromium(playwright, trust)
         yield browser
         browser.close()
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing
+from tests.browser.street import browsing, chromium
 from tests.node.features.push.push_service import PushedBrowser, push_service
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -28,6 +29,12 @@ SHOWN = """async () => {
   const worker = await navigator.serviceWorker.ready;
   return (await worker.getNotifications()).map((one) => one.body);
 }"""
+
+
+@pytest.fixture(scope="module")
+def browser(playwright):
+    with chromium(playwright, notifications=True) as started:
+        yield started
 
 
 def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[LocalNode]) -> None:

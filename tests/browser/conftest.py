@@ -12,20 +12,25 @@ from typing import TYPE_CHECKING
 import pytest
 
 if TYPE_CHECKING:
-    from playwright.sync_api import Browser
+    from playwright.sync_api import Browser, Playwright
 
     from passby.node.lab.demo.local_cluster import LocalNode
 
 
 @pytest.fixture(scope="session")
-def browser() -> Iterator[Browser]:
+def playwright() -> Iterator[Playwright]:
     from playwright.sync_api import sync_playwright
+
+    with sync_playwright() as started:
+        yield started
+
+
+@pytest.fixture(scope="session")
+def browser(playwright: Playwright) -> Iterator[Browser]:
     from tests.browser.street import chromium
 
-    with sync_playwright() as playwright:
-        started = chromium(playwright)
+    with chromium(playwright) as started:
         yield started
-        started.close()
 
 
 @pytest.fixture(scope="module")

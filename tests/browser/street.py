@@ -20,14 +20,19 @@ PATIENCE_MS: Final = 60_000
 PLACES: Final = {"Anna": (52.375, 4.884), "Bo": (52.3761, 4.8862)}
 
 
-def chromium(playwright: Playwright) -> Browser:
-    """Start the browser of the system."""
-    names = ("chromium", "chromium-browser", "google-chrome")
-    found = next((path for name in names if (path := shutil.which(name))), None)
-    assert found, "Chromium is missing; `make test-deps` installs it"
+def chromium(playwright: Playwright, *arguments: str, notifications: bool = False) -> Browser:
+    """Start the system's Chromium.
+
+    Its headless shell is preferred, because it draws no windows, but it has no `notifications`.
+    """
+    shell = () if notifications else ("chromium-headless-shell",)
+    names = (*shell, "chromium", "chromium-browser", "google-chrome")
+    program = next(filter(None, map(shutil.which, names)), None)
+    assert program, "Chromium is missing; `make test-deps` installs it"
     expect.set_options(timeout=PATIENCE_MS)
-    # As root, in a container, its own sandbox cannot start; it sees these pages only.
-    return playwright.chromium.launch(executable_path=found, args=["--no-sandbox"])
+    # An emulated GPU and V8's optimising compilers cost more than they save on short-lived pages.
+    economies = ("--disable-gpu", "--js-flags=--max-opt=1")
+    return playwright.chromium.launch(executable_path=program, args=[*economies, *arguments])
 
 
 @contextmanager

@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import IO, Any
 
 from tests.container.image import Image
-from tests.routers.lab import AWAIT_S, Namespace, until
+from tests.polling import until
+from tests.routers.lab import AWAIT_S, Namespace
 
 BEGIN = """
 hostname "$1"

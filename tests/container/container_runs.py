@@ -12,13 +12,14 @@ from tempfile import TemporaryDirectory
 import pytest
 from tests.container.container import Container
 from tests.container.image import ROOT, Image, build
-from tests.routers.lab import Namespace, until
+from tests.polling import until
+from tests.routers.lab import Namespace
 
 FORMER = ROOT / "tests" / "ledger" / "schemas" / "9.db"
 MOVE_IN = """
 import sys
 from tests.node.features.guest_hosting.guest_browser import move_in
-from tests.routers.lab import until
+from tests.polling import until
 moved = move_in(*sys.argv[1:])
 until(lambda: moved.get("/").status == 200)
 """

@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import AWAIT_S, Capture, Neighbour, until
+from tests.node.cli.neighbours import AWAIT_S, Capture, Neighbour
+from tests.polling import until
 
 from passby.node.lab.bench import mesh, mesh_js
 

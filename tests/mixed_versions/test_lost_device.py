@@ -12,8 +12,9 @@ import pytest
 from tests.mixed_versions.audit_ledger import audit_ledger
 from tests.mixed_versions.former_node import FormerNode
 from tests.mixed_versions.releases import Release
-from tests.node.cli.neighbours import Neighbour, join, until
+from tests.node.cli.neighbours import Neighbour, join
 from tests.node.features.devices.test_recovery_commands import Again, begun, end, restored, typed
+from tests.polling import until
 
 from passby.node.api.client import Client
 from passby.node.clock import machine_clock

@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-from tests.node.cli.neighbours import Neighbour, Pair, joined, until
+from tests.node.cli.neighbours import Neighbour, Pair, joined
+from tests.polling import until
 
 import passby
 from passby.node.api import client as socket_client

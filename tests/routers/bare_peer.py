@@ -19,7 +19,8 @@ from typing import Any
 import trio
 from multiaddr import Multiaddr
 from tests.node.networks import echo
-from tests.routers.lab import Namespace, until
+from tests.polling import until
+from tests.routers.lab import Namespace
 
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.net_libp2p.autonat import request_dial_back

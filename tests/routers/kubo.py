@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.routers.lab import Lab, Namespace, until
+from tests.polling import until
+from tests.routers.lab import Lab, Namespace
 
 PORT = 4001
 

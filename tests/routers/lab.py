@@ -14,7 +14,6 @@ import os
 import shutil
 import signal
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
@@ -23,6 +22,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 import pytest
+from tests.polling import until
 from tests.shell import run_passby
 
 INTERNET = "80.0.0.1"
@@ -343,12 +343,3 @@ def lab(folder: Path) -> Iterator[Lab]:
         pytest.skip(what_is_missing() or "only root can make routers")
     with ExitStack() as stack:
         yield Lab(stack, folder)
-
-
-def until(look: Any, timeout_s: float = AWAIT_S) -> Any:
-    """Call `look` until its result is true, and return that result."""
-    deadline = time.monotonic() + timeout_s
-    while not (found := look()):
-        assert time.monotonic() < deadline, "it did not come"
-        time.sleep(0.05)
-    return found

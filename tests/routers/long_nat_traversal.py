@@ -8,8 +8,8 @@ from __future__ import annotations
 import time
 
 import pytest
+from tests.polling import until
 from tests.routers.kubo import Kubo
-from tests.routers.lab import until
 from tests.routers.test_nat_traversal import SynCounter, World, await_direct, world
 
 __all__ = ["world"]

@@ -17,7 +17,8 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from tests.routers.lab import Lab, Node, lab, until
+from tests.polling import until
+from tests.routers.lab import Lab, Node, lab
 from tests.routers.test_invites import invite_by_relay, neighbour_with_an_open_port
 
 AT_ONCE = 5

@@ -22,8 +22,9 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
+from tests.polling import until
 from tests.routers.kubo import Kubo, kubo_network
-from tests.routers.lab import House, Lab, Node, lab, until
+from tests.routers.lab import House, Lab, Node, lab
 
 _TARGET_S = 60
 _PATIENCE_S = 180

@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 from tests.node.web.own_certificate import write_certificate
+from tests.polling import until
 from tests.routers.kubo import Kubo
-from tests.routers.lab import House, Lab, Namespace, Node, lab, until
+from tests.routers.lab import House, Lab, Namespace, Node, lab
 from tests.routers.test_invites import page
 
 pytestmark = pytest.mark.e2e

@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.routers.lab import Lab, Node, lab, until
+from tests.polling import until
+from tests.routers.lab import Lab, Node, lab
 
 from passby.node.api.client import Client
 from passby.node.home.data_directory import Home

@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from tests.polling import until
 from tests.routers.bare_peer import BarePeer
 from tests.routers.kubo import Kubo, kubo_network
-from tests.routers.lab import Lab, Namespace, lab, until
+from tests.routers.lab import Lab, Namespace, lab
 
 from passby.node.net_libp2p.circuit import relay_in
 from passby.node.net_libp2p.hole_punch import PUNCHES_BURST

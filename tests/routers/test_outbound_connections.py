@@ -7,7 +7,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from tests.routers.lab import lab, until
+from tests.polling import until
+from tests.routers.lab import lab
 
 pytestmark = pytest.mark.e2e
 

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.routers.lab import House, Lab, Node, lab, until
+from tests.polling import until
+from tests.routers.lab import House, Lab, Node, lab
 
 pytestmark = pytest.mark.e2e
 

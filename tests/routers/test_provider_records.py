@@ -6,8 +6,9 @@ from base64 import b32encode
 from pathlib import Path
 
 import pytest
+from tests.polling import until
 from tests.routers.kubo import kubo_network
-from tests.routers.lab import Node, lab, until
+from tests.routers.lab import Node, lab
 
 from passby.geo.cells import cell_at, topic_cell
 from passby.node.api.client import Client

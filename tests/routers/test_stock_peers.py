@@ -9,8 +9,9 @@ from pathlib import Path
 
 import h3
 import pytest
+from tests.polling import until
 from tests.routers.kubo import Kubo
-from tests.routers.lab import Node, lab, until
+from tests.routers.lab import Node, lab
 
 from passby.geo.cells import topic_cell
 from passby.node.home.data_directory import Home

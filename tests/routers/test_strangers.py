@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.routers.lab import Node, lab, until
+from tests.polling import until
+from tests.routers.lab import Node, lab
 from tests.routers.strangers import (
     complete_trade,
     fetch_backlog,

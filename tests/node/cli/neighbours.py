@@ -7,13 +7,13 @@ import os
 import pty
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
+from tests.polling import until
 from tests.shell import run_passby
 
 from passby.node.cli import run
@@ -67,15 +67,6 @@ class Neighbour:
         with suppress(LocalError):
             if Home.open(self.path).daemon_pid() is not None:
                 self.code("down")
-
-
-def until(look: Callable[[], Any]) -> Any:
-    """Return what `look` finds once it finds something; news takes a moment to travel."""
-    deadline = time.monotonic() + AWAIT_S
-    while not (found := look()):
-        assert time.monotonic() < deadline, "it did not come"
-        time.sleep(0.05)
-    return found
 
 
 def join(host: Neighbour, guest: Neighbour) -> None:

@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from tests.node.cli.neighbours import Neighbour, joined, until
+from tests.node.cli.neighbours import Neighbour, joined
+from tests.polling import until
 
 from passby.node.api.client import Client
 from passby.node.cli import run

@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 from tests.node.api.schema_check import check_response
-from tests.node.cli.neighbours import Capture, Neighbour, join, until
+from tests.node.cli.neighbours import Capture, Neighbour, join
 from tests.node.cli.test_cli_two_devices import Phone
 from tests.node.features.devices.test_recovery_commands import Again, begun, end, typed
+from tests.polling import until
 
 from passby.ledger.item_events_sqlite import ItemHistoryStore
 from passby.node.home.data_directory import Home

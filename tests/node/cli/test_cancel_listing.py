@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, refused, told
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

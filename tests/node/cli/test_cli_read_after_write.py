@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, awake, finds, join, told, until
+from tests.node.cli.neighbours import Capture, awake, finds, join, told
+from tests.polling import until
 
 from passby.node.api.client import Client
 from passby.node.home.data_directory import Home

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, join, until
+from tests.node.cli.neighbours import Capture, Neighbour, join
+from tests.polling import until
 
 from passby.node.home.data_directory import Home
 from passby.protocol.keys import Certificate

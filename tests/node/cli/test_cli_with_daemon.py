@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, Pair, awake, join, until
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, awake, join
+from tests.polling import until
 
 from passby.node.cli import run
 from passby.node.home.backup import Backup

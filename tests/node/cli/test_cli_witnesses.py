@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, until
+from tests.node.cli.neighbours import Capture, Neighbour
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, finds, refused, told
+from tests.polling import until
 
 from passby.node.cli.deposit import deposit_of
 

@@ -6,7 +6,8 @@ import shlex
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, join, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, join, refused, told
+from tests.polling import until
 
 from passby.node.cli import run
 

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, join, until
+from tests.node.cli.neighbours import Capture, Neighbour, join
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

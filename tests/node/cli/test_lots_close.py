@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, until
+from tests.node.cli.neighbours import Capture, Neighbour
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

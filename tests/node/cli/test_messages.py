@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, until
+from tests.node.cli.neighbours import Capture, Pair
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, join, until
+from tests.node.cli.neighbours import Capture, Neighbour, join
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, finds, refused, told
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

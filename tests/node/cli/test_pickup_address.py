@@ -7,16 +7,8 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import (
-    Capture,
-    Neighbour,
-    Pair,
-    at_terminal,
-    join,
-    refused,
-    told,
-    until,
-)
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, at_terminal, join, refused, told
+from tests.polling import until
 
 from passby.node.cli import run
 from passby.node.cli.command_tree import documented

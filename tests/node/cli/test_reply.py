@@ -21,8 +21,8 @@ from tests.node.cli.neighbours import (
     joined,
     refused,
     told,
-    until,
 )
+from tests.polling import until
 
 from passby.node.cli import run
 from passby.node.cli.trade_state_text import day

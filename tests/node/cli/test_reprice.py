@@ -5,7 +5,8 @@ from __future__ import annotations
 from fractions import Fraction
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, at_terminal, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, refused, told
+from tests.polling import until
 
 from passby.node.cli.reprice import names_all, percent_of, scaled_price
 from passby.protocol.errors import UsageError

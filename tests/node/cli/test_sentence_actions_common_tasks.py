@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, join, refused, told, until
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, join, refused, told
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -6,7 +6,8 @@ import shlex
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, finds, refused, told
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, finds, joined, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, finds, joined, refused, told
+from tests.polling import until
 
 from passby.node.cli import run
 

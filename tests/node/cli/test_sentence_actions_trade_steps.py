@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, finds, joined, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, finds, joined, refused, told
+from tests.polling import until
 
 from passby.node.cli import run
 

@@ -6,7 +6,8 @@ import io
 from collections.abc import Iterator
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, joined, told, until
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, joined, told
+from tests.polling import until
 
 from passby.node.cli import run
 from passby.node.cli.framework import Session

@@ -8,8 +8,9 @@ from unittest import mock
 
 import click
 import pytest
-from tests.node.cli.neighbours import Pair, until
+from tests.node.cli.neighbours import Pair
 from tests.node.cli.read_property import typed
+from tests.polling import until
 
 from passby.node.cli.framework import Session
 from passby.node.cli.offer_fast_path import offered_at_once

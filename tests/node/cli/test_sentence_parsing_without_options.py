@@ -5,7 +5,8 @@ from __future__ import annotations
 import shlex
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, refused, told
+from tests.polling import until
 
 from passby.node.cli import run
 

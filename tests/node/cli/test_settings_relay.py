@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, until
+from tests.node.cli.neighbours import Capture, Neighbour
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import csv
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, at_terminal, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, refused, told
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

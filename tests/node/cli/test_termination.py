@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import until
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, until
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, join
+from tests.polling import until
 
 from passby.node.cli.trade_state_text import day
 

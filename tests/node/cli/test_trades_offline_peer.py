@@ -7,7 +7,8 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, until
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, join
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import click
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
+from tests.node.cli.neighbours import Capture, Pair, finds, refused, told
+from tests.polling import until
 
 from passby.node.cli.command_lookup import walk
 

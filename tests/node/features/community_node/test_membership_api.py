@@ -10,9 +10,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, awake, until
+from tests.node.cli.neighbours import Capture, Neighbour, awake
 from tests.node.web.asking import ask, entered
 from tests.node.web.test_setup_wizard import passby
+from tests.polling import until
 from tests.shell import run_passby
 
 from passby.node.api.client import Client

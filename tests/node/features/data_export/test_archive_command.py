@@ -9,7 +9,8 @@ from pathlib import Path
 from zipfile import ZipFile
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, until
+from tests.node.cli.neighbours import Capture, Pair
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

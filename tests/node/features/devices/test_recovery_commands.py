@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 
 import pytest
 from tests.node.api.schema_check import check_response
-from tests.node.cli.neighbours import Capture, Neighbour, join, until
+from tests.node.cli.neighbours import Capture, Neighbour, join
+from tests.polling import until
 from tests.shell import run_passby
 
 from passby.node.api.client import Client

@@ -7,8 +7,9 @@ import shutil
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, until
+from tests.node.cli.neighbours import Capture, Neighbour
 from tests.node.features.devices.test_recovery_commands import Again, begun, end
+from tests.polling import until
 
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.home.rollback_guard import NAME, RollbackGuard

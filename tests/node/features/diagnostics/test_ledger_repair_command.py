@@ -7,8 +7,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, joined, until
+from tests.node.cli.neighbours import Capture, Neighbour, joined
 from tests.node.storage.ledger_damage import connect
+from tests.polling import until
 from tests.shell import run_passby
 
 from passby.node.api.client import BrokenOffError

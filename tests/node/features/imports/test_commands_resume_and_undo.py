@@ -11,7 +11,8 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, until
+from tests.node.cli.neighbours import Capture, Neighbour
+from tests.polling import until
 
 from passby.ledger.store_sqlite import SqliteReader
 from passby.node.home.data_directory import Home

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, refused, told, until
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, refused, told
+from tests.polling import until
 
 from passby.node.home.data_directory import Home
 

@@ -7,7 +7,8 @@ import json
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, told, until
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, told
+from tests.polling import until
 
 from passby.node.cli import run
 

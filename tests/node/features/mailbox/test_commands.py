@@ -7,7 +7,8 @@ import signal
 from collections.abc import Iterator
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, until
+from tests.node.cli.neighbours import Capture, Neighbour
+from tests.polling import until
 
 from passby.node.home.data_directory import Home
 

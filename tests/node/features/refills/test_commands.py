@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, join, joined, until
+from tests.node.cli.neighbours import Capture, Neighbour, join, joined
+from tests.polling import until
 
 from passby.node.home.backup import Backup
 from passby.node.home.data_directory import Home

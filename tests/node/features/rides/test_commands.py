@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Neighbour, until
+from tests.node.cli.neighbours import Neighbour
+from tests.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -1,0 +1,19 @@
+"""Wait for a condition that is expensive to check, such as the output of a command."""
+
+import time
+
+_PAUSE_MIN_S = 0.05
+_PAUSE_MAX_S = 1
+
+
+def until(check, timeout_s=60):
+    """Call `check` until its result is true, and return that result.
+
+    The pause grows with the time waited, so that polling leaves the CPU to the nodes under test.
+    """
+    started_s = time.monotonic()
+    while not (result := check()):
+        waited_s = time.monotonic() - started_s
+        assert waited_s < timeout_s, f"the condition was not met within {timeout_s} s"
+        time.sleep(min(_PAUSE_MIN_S + waited_s / 2, _PAUSE_MAX_S))
+    return result
