@@ -11,6 +11,7 @@ import logging
 import math
 import random
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Final, Literal
@@ -19,7 +20,7 @@ import trio
 
 from passby.node.features.discovery.public.announcer import AddressSource, Announcer
 from passby.node.features.discovery.public.area import SearchArea
-from passby.node.features.discovery.public.client import KadClient, OfflineError, Record
+from passby.node.features.discovery.public.client import READ_WIDTH, KadClient, OfflineError, Record
 from passby.node.features.discovery.public.connections import ServerConnections
 from passby.node.features.discovery.public.dialler import ProviderDialler
 from passby.node.features.discovery.public.partners import PartnerFinder, missing_partners
@@ -98,6 +99,8 @@ class PublicDiscovery:
         """The time until which the extra rounds so far have used up their allowance."""
         self._is_requested = False
         self._has_servers = trio.Event()
+        self._fewest_servers = READ_WIDTH
+        """The lowest `_server_count` since the last announcement."""
 
     @classmethod
     def of(cls, node: Participant, path: Path, bootstrap: Sequence[str]) -> PublicDiscovery:
@@ -137,7 +140,12 @@ class PublicDiscovery:
         allowed_s = self._extra_round_s - EXTRA_ROUNDS_BURST * EXTRA_ROUND_EVERY_S
         self._wait.deadline = min(self._wait.deadline, max(now_s, allowed_s))
 
+    def _server_count(self) -> int:
+        """Return the number of responsive servers, up to the number that a lookup needs."""
+        return min(READ_WIDTH, len(self._table.responsive()))
+
     def _on_announced(self) -> None:
+        self._fewest_servers = self._server_count()
         self._pause_s = PAUSE_FIRST_S
         self.search_soon()
         # The current round has read the home cell too early, so the next one replaces it.
@@ -169,6 +177,10 @@ class PublicDiscovery:
             try:
                 if not self._table.responsive():
                     await self._client.join(background)
+                elif self._server_count() < min(READ_WIDTH, len(self._table.known())):
+                    # The few servers that respond may not know that the others are back.
+                    with suppress(OfflineError):
+                        await self._client.join(background)
                 await self._search()
             except OfflineError as error:
                 if self._error is None:
@@ -257,6 +269,9 @@ class PublicDiscovery:
             if is_left_alone or is_joined or has_routes or addresses - previous_addresses:
                 self.search_soon()
             had_neighbours = bool(neighbours)
+            if self._server_count() > self._fewest_servers:
+                self._announcer.renew()
+            self._fewest_servers = self._server_count()
             if self._state != "offline":
                 self._dialler.add_missing(self._area.missing())
             self._connections.adopt(server.peer for server in self._table.known())

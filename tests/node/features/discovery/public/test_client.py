@@ -148,9 +148,26 @@ async def test_remembered_servers_are_found_after_they_have_lost_their_routing_t
     dht.servers[0].is_up = False
     for number, server in enumerate(dht.servers):
         server.routing_table, server.dial_s = list, number / 2
+        server.providers.clear()
     async with SimulatedHome(dht, "ann", "90.1.0.2", path=path).running() as ann:
         await trio.sleep(60)
         assert ann.discovery.progress()["servers"] == 4
+        assert all(server.providers[key_of(ann.topic)] for server in dht.servers[1:])
+
+
+async def test_returning_servers_are_found_although_the_last_one_does_not_know_them(autojump_clock):
+    dht = SimulatedDht(5)
+    async with SimulatedHome(dht, "ann", "90.1.0.2").running() as ann:
+        await trio.sleep(10)
+        for server in dht.servers[:-1]:
+            server.is_up = False
+        await trio.sleep(600)
+        assert ann.discovery.progress()["servers"] == 1
+        for server in dht.servers:
+            server.is_up, server.routing_table = True, list
+            server.providers.clear()
+        await trio.sleep(1800)
+        assert all(server.providers[key_of(ann.topic)] for server in dht.servers)
 
 
 async def test_servers_that_failed_during_an_outage_are_tried_again(tmp_path, autojump_clock):
