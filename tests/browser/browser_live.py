@@ -60,6 +60,7 @@ def test_a_yes_shows_by_itself(browser: Browser, street: list[LocalNode], where:
         anna.post(f"/v1/trades/{trade}/accept")
         expect(first.get_by_text(ASKED)).to_have_count(0)
         # What the other tab has heard comes before the script that would hear it.
+        assert bool(held) == (where == "a page that still loads")
         for script in held:
             script.continue_()
         expect(tabs[-1].get_by_text(ASKED)).to_have_count(0)

@@ -98,6 +98,20 @@ def scanned(picture: Path) -> str:
     return str(code.text)
 
 
+def write_as_the_signal_fails(page, network, trade, signal):
+    """Send a message from a page whose connection fails just after its HTML has arrived."""
+    go(page, f"/trade/{trade}")
+    network.signal_after[f"/trade/{trade}?again"] = signal
+    page.goto(f"{page.url}?again", wait_until="commit")
+    assert network.signal == signal
+    wait_for("the scripts", lambda: page.evaluate("typeof passbySession") == "object")
+    expect(page.get_by_role("link", name="Skip to content")).not_to_be_in_viewport()
+    write(page, "In a tunnel")
+    expect(page.locator(".outbox")).to_contain_text("In a tunnel")
+    network.set_signal("good")
+    expect(page.locator("#talk .me")).to_contain_text(["In a tunnel"])
+
+
 def collect_offline(
     page: Page, network: MobileNetwork, seller: LocalNode, trade: str, folder: Path
 ) -> None:
@@ -181,8 +195,9 @@ def test_a_guest_collects_an_item_offline_and_is_then_signed_out(
             page.goto(signed_up.origin)
             collect_offline(page, network, anna, accepted("Rocking horse"), tmp_path)
 
-            wait_until_saved(page, accepted("Desk lamp"))
+            wait_until_saved(page, lamp := accepted("Desk lamp"))
             wait_for("the backup", lambda: page.evaluate("caches.has('passby-copies')"))
+            write_as_the_signal_fails(page, network, lamp, "stalled")
             network.lose_responses_to = "/outbox"
             write(page, "Thanks!")
             assert_revocation_wipes(
@@ -198,10 +213,10 @@ def test_a_guest_collects_an_item_offline_and_is_then_signed_out(
 
 
 def test_a_push_saves_an_accepted_trade_which_opens_on_a_stalled_connection(
-    browser: Browser, street: list[LocalNode]
+    full_browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street
-    with mobile(browser, permissions=["notifications"]) as (page, network):
+    with mobile(full_browser, permissions=["notifications"]) as (page, network):
         sign_in(page, bo)
         saved(page)
         go(page, "/static/manifest.json")  # the app is closed
@@ -287,16 +302,7 @@ def test_a_page_works_if_the_signal_is_lost_just_after_its_html_has_arrived(brow
     with mobile(browser) as (page, network):
         page.goto(bo.post("/v1/page")["link"].replace("127.0.0.1", host))
         page.wait_for_url(lambda url: "/enter/" not in url)
-        go(page, f"/trade/{trade}")
-        network.lose_signal_after = f"/trade/{trade}?again"
-        go(page, network.lose_signal_after)
-        assert network.signal == "none"
-        expect(page.get_by_role("link", name="Skip to content")).not_to_be_in_viewport()
-        write(page, "In a tunnel")
-        expect(page.get_by_text(WAITING)).to_be_visible()
-        network.lose_signal_after = ""
-        network.set_signal("good")
-        expect(page.locator("#talk .me")).to_contain_text(["In a tunnel"])
+        write_as_the_signal_fails(page, network, trade, "none")
 
 
 def test_plain_http_offers_an_image_in_any_script_and_queues_messages(

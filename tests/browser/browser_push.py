@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
 from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing, chromium
+from tests.browser.street import browsing
 from tests.node.features.push.push_service import PushedBrowser, push_service
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -25,21 +24,28 @@ SUBSCRIBE = """(address) => {
   };
 }"""
 
+# Chromium can lose a notification if `getNotifications` runs while it is being displayed.
+RECORD_DISPLAYED = """() => {
+  const show = registration.showNotification.bind(registration);
+  self.displayed = [];
+  registration.showNotification = (title, options) =>
+    show(title, options).then(() => displayed.push(options.body));
+}"""
+
 SHOWN = """async () => {
   const worker = await navigator.serviceWorker.ready;
   return (await worker.getNotifications()).map((one) => one.body);
 }"""
 
 
-@pytest.fixture(scope="module")
-def browser(playwright):
-    with chromium(playwright, notifications=True) as started:
-        yield started
-
-
-def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[LocalNode]) -> None:
+def test_a_browser_is_told_that_something_waits(
+    full_browser: Browser, street: list[LocalNode]
+) -> None:
     anna = street[0]
-    with push_service() as service, browsing(browser, anna, permissions=["notifications"]) as page:
+    with (
+        push_service() as service,
+        browsing(full_browser, anna, permissions=["notifications"]) as page,
+    ):
         anna.post("/v1/settings", {"key": "push_services", "value": service.origin})
         phone = PushedBrowser(service, "phone")
         keys = phone.address.keys
@@ -65,6 +71,8 @@ def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[L
             "navigator.serviceWorker.controller || navigator.serviceWorker.ready"
         )
         origin = page.evaluate("location.origin")
+        (worker,) = page.context.service_workers
+        worker.evaluate(RECORD_DISPLAYED)
         for data in (f'{{"text": "{phone.read(pushed)["text"]}!"}}', ""):
             tools.send(
                 "ServiceWorker.deliverPushMessage",
@@ -76,14 +84,15 @@ def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[L
             )
             # Of two the newer stays; without words of the node's, those of the page.
             wanted = "You have a new notification" + ("!" if data else "")
+            wait_for("the display", lambda wanted=wanted: wanted in worker.evaluate("displayed"))
             wait_for("the notice", lambda wanted=wanted: page.evaluate(SHOWN) == [wanted])
         page.get_by_role("button", name="Turn off notifications").click()
         expect(page.get_by_role("button", name="Turn on notifications")).to_be_visible()
         assert anna.get("/v1/phones")["told"] == []
 
 
-def test_safari_is_told_what_it_lacks(browser: Browser, street: list[LocalNode]) -> None:
-    with push_service() as service, browsing(browser, street[0]) as page:
+def test_safari_is_told_what_it_lacks(full_browser: Browser, street: list[LocalNode]) -> None:
+    with push_service() as service, browsing(full_browser, street[0]) as page:
         keys = PushedBrowser(service, "mac").address.keys
         address = {
             "endpoint": "https://web.push.apple.com/mac",  # refused, and never called

@@ -34,6 +34,15 @@ def browser(playwright: Playwright) -> Iterator[Browser]:
 
 
 @pytest.fixture(scope="module")
+def full_browser(playwright: Playwright) -> Iterator[Browser]:
+    """A slower browser that can show notifications."""
+    from tests.browser.street import chromium
+
+    with chromium(playwright, notifications=True) as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]:
     """Anna and Bo, who know each other; anew for each file, so that their order changes nothing."""
     from tests.browser.street import neighbours

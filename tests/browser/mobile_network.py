@@ -28,7 +28,7 @@ class MobileNetwork(ThreadingTCPServer):
     Attributes:
         dropped: the paths of the requests that were not forwarded.
         lose_responses_to: a path whose requests reach the node, but whose responses are lost.
-        lose_signal_after: a path whose request is the last to be answered.
+        signal_after: by path, the signal for the requests that follow a request for that path.
         lost: the status lines of the lost responses.
     """
 
@@ -40,7 +40,7 @@ class MobileNetwork(ThreadingTCPServer):
         self.signal: Literal["good", "none", "stalled"] = "good"
         self.dropped: list[str] = []
         self.lose_responses_to = ""
-        self.lose_signal_after = ""
+        self.signal_after: dict[str, Literal["none", "stalled"]] = {}
         self.lost: list[str] = []
         self.connections: set[socket.socket] = set()
 
@@ -77,8 +77,8 @@ class _Relay(StreamRequestHandler):
             if network.signal == "stalled":
                 self.rfile.read()
             return
-        if path.decode() == network.lose_signal_after:
-            network.signal = "none"
+        if signal := network.signal_after.pop(path.decode(), None):
+            network.signal = signal
         with socket.create_connection(("127.0.0.1", int(port))) as node:
             node.sendall(
                 b"%s %s HTTP/1.1\r\n%sConnection: close\r\n\r\n%s" % (method, path, head, body)
