@@ -66,9 +66,11 @@ class DamagedStreet:
         self.content = content(self.healthy)
 
     def reset(self) -> None:
-        for suffix in ("-wal", "-shm"):
+        # A cancelled scan's reader can outlive the node. SQLite shares the WAL index among a
+        # process's connections to one inode, so the ledger must become a new file.
+        for suffix in ("", "-wal", "-shm"):
             self.path.with_name(self.path.name + suffix).unlink(missing_ok=True)
-        shutil.copy(self.healthy, self.path)
+        Path(shutil.copy(self.healthy, self.path.with_suffix(".new"))).rename(self.path)
 
     def sql(self, statement: str, *parameters: object) -> None:
         """Change Ben's ledger. The statement must affect a row."""

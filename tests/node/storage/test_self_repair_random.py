@@ -106,3 +106,11 @@ async def test_damage_under_a_running_node_is_repaired(
     async with damaged_street(tmp_path) as nodes:
         for seed in range(CASES, CASES + 35):
             await check_running(nodes, seed)
+
+
+async def test_a_reader_left_over_from_one_case_does_not_affect_the_next(tmp_path: Path) -> None:
+    async with damaged_street(tmp_path) as nodes:
+        with closing(SqliteReader.open(nodes.path)):
+            nodes.sql("DELETE FROM entries")
+            nodes.reset()
+            assert content(nodes.path) == nodes.content
