@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import warnings
 from pathlib import Path
+from pkgutil import resolve_name
 
 import click
 import msgspec
@@ -37,13 +39,25 @@ STALE = """These no longer exist, or are in a snapshot.
 Delete them from tests/public_names/reviewed.list."""
 
 
+def is_lost(entry: Entry, current: set[Entry]) -> bool:
+    """Return whether a promised entry that is not in `current` has stopped working."""
+    if entry.kind != "member":
+        return entry.kind in NEVER_REMOVED
+    # The class may have been renamed, or the member may have moved to a base class.
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        owner = resolve_name(entry.owner)
+    return not hasattr(owner, entry.item) and current.isdisjoint(
+        entry._replace(owner=f"{base.__module__}.{base.__qualname__}") for base in owner.__mro__
+    )
+
+
 def problems(current: set[Entry], promised: set[Entry], reviewed: set[Entry]) -> dict[str, str]:
     """Map the advice for each broken rule to the entries that break it."""
     re_exports = {entry for entry in current if entry.kind == "re-export"}
     violations = {
         ADDED: current - promised - reviewed - re_exports,
         RE_EXPORTED: re_exports,
-        REMOVED: {entry for entry in promised - current if entry.kind in NEVER_REMOVED},
+        REMOVED: {entry for entry in promised - current if is_lost(entry, current)},
         STALE: reviewed - (current - promised),
     }
     return {advice: format_entries(entries) for advice, entries in violations.items() if entries}
@@ -167,6 +181,13 @@ def test_added_and_removed_commands_flags_settings_and_routes_are_reported(
     assert problems(after, before, set()) == {ADDED: lines}
     assert problems(after, before, parse_entries(f"# The reason.\n{lines}")) == {}
     assert problems(before, after, set()) == {REMOVED: lines}
+
+
+def test_a_removed_member_is_reported_but_an_inherited_one_is_not() -> None:
+    owner = "member passby.protocol.errors.UsageError"
+    current = parse_entries("member passby.protocol.errors.LocalError: hint")
+    promised = current | parse_entries(f"{owner}: args gone hint")
+    assert problems(current, promised, set()) == {REMOVED: f"{owner}: gone"}
 
 
 def test_a_reviewed_line_is_stale_if_it_is_unused_or_in_a_snapshot() -> None:
