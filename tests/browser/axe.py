@@ -5,7 +5,7 @@ import json
 from axe_playwright_python.base import AXE_SCRIPT, AxeResults
 from playwright.sync_api import Page
 
-# Describing the elements that pass, and sending them as objects, would add a third to the time.
+# For speed, omit the elements that pass and return the result as one string.
 _RUN = "axe.run({ reporter: 'no-passes' }).then(JSON.stringify)"
 
 

@@ -101,10 +101,16 @@ def scanned(picture: Path) -> str:
 def write_as_the_signal_fails(page, network, trade, signal):
     """Send a message from a page whose connection fails just after its HTML has arrived."""
     go(page, f"/trade/{trade}")
+    # A stalled request delays the page's load event, so wait for the outbox script instead.
+    page.add_init_script(
+        """document.addEventListener("load", ({ target }) => {
+            window.hasOutbox ||= target.src?.includes("/outbox.js");
+        }, true);"""
+    )
     network.signal_after[f"/trade/{trade}?again"] = signal
     page.goto(f"{page.url}?again", wait_until="commit")
     assert network.signal == signal
-    wait_for("the scripts", lambda: page.evaluate("typeof passbySession") == "object")
+    wait_for("the outbox script", lambda: page.evaluate("window.hasOutbox"))
     expect(page.get_by_role("link", name="Skip to content")).not_to_be_in_viewport()
     write(page, "In a tunnel")
     expect(page.locator(".outbox")).to_contain_text("In a tunnel")

@@ -28,7 +28,7 @@ class MobileNetwork(ThreadingTCPServer):
     Attributes:
         dropped: the paths of the requests that were not forwarded.
         lose_responses_to: a path whose requests reach the node, but whose responses are lost.
-        signal_after: by path, the signal for the requests that follow a request for that path.
+        signal_after: maps a path to the signal that applies once that path has been requested.
         lost: the status lines of the lost responses.
     """
 

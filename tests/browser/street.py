@@ -31,8 +31,8 @@ def chromium(playwright: Playwright, *arguments: str, notifications: bool = Fals
     assert program, "Chromium is missing; `make test-deps` installs it"
     expect.set_options(timeout=PATIENCE_MS)
     # An emulated GPU and V8's optimising compilers cost more than they save on short-lived pages.
-    economies = ("--disable-gpu", "--js-flags=--max-opt=1")
-    return playwright.chromium.launch(executable_path=program, args=[*economies, *arguments])
+    speed_flags = ("--disable-gpu", "--js-flags=--max-opt=1")
+    return playwright.chromium.launch(executable_path=program, args=[*speed_flags, *arguments])
 
 
 @contextmanager

@@ -270,7 +270,7 @@ class PublicDiscovery:
                 self.search_soon()
             had_neighbours = bool(neighbours)
             if self._server_count() > self._fewest_servers:
-                self._announcer.renew()
+                self._announcer.renew()  # the additional servers lack our records
             self._fewest_servers = self._server_count()
             if self._state != "offline":
                 self._dialler.add_missing(self._area.missing())
