@@ -40,8 +40,9 @@ def test_after_one_yes_three_taps_make_an_offer(
         form, what = f"{page.url}offer", page.get_by_label("Quick fill")
         page.goto(form)
         choose(page, "pancakes.jpg")
-        with page.expect_response("**/photo/names"):
-            page.get_by_role("button", name="Yes, download it").click()
+        download = page.get_by_role("button", name="Yes, download it")
+        download.click()
+        expect(download).to_be_hidden()  # the node has answered the click
         wait_for_model(anna)
         expect(what).to_have_value("Pancakes", timeout=NAMED_WITHIN_MS)
         other = (
