@@ -32,10 +32,10 @@ install: .venv/.installed ## create .venv with passby and the development tools
 demo: .venv/.installed ## play the founding story and the audit on local nodes; ARGS="--exit" stops afterwards
 	@$(BIN)/passby dev demo $(if $(filter --data% --track%,$(ARGS)),,--story-only) $(ARGS)
 
+# Many tests wait for other processes, so these numbers of workers suit even two cores.
 test: .venv/.installed ## run the core tests; T="tests/ledger -k fork" selects any tests instead
-	@$(PYTEST) $(or $(T),--suite core -n logical --maxprocesses 4 $(BY_FILE))
+	@$(PYTEST) $(or $(T),--suite core -n 4 $(BY_FILE))
 
-# Many of these tests wait for other processes, so five workers suit even two cores.
 test-all: .venv/.installed ## run the core and extended tests; SUITE=extended omits the core
 	@sh scripts/test-deps.sh --check
 	@$(PYTEST) --durations=20 --suite $(SUITE) -n 5 $(BY_FILE) $(T)

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 from hypothesis.internal.entropy import deterministic_PRNG
-from tests import environment, suites
+from tests import environment, suites, work_factor
 from tests.examples import load_profile
-from tests.shell import GC_THRESHOLD, start_node
+from tests.shell import GC_THRESHOLD, run_command, start_node
 
 _home = pytest.StashKey[Path]()
 
@@ -56,11 +56,17 @@ def pytest_collection_finish() -> None:
         workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
         local_cluster._PORTS = local_cluster._PORTS[worker % workers :: workers]
         local_cluster.Popen = start_node  # type: ignore[assignment, misc]  # as far as it is used there
+        local_cluster.run = run_command
     # On Python 3.14, Hypothesis warns if it creates its generator after `gc.freeze`.
     with deterministic_PRNG():
         gc.freeze()
     gc.set_threshold(GC_THRESHOLD)
     gc.enable()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    work_factor.select_for(item.nodeid)
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:

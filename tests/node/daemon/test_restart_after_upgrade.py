@@ -47,6 +47,7 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     copy = tmp_path / "site" / "passby"
     shutil.copytree(installation.PACKAGE_DIRECTORY, copy)
     monkeypatch.setattr(local_cluster, "Popen", subprocess.Popen)  # a fork would not use the copy
+    monkeypatch.setattr(local_cluster, "run", subprocess.run)
     monkeypatch.setenv("PYTHONPATH", str(copy.parent))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.delenv(installation.OFF_SWITCH)
