@@ -79,6 +79,7 @@ class Announcer:
         self._source = source
         self._on_moved = on_moved
         self._accepted: dict[bytes, _Announcement] = {}
+        self._renewals = 0
         self._latest_addresses: frozenset[str] = frozenset()
         self._wait = trio.CancelScope()
         self._limit = Bucket(ANNOUNCEMENTS_PER_S, ANNOUNCEMENTS_BURST, trio.current_time())
@@ -92,6 +93,7 @@ class Announcer:
     def renew(self) -> None:
         """Announce all records again, for example because the servers may have restarted."""
         self._accepted.clear()
+        self._renewals += 1
         self._wait.cancel()
 
     async def run(self) -> None:
@@ -127,6 +129,7 @@ class Announcer:
 
     async def _announce(self, key: bytes, addresses: frozenset[str]) -> bool:
         has_moved = addresses != self._latest_addresses
+        renewals = self._renewals
 
         def on_findable() -> None:
             self._latest_addresses = addresses
@@ -139,7 +142,8 @@ class Announcer:
             return False
         if not servers:
             return False
-        self._accepted[key] = _Announcement(addresses, self._node.clock())
+        if renewals == self._renewals:  # otherwise it may have missed a server, and stays due
+            self._accepted[key] = _Announcement(addresses, self._node.clock())
         if has_moved:
             log.info("announced this node on %d DHT servers", servers, extra={"kind": "announced"})
         return True

@@ -182,3 +182,18 @@ async def test_servers_that_failed_during_an_outage_are_tried_again(tmp_path, au
     async with SimulatedHome(dht, "ann", "90.1.0.2", path=path).running() as ann:
         await trio.sleep(60)
         assert ann.discovery.progress()["servers"] == 3
+
+
+async def test_a_renewal_during_an_announcement_is_not_lost(autojump_clock):
+    dht = SimulatedDht(5)
+    first, *_, slow = dht.servers
+    async with SimulatedHome(dht, "ann", "90.1.0.2").running() as ann:
+        await trio.sleep(60)
+        slow.request_s = 2
+        for _ in range(2):  # the second renewal comes while the slow server is still being asked
+            first.providers.clear()
+            ann.discovery._announcer.renew()
+            with trio.move_on_after(600):
+                while not first.providers[key_of(ann.topic)]:  # noqa: ASYNC110 - on virtual time
+                    await trio.sleep(0.01)
+            assert first.providers[key_of(ann.topic)]
