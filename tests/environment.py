@@ -6,8 +6,12 @@ import os
 import signal
 import sys
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from fnmatch import fnmatchcase
 from pathlib import Path
+
+import pytest
 
 # Every other variable is removed, because it could hide a failure (PYTHONUNBUFFERED), cause one
 # (COLUMNS, http_proxy), or let a test reach the user's own node or desktop (PASSBY_HOME, DISPLAY).
@@ -60,3 +64,19 @@ def isolate(home: Path) -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         signal.signal(signal.SIGHUP, lambda _number, _frame: None)
+
+
+@contextmanager
+def local_hour(hour: int) -> Iterator[None]:
+    """Give this process and its new children a time zone in which `hour` is the current hour.
+
+    Use this for tests with real daemons whose outcome depends on how far away midnight is.
+    """
+    hours_west = (time.gmtime().tm_hour - hour + 12) % 24 - 12
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("TZ", f"LOCAL{hours_west:+d}")
+            time.tzset()
+            yield
+    finally:
+        time.tzset()

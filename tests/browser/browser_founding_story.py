@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import ExitStack
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Final
 
@@ -13,10 +13,10 @@ import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 from tests.browser.browser_trade import Hand
 from tests.browser.street import browsing
+from tests.environment import local_hour
 from tests.node.founding_story import (
     ADDRESS,
     DRIVE,
-    PICKUP_PRICE,
     departure,
     invite,
     notifications,
@@ -74,7 +74,8 @@ class Phone(Hand):
 @pytest.fixture
 def phones(browser: Browser, tmp_path: Path) -> Iterator[list[Phone]]:
     viewport = {"width": WIDTH, "height": 844}
-    with running_cast(tmp_path) as cast, ExitStack() as stack:
+    # The price starts to fall at midnight, and a pickup after that would be requested with a bid.
+    with local_hour(12), running_cast(tmp_path) as cast, ExitStack() as stack:
         yield [
             Phone(stack.enter_context(browsing(browser, node, viewport=viewport)), node)
             for node in cast
@@ -114,7 +115,8 @@ def _register_the_bottle(volt: Phone, sam: Phone) -> None:
     sam.unfold("Barcode")
     sam.write("Barcode", code)
     sam.unfold("Best-before date")
-    sam.page.get_by_label("Best before").fill(str(datetime.now(UTC).date() + timedelta(weeks=5)))
+    today = datetime.now().astimezone().date()
+    sam.page.get_by_label("Best before").fill(str(today + timedelta(weeks=5)))
     sam.press("button", "Save")
     sam.press("button", "Opened")
     expect(sam.page.get_by_role("list", name="History")).to_contain_text("Opened")
@@ -183,7 +185,7 @@ def _notify_the_driver_once(dana: Phone) -> None:
 
 def _pick_up(dana: Phone, sam: Phone) -> None:
     dana.go_home()
-    dana.press("button", re.compile(f"Request for €{PICKUP_PRICE}"))
+    dana.press("button", "Request for €6")
     dana.sees("Waiting for Sam to accept or decline")
     directions = dana.page.get_by_role("link", name="Directions in")
     expect(directions).to_have_count(0)

@@ -30,8 +30,6 @@ _HOMES: Final = {
 DRIVE: Final = ((52.1440, 5.0320), (52.1437, 5.0325))
 """Two successive positions on Dana's way to Utrecht, 4 km before Sam's home."""
 ADDRESS: Final = "Burgemeester Norbruislaan 12, Utrecht"
-PICKUP_PRICE: Final = r"(6(\.00)?|5\.9\d)"
-"""Pattern for the price at pickup. It is 6 euros until midnight, and then starts to fall."""
 _LEAVES_IN_S: Final = 3 * 3600
 
 

@@ -12,7 +12,6 @@ import pytest
 from tests.node.founding_story import (
     ADDRESS,
     DRIVE,
-    PICKUP_PRICE,
     Cast,
     departure,
     invite,
@@ -115,15 +114,13 @@ def _list_half_of_the_bottle(sam: Terminal) -> None:
 def _notify_the_driver_once(dana: Terminal) -> str:
     """Return the output of `passby notifications` that has the notification."""
     news = dana.until("news", "On your way")
-    offer = f"“DOT 5.1 brake fluid.*”, {PICKUP_PRICE} EUR"
+    offer = "“DOT 5.1 brake fluid.*”, 6.00 EUR"
     assert re.search(rf"{offer}, \d min detour, .* at about \d", news)
     first = notifications(dana.node, "brake fluid")
     restart(dana.node)
     for latitude, longitude in DRIVE:
         ahead = dana(f"position report {latitude},{longitude} --heading 135 --speed 80")
-        assert re.search(
-            f"On your way: DOT 5.1 brake fluid.*, 473 ml, {PICKUP_PRICE} EUR, Sam", ahead
-        )
+        assert re.search("On your way: DOT 5.1 brake fluid.*, 473 ml, 6.00 EUR, Sam", ahead)
     dana("position clear")
     assert len(first) == 1
     assert notifications(dana.node, "brake fluid") == first
