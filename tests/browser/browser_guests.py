@@ -282,6 +282,12 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
                 words[name] = " ".join(move_in(page, link, written))
                 agreed(page, bos, bo, thing)
                 if name == "Cem":
+                    # Without the script, the backup would lack the recovery phrase.
+                    page.context.route("**/guest.js", lambda route: route.abort())
+                    go(page, "/node/leave")
+                    expect(page.get_by_text("Download a copy too")).to_be_visible()
+                    expect(page.get_by_text("Download backup")).to_be_hidden()
+                    page.context.unroute("**/guest.js")
                     go(page, "/node/leave")
                     with page.expect_download() as download:
                         page.get_by_text("Download backup").click()
@@ -320,6 +326,7 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
                     new.get_by_label("Backup file", exact=True).set_input_files(copy)
                 new.get_by_role("button", name="Restore my account").click()
                 expect(new.get_by_role("link", name="Inbox").first).to_be_visible()
+                expect(new.locator("[data-keys-loading]")).to_have_count(0)
                 unwritten = new.get_by_text("You haven't saved your recovery phrase yet.")
                 expect(unwritten).to_be_visible(visible=name in {"Lea", "Cem"})
             again = eva.node(name).call("GET", "/v1/id")["author"]

@@ -37,7 +37,9 @@ else if (page === location.pathname) {
   if (form) typed(form).forEach((one, at) => { one.value ||= texts[at] ?? ""; });
 }
 
-const isUnwritten = await areWordsKept(device);
+const isUnwritten = await areWordsKept(device).finally(() => {
+  delete document.body.dataset.keysLoading; // style.css now shows the backup link
+});
 function remind() {
   for (const one of document.querySelectorAll("[data-unwritten]")) one.hidden = !isUnwritten;
 }
