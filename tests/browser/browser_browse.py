@@ -48,6 +48,7 @@ def test_a_bike_is_found_from_home_then_sorted_and_filtered(
         look_at(page, "home")
         box.fill("fiets")
         box.press("Enter")
+        page.wait_for_load_state()
         expect(names).to_have_count(4)
         for label, expected in [("Free", "Folding bike"), ("To borrow", "Cargo bike")]:
             page.get_by_role("radio", name=label).check()
@@ -80,6 +81,7 @@ def test_a_bike_is_found_from_home_then_sorted_and_filtered(
         expect(tabs).to_have_text(TABS)
         expect(tabs.last).to_be_in_viewport()
         tabs.nth(1).click()
+        page.wait_for_load_state()
         page.get_by_role("radio", name="Wanted").check()
         expect(names).to_have_text(["Ladder"])
 

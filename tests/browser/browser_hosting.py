@@ -111,6 +111,7 @@ def _browse_board(owner: Page, phone: Page, listing_url: str) -> None:
     expect(phone.locator(".shelf li")).to_have_count(1)
     is_sound(phone, "board")
     phone.get_by_role("link", name="Wooden ladder").click()
+    phone.wait_for_load_state()
     assert not re.search("Ada|Egelantiersgracht|walk", phone.content())
     is_sound(phone, "board-listing")
     public_url = phone.url

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from playwright.sync_api import Browser, expect
 from tests.browser.browser_trade import Hand
 from tests.browser.street import browsing
 
-from passby.node.lab.demo.local_cluster import LocalNode
+from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 
 @pytest.mark.parametrize("way", ["clicks", "keys", "no script"])
@@ -36,13 +38,15 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
         anna_page.get_by_label("Half: 500 ml").check(force=True)
         anna.press("button", "Give away")
         expect(anna_page.get_by_text("Your listing is live.")).to_be_visible()
+        bo_home.wait_for_offer(re.findall("/thing/([0-9a-f]+)", anna_page.url)[0])
 
         bo.press("link", "Search")
         bo.write("What are you looking for?", thing)
         bo.press("button", "Search")
         bo.press("link", thing)
-        if way == "no script" and bo_page.get_by_role("link", name="Refresh").count():
-            bo.press("link", "Refresh")
+        refresh = bo_page.get_by_role("link", name="Refresh")
+        if way == "no script" and refresh.count():
+            wait_for("the history", lambda: bo.press("link", "Refresh") or not refresh.count())
         expect(bo_page.get_by_text("1 owner, opened.")).to_be_visible()
         bo_page.locator("#amount").fill("500")
         bo.press("button", "Send request")
@@ -62,11 +66,9 @@ def test_half_a_bottle_stands_in_the_others_things_with_its_history(
         bo_home.wait_for_state(trade, "IN_CUSTODY")
         bo_page.reload()
         bo.press("button", "Everything is OK")
-        for _ in range(20 if way == "no script" else 0):
-            if bo_page.get_by_text("History:").count():
-                break
-            bo_page.wait_for_timeout(500)
-            bo_page.reload()
+        if way == "no script":
+            history = bo_page.get_by_text("History: 2 owners")
+            wait_for("the history", lambda: bo_page.reload() and history.count())
         expect(bo_page.get_by_text("History: 2 owners, opened.")).to_be_visible()
         bo.press("link", "Saved to your items.")
         expect(bo_page.get_by_role("heading", name=thing)).to_be_visible()

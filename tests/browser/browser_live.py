@@ -72,8 +72,8 @@ def test_who_joins_a_neighbour_sees_the_street_fill(browser: Browser, tmp_path: 
         with browsing(browser, bo) as page:
             expect(page.get_by_role("heading", name="Welcome to passby")).to_be_visible()
             bo.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
-            expect(page.get_by_role("heading", name="Kite")).to_be_visible(timeout=15_000)
-            expect(page.get_by_text("1 neighbour online")).to_be_visible(timeout=15_000)
+            expect(page.get_by_role("heading", name="Kite")).to_be_visible()
+            expect(page.get_by_text("1 neighbour online")).to_be_visible()
             expect(page.get_by_role("heading", name="Welcome to passby")).to_have_count(0)
 
 
@@ -86,7 +86,8 @@ def test_a_page_is_fetched_once_for_all_its_regions(
         asked: list[str] = []
         page.on("request", lambda request: asked.append(request.url))
         # The second comes while all regions are busy with the first.
-        page.evaluate("for (const _ of '12') htmx.trigger(document.body, 'offers')")
+        with page.expect_response("**/near"):
+            page.evaluate("for (const _ of '12') htmx.trigger(document.body, 'offers')")
         page.wait_for_timeout(1000)
         assert len([url for url in asked if url.endswith("/near")]) == 1
 

@@ -99,6 +99,7 @@ def fill_in_setup(page: Page, name: str) -> None:
 def click(page: Page, label: str) -> None:
     """Click the first link or button with this label."""
     page.get_by_role("link", name=label).or_(page.get_by_role("button", name=label)).first.click()
+    page.wait_for_load_state()
 
 
 def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) -> None:
@@ -121,6 +122,7 @@ def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) ->
         expect(anna.get_by_text("connected to Bo")).to_be_visible()
 
         anna.get_by_role("link", name="Add", exact=True).click()
+        anna.wait_for_load_state()
         anna.get_by_label("Add photos").set_input_files(
             {"name": "pan.jpg", "mimeType": "image/jpeg", "buffer": photo}
         )

@@ -73,6 +73,8 @@ def test_a_browser_is_told_that_something_waits(
         origin = page.evaluate("location.origin")
         (worker,) = page.context.service_workers
         worker.evaluate(RECORD_DISPLAYED)
+        # Playwright delivers events only while it is being called.
+        wait_for("the worker", lambda: page.title() is not None and registrations)
         for data in (f'{{"text": "{phone.read(pushed)["text"]}!"}}', ""):
             tools.send(
                 "ServiceWorker.deliverPushMessage",

@@ -63,12 +63,14 @@ def look_at(page: Page, name: str) -> None:
 def press(page: Page, name: str) -> None:
     named = page.get_by_role("link", name=name).or_(page.get_by_role("button", name=name))
     named.first.click()
+    page.wait_for_load_state()
 
 
 def find(page: Page, words: str) -> None:
     press(page, "Search")
     page.get_by_label("What are you looking for?").fill(words)
     page.get_by_role("button", name="Search").click()
+    page.wait_for_load_state()
 
 
 def test_the_first_start_ends_among_the_things_of_whoever_invited(

@@ -28,6 +28,7 @@ class Person(NamedTuple):
 
     def press(self, name: str, role: str = "button") -> None:
         self.page.get_by_role(role, name=name).first.click()  # type: ignore[arg-type]
+        self.page.wait_for_load_state()
 
     def name_price(self, fold: str, price: str, button: str) -> None:
         details = self.page.locator("details", has=self.page.get_by_text(fold, exact=True))

@@ -22,10 +22,11 @@ class Hand:
         found = self.page.get_by_role(role, name=name).first  # type: ignore[arg-type]
         expect(found).to_be_visible()
         if self._by_keys:
-            found.focus()
-            self.page.keyboard.press("Enter")
+            found.press("Enter")  # unlike `keyboard.press`, this waits for a navigation
         else:
             found.click()
+        # The next page would miss input that arrives before its deferred scripts have run.
+        self.page.wait_for_load_state()
 
     def write(self, label: str | re.Pattern[str], text: str) -> None:
         fields = self.page.locator("input, textarea")
@@ -55,7 +56,8 @@ def test_a_thing_is_offered_asked_for_handed_over_paid_and_rated(
         anna.write("Title", thing)
         anna.write("Price in €", "5")
         anna.press("button", "Publish")
-        expect(anna_page.get_by_text(thing).first).to_be_visible()
+        expect(anna_page.get_by_text("Your listing is live.")).to_be_visible()
+        bo_home.wait_for_offer(re.findall("/thing/([0-9a-f]+)", anna_page.url)[0])
 
         bo.press("link", "Search")
         bo.write("What are you looking for?", thing)
@@ -88,14 +90,14 @@ def test_a_thing_is_offered_asked_for_handed_over_paid_and_rated(
         bo_home.wait_for_state(trade, "SETTLED")
         if way == "no script":
             bo_page.reload()
+        expect(bo_page.get_by_text("once the trade is complete")).to_have_count(0)
         stars = bo_page.get_by_label("5 stars")
         stars.check(force=True)
         bo.write("Write a review", "Just as she said.")
         if way != "no script":
             # What is chosen and typed stays when a neighbour does something.
-            with bo_page.expect_response(bo_page.url):
-                anna_home.post(f"/v1/trades/{trade}/rate", {"stars": 4})
-            bo_page.wait_for_timeout(300)
+            anna_home.post(f"/v1/trades/{trade}/rate", {"stars": 4})
+            expect(bo_page.get_by_text("Anna’s review")).to_be_visible()
             expect(stars).to_be_checked()
             expect(bo_page.get_by_label("Write a review")).to_have_value("Just as she said.")
         bo.press("button", "Submit review")

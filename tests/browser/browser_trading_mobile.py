@@ -39,6 +39,7 @@ class Phone(NamedTuple):
                 self.page.get_by_role("button", name=name)
             )
             found.or_(self.page.locator("summary", has_text=name)).first.click()
+            self.page.wait_for_load_state()
 
     def write(self, label: str, text: str) -> None:
         self.page.get_by_role("textbox", name=label).or_(
