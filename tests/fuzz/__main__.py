@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 from tests.fuzz.machine import Finding, answer, for_s, fuzz
-from tests.fuzz.registry import everything, remove_files
+from tests.fuzz.registry import everything
 
 
 def main() -> int:
@@ -31,29 +31,26 @@ def main() -> int:
     names = list(known) if "all" in asked.targets else asked.targets
     seed = time.time_ns() % 2**32 if asked.seed is None else asked.seed
     found = 0
-    try:
-        for name in names:
-            if asked.again is not None:
-                print(name, answer(known[name], asked.again.read_bytes()))
-                continue
-            started_s = time.monotonic()
-            try:
-                tally = fuzz(known[name], seed, for_s(asked.seconds))
-            except Finding as finding:
-                found += 1
-                digest = hashlib.sha256(finding.data).hexdigest()[:12]
-                path = Path(f"fuzz-{name}-{digest}.bin")
-                path.write_bytes(finding.data)
-                print(f"{name}: FOUND, see {path}: {finding} (seed {seed})", flush=True)
-                continue
-            rate = tally.runs / max(time.monotonic() - started_s, 1e-9)
-            print(
-                f"{name}: {tally.runs} inputs, {rate:.0f} a second,"
-                f" {len(tally.answers)} answers, {len(tally.corpus)} kept, nothing found",
-                flush=True,
-            )
-    finally:
-        remove_files()
+    for name in names:
+        if asked.again is not None:
+            print(name, answer(known[name], asked.again.read_bytes()))
+            continue
+        started_s = time.monotonic()
+        try:
+            tally = fuzz(known[name], seed, for_s(asked.seconds))
+        except Finding as finding:
+            found += 1
+            digest = hashlib.sha256(finding.data).hexdigest()[:12]
+            path = Path(f"fuzz-{name}-{digest}.bin")
+            path.write_bytes(finding.data)
+            print(f"{name}: FOUND, see {path}: {finding} (seed {seed})", flush=True)
+            continue
+        rate = tally.runs / max(time.monotonic() - started_s, 1e-9)
+        print(
+            f"{name}: {tally.runs} inputs, {rate:.0f} a second,"
+            f" {len(tally.answers)} answers, {len(tally.corpus)} kept, nothing found",
+            flush=True,
+        )
     return 1 if found else 0
 
 

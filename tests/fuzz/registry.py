@@ -5,8 +5,6 @@ from __future__ import annotations
 from tests.fuzz import public_network, router, things, typed, wire
 from tests.fuzz.target import Target
 
-remove_files = typed.remove_files
-
 
 def everything() -> list[Target]:
     """Return all targets; those that need a running node are built when this is called."""

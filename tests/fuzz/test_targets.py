@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 from tests.fuzz.machine import Tally, answer, changed, fuzz
-from tests.fuzz.registry import everything, remove_files
+from tests.fuzz.registry import everything
 from tests.fuzz.target import Target
 
 from passby.node.features.rides.tracks import read_trips
@@ -31,12 +31,6 @@ _WRAPPERS = {
 """Functions that only pass their input to a parser that has its own target."""
 _REQUESTS = {"ledger.sync.read", "ledger.sync_fetch.read"}
 """Methods that request a chain by its author's key, and parse nothing."""
-
-
-@pytest.fixture(scope="module", autouse=True)
-def _files() -> Iterator[None]:
-    yield
-    remove_files()
 
 
 def readers() -> set[str]:

@@ -158,26 +158,19 @@ def _filed(
     name: str, read: Callable[[Path], Any], cases: tuple[bytes, ...], suffix: str, *covers: str
 ) -> Target:
     """Hand the bytes over as a file, which is where such come from."""
-    handle, path_text = tempfile.mkstemp(suffix, "passby-fuzz-", _FOLDER)
-    os.close(handle)
-    path = Path(path_text)
-    _FILES.append(path)
+    # The fuzzer ignores words with digits, so the random name does not make an answer look new.
+    prefix = f"passby-fuzz-{os.getpid()}-"
 
     def from_file(data: bytes) -> Any:
-        path.write_bytes(data)
-        return read(path)
+        with tempfile.NamedTemporaryFile(suffix=suffix, prefix=prefix, dir=_FOLDER) as file:
+            file.write(data)
+            file.flush()
+            return read(Path(file.name))
 
     return Target(name, from_file, None, cases, covers, LocalError, text=True)
 
 
-_FILES: list[Path] = []
 _FOLDER = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None  # noqa: S108  # faster
-
-
-def remove_files() -> None:
-    """Take away what the targets were handed."""
-    for path in _FILES:
-        path.unlink(missing_ok=True)
 
 
 def _json(data: bytes) -> Any:
