@@ -32,7 +32,7 @@ install: .venv/.installed ## create .venv with passby and the development tools
 demo: .venv/.installed ## play the founding story and the audit on local nodes; ARGS="--exit" stops afterwards
 	@$(BIN)/passby dev demo $(if $(filter --data% --track%,$(ARGS)),,--story-only) $(ARGS)
 
-# Many tests wait for other processes, so these numbers of workers suit even two cores.
+# Many tests wait for other processes, so two cores need more than two workers.
 test: .venv/.installed ## run the core tests; T="tests/ledger -k fork" selects any tests instead
 	@$(PYTEST) $(or $(T),--suite core -n 4 $(BY_FILE))
 

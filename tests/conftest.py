@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import fcntl
 import gc
 import os
 import shutil
 import sys
 import tempfile
+from collections.abc import Generator
+from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
 
@@ -35,6 +38,19 @@ def pytest_configure(config: pytest.Config) -> None:
 
     # libp2p can be imported without its compiled dependencies only through passby.
     import_module("passby.node.net_libp2p")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(
+    collector: pytest.Collector,
+) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+    """Import each test file in one worker at a time, so that only the first has to compile it."""
+    if not isinstance(collector, pytest.Module):
+        return (yield)
+    with collector.path.open("rb") as file:
+        with suppress(OSError):  # some file systems cannot lock a file that is open for reading
+            fcntl.flock(file, fcntl.LOCK_EX)
+        return (yield)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

@@ -25,7 +25,7 @@ from passby.node.home import config
 
 SNAPSHOTS = ROOT / "tests" / "public_names"
 NEVER_REMOVED = {"command", "alias", "flag", "setting", "route"}
-"""Python names may be replaced by import aliases, so `test_former_*.py` check those instead."""
+"""Module-level names may be replaced by import aliases, so `test_former_*.py` check those."""
 
 ADDED = """These are new and public, so every later release would have to support them.
 Start new Python names with an underscore, or move them to a private module (`_name.py`).

@@ -1,7 +1,7 @@
 """Lower the Argon2 work factor of pickup codes in tests that only use the codes.
 
-The value applies to the test process and to the nodes that `tests.shell` forks. Other processes
-keep the real value, and both sides of a handover must use the same one.
+The value applies to the test process and to the nodes that `tests.shell` forks. Other processes,
+including a node that restarts itself, use the real value. Both sides of a handover must agree.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ _LOWERED_IN = () if sys.platform == "darwin" else ("tests/node/", "tests/attacks
 # These tests trade with nodes that are not forked.
 _EXCEPT_IN = (
     "tests/node/features/guest_hosting/",
+    "tests/node/lab/demo/",
     "tests/node/web/pages/test_lot_recount.py",
 )
 
