@@ -115,13 +115,14 @@ def _wait_interactively(story: Story, tell: Tell, *, open_browser: bool) -> None
     notification = story.leave_half_done()
     lines = (
         "",
+        "The demo has now added sample listings and trades, so the ledgers have grown.",
         "Your turn. You have also saved a search for a frying pan, and there is a new match:",
         f"  {notification}",
         "Tap “Request” in your web app, and the seller will answer:",
         f"  {driver.post('/v1/page')['link']}",
         "Or use another terminal:",
         f"  {command} route request frying pan",
-        f"  {command} refill",
+        f"  {command} item refill",
         f"  {command} trade show {story.result['trade']['id'][:8]}",
         f"  {command} audit",
         "The other people's web apps (each link works once, within ten minutes):",

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import shlex
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.lab.demo.local_cluster import LocalNode
-
-AUDIT: Final = "audit --all --json"
-"""The arguments of the command that `LocalNode.audit` runs."""
 
 
 def command_line(node: LocalNode, arguments: str) -> str:

@@ -308,13 +308,12 @@ class Story:
             "chains": sum(report["chains"] for report in reports),
             "entries": sum(report["entries"] for report in reports),
         }
-        audited = self.result["audit"]
-        verdict = f"Exit code {audited['exit']}" if audited["exit"] else "No problems found"
-        commands = "\n".join(_steps.command_line(node, _steps.AUDIT) for node in nodes)
-        self._narrate(
-            f"{introduction}you and the people in Amsterdam each audit your own ledger:\n"
-            f"{commands}\n{audited['entries']:,} entries in all. {verdict}."
-        )
+        lines = [f"{introduction}you and the people in Amsterdam each audit your own ledger:"]
+        for node, report in zip(nodes, reports, strict=True):
+            verdict = f"Exit code {report['exit']}" if report["exit"] else "No problems found"
+            lines.append(_steps.command_line(node, "audit"))
+            lines.append(f"{report['entries']:,} entries. {verdict}.")
+        self._narrate("\n".join(lines))
 
 
 def _join(node: LocalNode, inviter: LocalNode) -> None:

@@ -149,7 +149,9 @@ def test_story_only_prints_a_command_for_each_step_in_an_empty_environment(tmp_p
     _start, _introduction, *steps = re.split(r"(?m)^ *\d+\.\d s  ", demo.stderr)[1:]
     for step in steps:
         assert re.search(r"(?m)^ +(robin|bo|noor|milan|famke)\$ passby \w", step), step
-    assert "robin$ passby audit" in steps[-1]
+    audits = dict(re.findall(r"(\w+)\$ passby audit\s+(\d+) entries. No problems", steps[-1]))
+    assert audits.keys() == {"noor", "milan", "famke", "robin"}
+    assert sum(map(int, audits.values())) == result["audit"]["entries"]
     assert not list(tmp_path.iterdir())
 
 
