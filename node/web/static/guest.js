@@ -37,8 +37,9 @@ else if (page === location.pathname) {
   if (form) typed(form).forEach((one, at) => { one.value ||= texts[at] ?? ""; });
 }
 
+// Show the backup link (see style.css) even if the storage is unreadable and has no phrase to add.
 const isUnwritten = await areWordsKept(device).finally(() => {
-  delete document.body.dataset.keysLoading; // style.css now shows the backup link
+  delete document.body.dataset.keysLoading;
 });
 function remind() {
   for (const one of document.querySelectorAll("[data-unwritten]")) one.hidden = !isUnwritten;
