@@ -8,6 +8,7 @@ import os
 import shutil
 import sys
 import tempfile
+import time
 from collections.abc import Generator
 from contextlib import suppress
 from importlib import import_module
@@ -83,6 +84,10 @@ def pytest_collection_finish() -> None:
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
     work_factor.select_for(item.nodeid)
+    # Daemons use the real clock. The core suite's tests must pass at midnight without waiting.
+    has_daemons = item.get_closest_marker("e2e") or item.nodeid.startswith("tests/browser/")
+    if has_daemons and not item.get_closest_marker("core"):
+        time.sleep(environment.seconds_to_skip_midnight(time.time()))
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:

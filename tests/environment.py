@@ -66,6 +66,15 @@ def isolate(home: Path) -> None:
         signal.signal(signal.SIGHUP, lambda _number, _frame: None)
 
 
+def seconds_to_skip_midnight(now_s: float) -> float:
+    """Return how long to wait so that "today" keeps its meaning during a test of two minutes.
+
+    The wait ends at 00:01, because a deadline at 00:00 is shown as the end of the previous day.
+    """
+    until_0001_s = (60 - now_s) % 86_400
+    return until_0001_s if until_0001_s <= 180 else 0
+
+
 @contextmanager
 def local_hour(hour: int) -> Iterator[None]:
     """Give this process and its new children a time zone in which `hour` is the current hour.

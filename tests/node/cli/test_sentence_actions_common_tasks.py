@@ -10,6 +10,7 @@ everything in `test_everything`; several devices in `test_two_devices`, and a lo
 
 from __future__ import annotations
 
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -122,9 +123,10 @@ def test_one_is_told_when_a_cot_turns_up(pair: Pair, capsys: Capture) -> None:
 
 def test_a_ride_to_the_station_is_asked_for_and_found(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
-    told(anna, capsys, "offer ride to the station friday at seven for 2 euro")
-    lot = found(bo, capsys, "a ride to the station friday at seven")
-    said = told(bo, capsys, "need a ride to the station friday at 7 pm")
+    day = f"{datetime.now(UTC) + timedelta(days=3):%A}".lower()
+    told(anna, capsys, f"offer ride to the station {day} at seven for 2 euro")
+    lot = found(bo, capsys, f"a ride to the station {day} at seven")
+    said = told(bo, capsys, f"need a ride to the station {day} at 7 pm")
     assert "2.00 EUR, from Anna" in said
     (asked,) = bo.says(capsys, "book", "--own", "--wanted")["lots"]
     assert asked["window"] == lot["window"]

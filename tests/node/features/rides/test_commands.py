@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import sys
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -63,7 +64,8 @@ def test_a_lister_is_asked_where_exactly_and_the_answer_is_reckoned_with(
         assert not stop["exact"]
         ben.says(capsys, "ride", "--ask", lot)
         until(lambda: ann.says(capsys, "quotes")["bids"])
-        place = ("--place", "52.37512,4.88401", "--window", "00:00-23:59")
+        window = f"{datetime.now(UTC).date()}T00:00/P2D"
+        place = ("--place", "52.37512,4.88401", "--window", window)
         ann.says(capsys, "quote", lot, "--lot", lot, "--price", "free", *place)
         until(lambda: ben.says(capsys, "quotes")["quotes"])
         assert "at 52.37512,4.88401" in ben.shows(capsys, "quotes")

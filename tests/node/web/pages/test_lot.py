@@ -108,7 +108,7 @@ def test_a_neighbours_text_is_text(both: tuple[Browser, Browser]) -> None:
 def test_who_comes_later_names_the_price_of_then(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     now_ms = time.time_ns() // 1_000_000
-    knots = [[now_ms, 400], [now_ms + 4 * HOUR_MS, 0]]
+    knots = [[now_ms, 400], [now_ms + 4 * HOUR_MS, 100]]
     price = {"minor": 400, "per_amount": 1, "currency": "EUR", "knots": knots}
     lot = listed(anna, name="Bread", price=price, until_ms=now_ms + 5 * HOUR_MS)
     path = seen(bo, lot)
