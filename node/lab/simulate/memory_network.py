@@ -230,7 +230,7 @@ class MemoryNetwork:
             UsageError: the address is malformed or is this node's own.
             LocalError: the peer is unreachable, or either side's connection gate refuses.
         """
-        self._running()
+        await self._check_running()
         peer = _parse_peer_id(address)
         if peer == self.peer_id:
             raise UsageError(
@@ -357,7 +357,7 @@ class MemoryNetwork:
         """
         if self._has_run and self._nursery is None:
             raise RemoteError(Code.GONE, "this node is shutting down", penalty=0)
-        self._running()
+        await self._check_running()
         link = self.links.get(peer)
         if link is not None:
             await trio.sleep(2 * self._air.delay_s())
@@ -404,13 +404,13 @@ class MemoryNetwork:
 
     async def subscribe(self, topic: str) -> None:
         """Start receiving gossip messages on `topic`. Idempotent."""
-        self._running()
+        await self._check_running()
         self.topics.add(topic)
         await trio.lowlevel.checkpoint()
 
     async def unsubscribe(self, topic: str) -> None:
         """Stop receiving gossip messages on `topic`. Idempotent."""
-        self._running()
+        await self._check_running()
         self.topics.discard(topic)
         await trio.lowlevel.checkpoint()
 
@@ -421,7 +421,7 @@ class MemoryNetwork:
             ValueError: `data` is larger than `GOSSIP_BUNDLE_MAX`.
         """
         if not self._has_run:
-            self._running()
+            await self._check_running()
         # A crashed node's tasks can still publish until they are cancelled. That is harmless,
         # because the node has no connections left.
         if len(data) > GOSSIP_BUNDLE_MAX:
@@ -471,8 +471,10 @@ class MemoryNetwork:
         """Set the callback that validates each new gossip message."""
         self._judge = judge
 
-    def _running(self) -> None:
+    async def _check_running(self) -> None:
         if self._nursery is None:
+            # A task that was cancelled together with the network may not have noticed yet.
+            await trio.lowlevel.checkpoint_if_cancelled()
             raise RuntimeError("the network is not running")
 
 

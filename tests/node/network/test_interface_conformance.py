@@ -530,3 +530,14 @@ async def test_a_cancelled_network_leaves_and_its_address_is_free_again(maker: M
     with pytest.raises(RuntimeError):
         async with a.run():
             pass
+
+
+@pytest.mark.parametrize("operation", ["connect", "subscribe", "unsubscribe"])
+async def test_a_task_that_was_cancelled_with_the_network_does_not_fail(maker, operation):
+    network = maker.node("ann")
+    async with network.run():
+        address = network.addresses()[0]
+    with trio.CancelScope() as scope:
+        scope.cancel()
+        await getattr(network, operation)(address)
+    assert scope.cancelled_caught
