@@ -30,6 +30,7 @@ from msgspec import Meta
 from nacl.bindings import crypto_box, crypto_box_seed_keypair
 from nacl.exceptions import CryptoError
 
+from passby.protocol import _refusal_proof
 from passby.protocol.codec import decode, encode, encode_uvarint
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import KEY_BYTES, SIGNATURE_BYTES, SigningKey, verify
@@ -160,6 +161,7 @@ class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
         collected: whether the sender states that a gift was collected.
         pickup_code: with `collected`, the receiver's handover code.
         declined: the id of a bid or quote that the sender declines.
+        first_entries: the start of the sender's chain, which has their name and mailbox.
     """
 
     text: Annotated[str, Meta(min_length=1, max_length=1500)]
@@ -175,6 +177,7 @@ class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
     collected: bool = False
     pickup_code: Word | None = None
     declined: Hash | None = None
+    first_entries: bytes | None = None
 
 
 class Payment(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -224,6 +227,7 @@ class Bid(msgspec.Struct, frozen=True, omit_defaults=True):
     text: Text | None = None
     reply_key: Hash | None = None
     handover_until_ms: Millis | None = None
+    first_entries: bytes | None = None
 
 
 class Seek(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -389,14 +393,15 @@ def parse_status(answer: bytes, message: Message) -> Status:
     `answer` is the response without its length prefix.
 
     Raises:
-        RemoteError: the response is malformed, or reports TAKEN or REFUSED without the message's
-            receipt, which only the real recipient can know.
+        RemoteError: the response is malformed, or reports TAKEN or REFUSED without the proof of
+            that status, which only the real recipient can know.
     """
     if not answer or answer[0] not in set(Status):
         raise RemoteError(Code.MALFORMED, "invalid response")
     status = Status(answer[0])
     if status in (Status.TAKEN, Status.REFUSED):
-        if answer[1:] != message.receipt:
+        refusal = _refusal_proof.refusal_proof(message.receipt, message.raw)
+        if answer[1:] != (message.receipt if status is Status.TAKEN else refusal):
             raise RemoteError(Code.BAD_FIELD, "acknowledgement is not from the recipient")
     elif len(answer) > 1:
         raise RemoteError(Code.MALFORMED, "trailing data after the response")

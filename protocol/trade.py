@@ -26,6 +26,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final, NamedTuple
 
+from passby.protocol import _single_seller
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType, Receipted, check_shape
 from passby.protocol.errors import RemoteError
@@ -401,6 +402,8 @@ def _state_after_release(trade: Trade) -> TradeState:
     Releases that cite another release as their cause do not determine the state.
     """
     lapsed_ms = trade.respond_by_ms if trade.commit_by_ms is None else trade.commit_by_ms
+    if _single_seller.has_single_seller(trade) and trade.commit_by_ms is not None:
+        lapsed_ms = min(lapsed_ms, _single_seller.pickup_deadline_ms(trade))
     released = [(leg, leg.release) for leg in trade.legs if leg.release is not None]
     release_ids = {release.id for _, release in released}
     unprompted = [

@@ -101,6 +101,8 @@ class LotJson(PublishedTerms, Authored):
             also appears in another offer.
         way: The journey, if the listing is for a ride or for transport.
         thing: The id of the ledger entry with the offered item's history.
+        may_reply_slowly: True unless the author has a record of answering requests within hours.
+            Null in lists, and for your own listings.
     """
 
     id: str
@@ -124,6 +126,7 @@ class LotJson(PublishedTerms, Authored):
     near: str
     way: WayJson | None
     thing: str | None
+    may_reply_slowly: bool | None
 
 
 class OfferTerms(TypedDict):

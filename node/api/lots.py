@@ -85,6 +85,7 @@ from passby.node.participant import Participant
 from passby.node.pictures.peer_transfer import Pictures
 from passby.node.pictures.refusals import too_many_bytes
 from passby.node.pictures.sandbox import PHOTO_MAX
+from passby.node.trade import _reply_time
 from passby.node.trade.swaps import each_swaps, nearest_swaps
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError
@@ -547,7 +548,11 @@ class LotsApi(ApiComponent):
         closed it.
         """
         lot_id = self._find_lot_id(id)
-        return self._lots_json.lot(resting_lot(self._node, lot_id) or self._node.market.lot(lot_id))
+        node = self._node
+        lot = self._lots_json.lot(resting_lot(node, lot_id) or node.market.lot(lot_id))
+        if (author := bytes.fromhex(lot["author"])) not in node.circle.own:
+            lot["may_reply_slowly"] = _reply_time.may_be_slow(node.chains, author, node.clock())
+        return lot
 
     @route("GET /v1/matches")
     async def matches(self, lot: str | None = None, limit: int = 20) -> Matches:
@@ -643,6 +648,7 @@ class LotsJson(ApiComponent):
             "other_device": lot.author in node.circle.own - {node.chains.author},
             "amount": lot.remaining if lot.side is Side.REQUEST else None,
             "listed": _listed_amount(record),
+            "may_reply_slowly": None,
             "remaining": lot.remaining,
             "reserved": stock.reserved if stock else 0,
             "minimum": lot.minimum,

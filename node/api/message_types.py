@@ -19,10 +19,10 @@ class _MessageHeader(Authored):
             `bid`, `quote`, or `seek` and `floors` (automatic bidding).
         about: The id of the offer, request or trade that the message concerns.
         other, other_name: The key and name of the other person in the conversation.
-        state: `in` if you received the message. Your own messages are `waiting`, `held` at the
-            recipient's mailbox, `sent`, `refused` (rejected, or undelivered after 30 days), or
-            `unsaid` (withdrawn, but not yet erased from the mailbox).
-        delay: Why a `waiting` message was not delivered: your node has no connection, it found no
+        state: `in` if you received the message. Your own messages are `waiting` on this device,
+            `held` by a mailbox or by neighbours, `sent` (delivered), `refused` (rejected, or not
+            acknowledged in 30 days), or `unsaid` (withdrawn, but not yet erased by its holders).
+        delay: Why a pending message was not delivered: your node has no connection, it found no
             path to the recipient, or the recipient cannot accept the message yet.
         event: For a message that the sender's node generated about a deposit, an issue or a
             collected gift, its text in your language.

@@ -9,6 +9,7 @@ import msgspec
 
 from passby.geo.lexicon.classify import SURE
 from passby.ledger.open_lots import said_in
+from passby.node.api import _delivery_wait
 from passby.node.api.ledger import find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S
 from passby.node.api.message_types import (
@@ -23,6 +24,7 @@ from passby.node.api.trade_types import PaymentDetails
 from passby.node.feature import route
 from passby.node.market.find_lots import share_of
 from passby.node.market.listing import ListingWindow
+from passby.node.messages import _request_receipts
 from passby.node.messages.message_store import StoredMessage, is_between_devices
 from passby.node.notifications.notice_store import NoticeStore
 from passby.node.parsing.bank_transfer import epc_code
@@ -149,9 +151,11 @@ class MessagesApi(ApiComponent):
             device for device in senders - node.circle.own if not node.chains.is_closed(device)
         }
         body = MessageText(cleaned, refunded_minor=refunded_minor, paid_minor=paid_minor)
-        for recipient in sorted(recipients):
-            node.messenger.send(recipient, MessageKind.SAY, trade_id, body)
-        await node.messenger.save()
+        sent = [
+            node.messenger.send(to, MessageKind.SAY, trade_id, body) for to in sorted(recipients)
+        ]
+        for message in sent[:1]:
+            await _delivery_wait.first_attempt(node, message)
 
     def about(self, subject: bytes) -> list[MessageJson]:
         """Return the messages about a trade or listing as JSON, oldest first.
@@ -177,7 +181,8 @@ class MessagesApi(ApiComponent):
             "at_ms": message.at_ms,
             "state": "in" if held.state == "done" else held.state,
         }
-        if held.state == "waiting" and (delay := self._node.messenger.delay_of(other)):
+        delay = self._node.messenger.delay_of(other)
+        if delay and (held.state == "waiting" or (held.state, delay) == ("held", "deferred")):
             shown["delay"] = delay
         if isinstance(message.body, MessageText) and (event := event_text(message.body)):
             shown["event"] = event
@@ -274,8 +279,7 @@ class MessagesApi(ApiComponent):
             at=body.at,
             window=Window(body.window.from_ms, body.window.until_ms) if body.window else None,
         )
-        await self._node.messenger.save()
-        return self._message_with_lot_json(StoredMessage(message, "waiting"))
+        return self._message_with_lot_json(await _delivery_wait.first_attempt(self._node, message))
 
     @route("POST /v1/bids")
     async def bid(self, body: BidBody) -> MessageJson:
@@ -295,8 +299,7 @@ class MessagesApi(ApiComponent):
             body.text,
             handover_until_ms=body.handover_until_ms,
         )
-        await self._node.messenger.save()
-        return self._message_with_lot_json(StoredMessage(message, "waiting"))
+        return self._message_with_lot_json(await _delivery_wait.first_attempt(self._node, message))
 
     def _check_bid(self, lot: Record, body: BidBody) -> None:
         """Raise `ChangedError` if the offer's terms are no longer those that the user saw.
@@ -475,7 +478,7 @@ class ThreadsApi(ApiComponent):
     async def say(self, id: str, text: str) -> ThreadJson:
         """Send a message in a conversation, and return the conversation.
 
-        The message is end-to-end encrypted, and is delivered as soon as both nodes are online.
+        The message is end-to-end encrypted, and other nodes hold it while the recipient is offline.
 
         Args:
             id: The conversation's id, or a unique prefix of it.
@@ -508,9 +511,12 @@ class ThreadsApi(ApiComponent):
         if not cleaned:
             raise UsageError("The message is empty.", 'passby message ask ladder "how wide is it?"')
         node = self._node
-        for recipient in readers_for(node.chains, other):
+        sent = [
             node.messenger.send(recipient, MessageKind.SAY, about, MessageText(cleaned))
-        await node.messenger.save()
+            for recipient in readers_for(node.chains, other)
+        ]
+        for message in sent[:1]:
+            await _delivery_wait.first_attempt(node, message)
         return self.one(self._threads.about(about, other))
 
     def _every(self) -> list[Thread]:
@@ -584,7 +590,7 @@ class ThreadsApi(ApiComponent):
         author, text = record.entry.author, node.desk.words(record)
         if not text:
             return None
-        is_own = author in node.circle.own
+        delivery = node.part(_request_receipts.RequestReceipts).last_state(node.desk.trade(trade))
         return {
             "id": trade.hex(),
             "kind": "ask",
@@ -594,7 +600,7 @@ class ThreadsApi(ApiComponent):
             "other": thread.other.hex(),
             "other_name": node.names.of(thread.other),
             "at_ms": record.entry.at_ms,
-            "state": "sent" if is_own else "in",
+            "state": delivery if author in node.circle.own else "in",
             "text": text,
         }
 

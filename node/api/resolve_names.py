@@ -484,7 +484,7 @@ class ResolveApi(ApiComponent):
                     )
                 )
             case "later":
-                return bool(trade["can_ask_later"]) and state not in {"PROPOSED", "RESERVED"}
+                return bool(trade["can_ask_later"]) and state != "PROPOSED"
             case "cancel":
                 return is_party and (
                     state in _PROMISED_STATES or any("cancel" in line for line in commands)

@@ -36,6 +36,7 @@ from passby.node.api.trade_types import (
     TradeJson,
     TradeWitnesses,
 )
+from passby.node.messages import _request_receipts
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import (
     folded_trades,
@@ -314,6 +315,7 @@ class _TradeJsonBuilder:
             "code": node.desk.code(trade),
             "return_code": node.desk.return_code(trade, also_kept=is_returning),
             "may_leave": node.desk.may_leave(trade, me),
+            "delivery": node.part(_request_receipts.RequestReceipts).state_of(trade),
             "witnesses": self._witnesses_json(),
             "pickup_ms": pickup_before(self._postponed_until_ms or trade.legs[0].handover_until_ms),
             "replaced_by": negotiated["replaced_by"],

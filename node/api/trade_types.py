@@ -410,6 +410,8 @@ class TradeJson(NegotiatedTerms):
         return_code: The secret code to tell the other party once you have your goods back, for
             example after a loan.
         may_leave: True if you can back out now with the `cancel` step.
+        delivery: For your unanswered request, `waiting` if it is only on this device, `held` if
+            another node has it, or `sent` once the seller's node has acknowledged it. Else null.
         witnesses: Null unless you are the buyer, the trade is `RESERVED`, and your witness policy
             requires cosignatures.
         pickup_ms: When the buyer expects to pass by. Set if the handover deadline is 437 ms after
@@ -455,6 +457,7 @@ class TradeJson(NegotiatedTerms):
     code: str | None
     return_code: str | None
     may_leave: bool
+    delivery: Literal["waiting", "held", "sent"] | None
     witnesses: TradeWitnesses | None
     pickup_ms: int | None
     queued: NotRequired[bool]
@@ -500,6 +503,7 @@ class ProposeFields(TypedDict, total=False):
     request: str | None
     handover_until_ms: int | None
     respond_within_s: int | None
+    priced_at_ms: int | None
     text: str | None
     more: Sequence[PartFields]
     carriers: Sequence[PartFields]

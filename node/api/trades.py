@@ -59,6 +59,7 @@ from passby.node.trade.shown_terms_check import (
 )
 from passby.node.trade.trade_watcher import TradeWatcher
 from passby.node.trust.reputation import ratings_of
+from passby.protocol import _single_seller
 from passby.protocol.customary_units import fit_to_stock
 from passby.protocol.direct_messages import Quote
 from passby.protocol.errors import (
@@ -111,8 +112,8 @@ class ProposeBody(msgspec.Struct, forbid_unknown_fields=True):
         request: The id of your request that the trade fulfils. The default is the only request that
             the offer matches. An empty string links the trade to no request.
         handover_until_ms: The handover deadline. The default is 15 minutes after the offer's
-            `window`, or one week from now if it has none or it is over.
-        respond_within_s: How long the seller has to respond, up to 30 days. The default is one day.
+            `window`, or two weeks from now if it has none or it is over.
+        respond_within_s: How long the seller has to respond, up to 30 days. The default is a week.
         text: A message to the seller.
         more: Additional offers to include in the trade.
         carriers: Offers of transport that will bring the goods from the seller to you.
@@ -125,6 +126,8 @@ class ProposeBody(msgspec.Struct, forbid_unknown_fields=True):
             error's `now`.
         acknowledged_recalls: The ids of the recalls that the user has seen and accepted. A program
             that buys unattended must omit this field, so that a refusal also notifies the user.
+        priced_at_ms: For one offer with a falling price, the pickup time whose price you propose.
+            Fails with status 409 if an older node published the offer. Send a bid in that case.
     """
 
     lot: str = ""
@@ -142,6 +145,7 @@ class ProposeBody(msgspec.Struct, forbid_unknown_fields=True):
     backup: bool = False
     seen: SeenLots | None = []
     acknowledged_recalls: _RecallIds | None = None
+    priced_at_ms: int | None = None
 
 
 # Defaults are omitted because a step may be forwarded to a device that runs an older version.
@@ -319,6 +323,7 @@ class TradesApi(ApiComponent):
             check=as_seen(seen, given=len(given)),
             acknowledged=body.acknowledged_recalls,
             shown_deposits=shown_deposits(seen),
+            priced_at_ms=body.priced_at_ms,
         )
         if wanted.request is not None:
             self._node.fulfilled_requests.note(wanted.request, trade.id, 1 + len(wanted.more))
@@ -865,7 +870,8 @@ class TradesApi(ApiComponent):
             if message["kind"] == "place" and message["state"] == "in"
         ]
         # With carriers there are several addresses, and the next one depends on who has the goods.
-        is_pickup = trade.state is TradeState.CONFIRMED and len(set(trade.parties())) == 2
+        is_agreed = trade.state is TradeState.CONFIRMED or _single_seller.is_accepted(trade)
+        is_pickup = is_agreed and len(set(trade.parties())) == 2
         offer = said_in(node.chains.reader.record(trade.legs[0].lot))
         return {
             **shown,

@@ -19,6 +19,7 @@ from passby.node.cli.resolve_names import (
     which,
     without_joining,
 )
+from passby.node.messages import _delivery_wording
 from passby.node.messages.delay_wording import delay_text, last_delayed
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import UsageError
@@ -29,14 +30,6 @@ if TYPE_CHECKING:
     from passby.node.api.message_types import MessageJson, ThreadJson
     from passby.node.api.parsing_types import NameMatch
     from passby.node.api.trade_types import PaymentDetails
-
-_DELIVERY_LABELS: Final = {
-    "waiting": " (sending)",
-    "held": " (in the recipient's mailbox)",
-    "unsaid": " (being withdrawn)",
-    "refused": " (not delivered)",
-}
-
 
 about_option = click.option(
     "--about", metavar="LISTING", help="The neighbour's offer or request that the message is about."
@@ -344,7 +337,9 @@ def talk_lines(talk: list[MessageJson]) -> list[str]:
     lines = []
     for message in talk:
         author = formatting.who(message.get("author_name"), message["author"])
-        state = _(_DELIVERY_LABELS.get(message["state"], ""))
+        recipient = formatting.who(message.get("other_name"), message.get("other"))
+        label = _delivery_wording.label(message["state"], recipient)
+        state = f" ({label})" if label else ""
         # Indent continuation lines so that a message cannot imitate one from another author.
         text = "\n      | ".join(map(clean, _text(message).splitlines()))
         lines.append(f"  {formatting.moment(message['at_ms'])}  {author}{state}: {text}")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from passby.node.api import market_endpoints as api
-from passby.node.cli import formatting
+from passby.node.cli import _sent_line, formatting
 from passby.node.cli.framework import Session, agree, clean
 from passby.node.cli.trade_state_text import seen
 from passby.protocol.errors import RefusedError
@@ -56,7 +56,7 @@ def tell_nobody_came(
             _relist_if_expired(session, leg["lot"])
         session.out(trade, lambda: [_told(leg, name)])
         return
-    if not trade["can_ask_later"] or trade["state"] in {"PROPOSED", "RESERVED"}:
+    if not trade["can_ask_later"] or trade["state"] == "PROPOSED":
         raise RefusedError(
             _("No pickup is pending for “{thing}”.", thing=name),
             session.line(f"trade show {formatting.short(trade_id)}"),
@@ -71,7 +71,7 @@ def tell_nobody_came(
     session.out(
         updated,
         lambda: [
-            _("Sent to {name}: {text}", name=formatting.who(*other), text=text),
+            _sent_line.describe(updated, formatting.who(*other), text),
             _(
                 "If you don't meet by {until}, “{thing}” becomes available again and"
                 " neither side is blamed.",

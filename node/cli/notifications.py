@@ -9,7 +9,7 @@ import click
 from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
 from passby.node.api.amount_due import is_payment_on_hold, unpaid_minor
-from passby.node.cli import formatting
+from passby.node.cli import _sent_line, formatting
 from passby.node.cli.framework import CommandGroup, Session, agree, clean, command
 from passby.node.cli.option_parsers import change
 from passby.node.cli.quotes import answer_lines
@@ -83,7 +83,7 @@ def _pickup_code_lines(session: Session) -> list[str]:
         f"  {clean(leg['name'] or '?')}, {formatting.who(leg['lister_name'], leg['lister'])}:"
         f" {click.style(clean(leg['code']), bold=True)}"
         for trade in api.list_trades(session, state="open")["trades"]
-        if trade["state"] == "CONFIRMED"
+        if trade["state"] in {"RESERVED", "CONFIRMED"}
         for leg in trade["legs"]
         if leg["code"]
     ]
@@ -189,7 +189,7 @@ def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
         click.echo(_("To {name}: {text}", name=recipient, text=text))
         agree(_("Send this reminder?"), default=True)
     response = api.trade_step(session, trade["id"], "say", {"text": text})
-    session.out(response, lambda: [_("Sent to {name}: {text}", name=recipient, text=text)])
+    session.out(response, lambda: [_sent_line.describe(response, recipient, text)])
 
 
 def _last_sent_ms(trade: TradeJson, text: str) -> int:

@@ -11,7 +11,7 @@ import click
 
 from passby.node.api import market_endpoints as api
 from passby.node.api.amount_due import is_payment_on_hold, unpaid_minor
-from passby.node.cli import formatting
+from passby.node.cli import _sent_line, formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.messages import payment_lines
 from passby.node.cli.option_parsers import price_in, price_option
@@ -106,7 +106,7 @@ def tell_paid(session: Session, trade_id: str, text: str) -> None:
     trade = api.trade_step(session, trade_id, step, {"text": text})
     seller = formatting.who(*seen(trade)[1])
     lines = [
-        _("Sent to {name}: {text}", name=seller, text=text),
+        _sent_line.describe(trade, seller, text),
         _confirmation_hint(trade, seller),
     ]
     session.out(trade, lambda: lines)
@@ -198,7 +198,7 @@ def refund_command(
         text = f"{text} ({reason})"
     body: StepFields = {"text": text, "amount_minor": price.minor}
     updated = api.trade_step(session, trade["id"], "refund", body)
-    session.out(updated, lambda: [_("Sent to {who}: {text}", who=buyer, text=text)])
+    session.out(updated, lambda: [_sent_line.describe(updated, buyer, text)])
 
 
 def _resolve_refund(session: Session, words: Sequence[str]) -> tuple[str, str]:

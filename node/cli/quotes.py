@@ -30,6 +30,7 @@ from passby.node.cli.pickup_address import ask_pickup_address
 from passby.node.cli.quote_offer import is_only_offer, offer_for_request
 from passby.node.cli.recall_prompts import recall_lines
 from passby.node.cli.resolve_names import can_be_done, is_named, thing_in, which
+from passby.node.messages import _delivery_wording
 from passby.node.nlu.phrase_matcher import plain
 from passby.node.nlu.reply_words import BIDDEN
 from passby.node.parsing.ids import is_id
@@ -43,8 +44,6 @@ if TYPE_CHECKING:
     from passby.node.api.message_types import BidFields, MessageJson, QuoteFields
     from passby.node.api.trade_types import ProposeFields
     from passby.node.parsing.prices import TypedPrice
-
-_DELIVERY_NOTE = "If their node is offline, this will be delivered once it's back online."
 
 
 @command(
@@ -162,7 +161,9 @@ def send_price(
         f"/v1/{resource}", {key: value for key, value in body.items() if value is not None}
     )
     pending = [_pending_line(response)] if resource == "quotes" else []
-    session.out(response, lambda: [*_price_lines(response), *pending, _(_DELIVERY_NOTE)])
+    who = formatting.who(response["other_name"], response["other"])
+    delivery = _delivery_wording.advice(response["state"], who)
+    session.out(response, lambda: [*_price_lines(response), *pending, delivery])
 
 
 def _pending_line(quote: MessageJson) -> str:

@@ -35,6 +35,7 @@ from passby.node.cli.trade_state_text import (
 )
 from passby.node.cli.trade_terms_text import reply_line, terms_facts
 from passby.node.i18n.catalogue import ENGLISH
+from passby.node.messages import _delivery_wording
 from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
@@ -180,6 +181,12 @@ def trade_lines(session: Session, trade: TradeJson) -> list[str]:
             [
                 *_goods_facts(trade),
                 *_pickup_facts(trade),
+                (
+                    _("your request"),
+                    _delivery_wording.advice(
+                        trade.get("delivery"), formatting.who(*seen(trade)[1])
+                    ),
+                ),
                 ("state", clean(trade["state"]) if is_state_shown else ""),
                 *(("cancelled", mark) for mark in called_off(trade)),
                 *terms_facts(session, trade),
@@ -360,7 +367,7 @@ def _step_facts(session: Session, trade: TradeJson) -> list[tuple[str, str]]:
     facts += [
         ("waiting for", _describe_awaited_step(trade, step) + _deadline(step))
         for step in trade["waiting_for"]
-        if not _is_early_receipt(trade, step)
+        if not _is_early_receipt(trade, step) and not (step["step"] == "commit" and trade["code"])
     ]
     # Remove duplicates: several legs with the same seller need the same steps.
     facts = list(dict.fromkeys(facts))

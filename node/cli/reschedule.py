@@ -8,7 +8,7 @@ from datetime import datetime, timedelta, tzinfo
 from typing import TYPE_CHECKING, Final
 
 from passby.node.api import market_endpoints as api
-from passby.node.cli import formatting
+from passby.node.cli import _sent_line, formatting
 from passby.node.cli.framework import Session, clean
 from passby.node.cli.option_parsers import moment_option
 from passby.node.cli.trade_state_text import seen
@@ -110,7 +110,7 @@ def ask_another_day(session: Session, trade_id: str, why: str) -> None:
     session.out(
         updated,
         lambda: [
-            _("Sent to {name}: {text}", name=other_name, text=text),
+            _sent_line.describe(updated, other_name, text),
             _("The trade is still on. To propose a date: {line}", line=line),
         ],
     )

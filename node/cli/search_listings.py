@@ -118,7 +118,8 @@ def book_command(
         if words[1:] or wanted or has_filters:
             raise click.UsageError("Give either an id or search terms and options, not both.")
         listing = api.get_lot(session, session.identity(words[0]))
-        session.out(listing, lambda: _lot_lines(session, listing))
+        slow = [_("A reply may take a day or more.")] if listing.get("may_reply_slowly") else []
+        session.out(listing, lambda: [*_lot_lines(session, listing), *slow])
         return
     if category:
         from passby.geo.categories import parse_category

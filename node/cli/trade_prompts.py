@@ -84,8 +84,8 @@ def check_call_off(session: Session, trade: TradeJson, *, heard: bool = False) -
     Args:
         session: the current CLI invocation.
         trade: the trade to cancel.
-        heard: whether the cancellation was inferred from a sentence. If false, only a trade in the
-            state CONFIRMED needs confirmation.
+        heard: whether the cancellation was inferred from a sentence. If false, only an agreed
+            trade needs confirmation.
 
     Raises:
         UsageError: confirmation is needed and the session is not interactive.
@@ -93,7 +93,7 @@ def check_call_off(session: Session, trade: TradeJson, *, heard: bool = False) -
     """
     legs, other = seen(trade)
     placeholders = {"thing": clean(legs[0]["name"] or "it"), "who": formatting.who(*other)}
-    if trade["state"] == "CONFIRMED":
+    if trade["state"] == "CONFIRMED" or (trade["state"] == "RESERVED" and trade["code"]):
         question = _("Cancel your agreed trade with {who} for {thing}?", **placeholders)
     elif heard and trade["role"] == "taker":
         question = _("Withdraw your request to {who} for {thing}?", **placeholders)

@@ -49,6 +49,8 @@ def state_words(trade: TradeJson) -> str:
         return _("not returned yet")
     if state == "SETTLED" and any(leg["paid_minor"] for leg in trade["legs"]):
         return _("paid")
+    if state == "RESERVED" and trade["code"]:
+        return _(STATES["CONFIRMED"])
     if state == "NO_SHOW" and is_put_off(trade):
         return _("rescheduled")
     if state == "CANCELLED" and not any(leg["reserved"] for leg in trade["legs"]):

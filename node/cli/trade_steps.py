@@ -234,7 +234,7 @@ def ask_for(
 
 
 def _note_offline_sellers(session: Session, trade: TradeJson) -> None:
-    """Print a note if a seller's node is not a connected peer, as they may not respond in time."""
+    """Print the deadline for the answer if a seller's node is not a connected peer."""
     connected = {peer["author"] for peer in admin_endpoints.list_peers(session)["peers"]}
     offline_names = {
         formatting.who(leg["lister_name"], leg["lister"])
@@ -244,9 +244,7 @@ def _note_offline_sellers(session: Session, trade: TradeJson) -> None:
     if offline_names:
         session.note(
             _(
-                "  No direct connection to {names}. If they are online, other nodes will"
-                " forward your request. They have until {moment} to respond. To allow more"
-                ' time, use --wait "3 days".',
+                "  {names} can respond until {moment}.",
                 names=", ".join(sorted(offline_names)),
                 moment=formatting.moment(trade["respond_by_ms"]),
             )

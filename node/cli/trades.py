@@ -10,7 +10,7 @@ import click
 
 from passby.node.api import admin_endpoints
 from passby.node.api import market_endpoints as api
-from passby.node.cli import formatting, trade_follow_ups
+from passby.node.cli import _sent_line, formatting, trade_follow_ups
 from passby.node.cli.framework import CommandGroup, Session, clean, command
 from passby.node.cli.option_parsers import amount_option, in_unit, known_unit, measure_option
 from passby.node.cli.render_trades import kept_lines, rating_lines, trade_lines, trade_row
@@ -161,7 +161,7 @@ def dispute_command(
     if is_inline_text and amount is None and not leg["handed_over"]:
         updated = api.trade_step(session, trade_id, "say", {"text": text})
         seller = formatting.who(leg["lister_name"], leg["lister"])
-        confirmation = _("Sent to {who}: {text}", who=seller, text=clean(text))
+        confirmation = _sent_line.describe(updated, seller, clean(text))
         advice = _("Give {who} your pickup code only if you're keeping the item.", who=seller)
         session.out(updated, lambda: [confirmation, advice])
         return
@@ -199,7 +199,7 @@ def _remedy_lines(session: Session, trade: TradeJson, leg: LegJson, text: str) -
         formatting.short(trade["id"]),
     )
     return_line = session.line(f"trade return {short_id}")
-    lines = [_("Sent to {who}: {text}", who=seller, text=clean(text)), _("Ways to settle this:")]
+    lines = [_sent_line.describe(trade, seller, clean(text)), _("Ways to settle this:")]
     if trade.get("can_report_issue"):
         request = f"trade issue {short_id} --problem damaged"
         if "return" in trade["issue_remedies"]:

@@ -19,6 +19,7 @@ from passby.geo.cells import parse_cell
 from passby.ledger.witness_policy import Policy
 from passby.node.api.service import Service
 from passby.node.clock import Clock, machine_clock
+from passby.node.daemon import _photo_wiring
 from passby.node.events import person_told
 from passby.node.feature import features
 from passby.node.home.backup import Backup
@@ -54,8 +55,6 @@ from passby.node.notifications.notice_store import NoticeStore
 from passby.node.notifications.notifier import Notifier
 from passby.node.parsing.bank_transfer import parse_iban
 from passby.node.participant import Participant, PrivateData
-from passby.node.pictures.peer_transfer import Pictures
-from passby.node.pictures.store import PictureStore
 from passby.node.storage.prune import DAY_MS
 from passby.node.storage.writer_thread import InlineStorage, SqliteStorage, Storage
 from passby.node.sync.rollback_check import ReadOnlyMode
@@ -101,6 +100,7 @@ def make_participant(
         lowest_path=home.lowest_path,
         names_path=home.names_path,
         mail_path=home.mail_path,
+        delivery_path=home.delivery_path,
         served_path=home.served_path,
         fulfilled_path=home.fulfilled_path,
         ratings_path=home.ratings_path,
@@ -152,7 +152,6 @@ def make_service(
 ) -> Service:
     """Build the `Service` behind the API, which adds user-facing components to the participant."""
     node.messenger.has_guests = config.guests != "off"
-    photos = PictureStore(home.pictures_path, node.clock)
     notices = NoticeStore(home.news_path, node.clock)
 
     async def reapply_service_settings() -> None:
@@ -188,7 +187,7 @@ def make_service(
         notices=notices,
         teller=Notifier(notices, home.path, home.config),
         passes=BrowserSessions(home.passes_path, node.clock),
-        pictures=Pictures(node.network, node.chains, node.peer_identities, photos),
+        pictures=_photo_wiring.make_pictures(node, home.pictures_path),
         others_backups=others_backups,
         relay_use=network.relay_use,
         serve_anew=reapply_service_settings,

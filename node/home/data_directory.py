@@ -210,6 +210,7 @@ class Home:
     talk_path = _HomePath("talk.json")
     news_path = _HomePath("news.json")
     mail_path = _HomePath("mail", is_folder=True)
+    delivery_path = _HomePath("delivery.db")
     served_path = _HomePath("served.json")
     street_path = _HomePath("street.json")
     passes_path = _HomePath("passes.json")

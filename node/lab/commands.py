@@ -286,6 +286,7 @@ def _format_figure(value: object) -> str:
     "passby dev simulate recall --nodes 50",
     "passby dev simulate market --seeds 5",
     "passby dev simulate people --seeds 100",
+    "passby dev simulate strangers --seeds 5",
     "passby dev simulate town --plots plots --nodes 200",
 )
 @click.argument("scenario", default="village")
@@ -340,6 +341,8 @@ def simulate_command(
         return _simulate_recall(session, nodes or RECALL_NODES, range(seed, seed + seeds))
     if scenario == "market":
         return _simulate_market(session, nodes, range(seed, seed + seeds))
+    if scenario == "strangers":
+        return _simulate_strangers(session, nodes, range(seed, seed + seeds))
     if scenario == "people":
         return _simulate_people(session, nodes, range(seed, seed + seeds))
     import msgspec
@@ -395,6 +398,21 @@ def _simulate_market(session: Session, nodes: int | None, seeds: Iterable[int]) 
         result = market_day(max(nodes or HOMES, HOMES_LEAST), seed, session.note)
         failed += not result.holds
         session.out({**msgspec.to_builtins(result), "holds": result.holds}, result.lines)
+    return 1 if failed else 0
+
+
+def _simulate_strangers(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
+    """Run the mostly offline neighbourhood for each seed and set-up. Return 1 if any run fails."""
+    import msgspec
+
+    from passby.node.lab.simulate._strangers import trading, world
+
+    failed = 0
+    for seed in seeds:
+        for setup in world.Setup:
+            result = trading.run(setup, seed, max(nodes or trading.HOUSEHOLDS, 2))
+            failed += not result.holds
+            session.out({**msgspec.to_builtins(result), "holds": result.holds}, result.lines)
     return 1 if failed else 0
 
 

@@ -30,8 +30,8 @@ def delay_text(delay: str, who: str) -> str:
             who=who,
         )
     return _(
-        "{who} cannot be reached directly or through your neighbours, and may be offline. "
-        "passby keeps trying for 30 days. If they are online, it helps if you both update passby "
-        "and join the same community node, or both turn on public discovery for an agreed trade.",
+        "{who} cannot be reached, and none of your connected neighbours can store this for them. "
+        "passby keeps trying for 30 days while it is running. An up-to-date community node in "
+        "their area would store it.",
         who=who,
     )

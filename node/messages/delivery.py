@@ -2,19 +2,19 @@
 
 The sender does not need to know which peer is the recipient. It offers the encrypted message to
 each connected peer in turn, and only the recipient can respond with the matching receipt. If no
-peer does, the message is deposited in the recipient's mailbox, if the recipient has one. From then
-on it is offered only to peers that are known to be the recipient, or claim to be. Transient
-messages (`TRANSIENT_KINDS`) are never deposited. A message that no mailbox has stored is then
-forwarded through the connected peers (`forwarding`).
+peer does, the message is forwarded through the connected peers (`forwarding`). If that fails too,
+it is deposited with holders: the recipient's mailbox, or a few neighbours. From then on it is
+offered only to peers that are known to be the recipient, or claim to be, and is forwarded less
+often. Transient messages (`TRANSIENT_KINDS`) are never deposited.
 
 The states of an outgoing message (`MessageState`):
 
     waiting --the recipient responded------------> sent, or refused
-    waiting --a mailbox stored it----------------> held
-    held    --the recipient fetched it-----------> sent, or refused
-    held    --mailbox lost it or is unreachable--> waiting
+    waiting --a holder stored it-----------------> held
+    held    --the recipient responded------------> sent, or refused
+    held    --all holders have lost it-----------> waiting
     held    --the user withdrew it---------------> unsaid
-    unsaid  --the mailbox erased it--------------> (deleted)
+    unsaid  --all holders have erased it---------> (deleted)
 
 A message that is still undelivered after `TALK_FOR_S` becomes "refused".
 
@@ -33,16 +33,22 @@ import trio
 
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
+from passby.node.messages import _introduction, _polling
 from passby.node.messages.forwarding import Forwarder
-from passby.node.messages.message_store import TRANSIENT_KINDS, MessageState, MessageStore
-from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, TALK_FOR_S
+from passby.node.messages.message_store import (
+    TRANSIENT_KINDS,
+    MessageState,
+    MessageStore,
+    is_between_devices,
+)
+from passby.node.messages.retention_limits import TALK_FOR_S, TALK_WAITING_MAX
 from passby.node.messages.trade_encryption import TradeEncryption
+from passby.node.network.backoff import Backoffs
 from passby.node.network.interface import Network, PeerId
 from passby.node.network.rpc import ask
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.direct_messages import (
     RECEIPT_BYTES,
-    Enquiry,
     Message,
     Status,
     is_deliverable,
@@ -64,6 +70,9 @@ The delay is short because the missing data may be about to arrive by sync.
 
 _CONNECTED_GRACE_MS: Final = 30_000
 """Age at which a message is forwarded although a peer claims to be its recipient, maybe falsely."""
+_HELD_FORWARD_FIRST_S: Final = 900
+_HELD_FORWARD_MAX_S: Final = 3600
+"""Maximum seconds between attempts to forward held messages, whose holders may be offline."""
 
 Delay = Literal["no_peers", "unreachable", "deferred"]
 """Why the last attempt to deliver a message failed.
@@ -132,7 +141,14 @@ class Delivery:
         draw: Callable[[int], bytes],
         clock: Clock,
         retry_s: float,
+        *,
+        _proven_author: Callable[[PeerId], bytes | None] = lambda _peer: None,
     ) -> None:
+        self._proven_author = _proven_author
+        self._held_forwards = Backoffs[bytes](
+            _HELD_FORWARD_FIRST_S, _HELD_FORWARD_MAX_S, TALK_WAITING_MAX, factor=4
+        )
+        kept.on_changed(self._on_stored)
         self._store = kept
         self._network = network
         self._sealing = sealing
@@ -144,7 +160,7 @@ class Delivery:
         self._delays: dict[bytes, Delay] = {}
         """The cause of the delay for each recipient whose messages the last round left waiting."""
         self.on_delay = Callbacks[Callable[[bytes], None]]()
-        """Callbacks for each recipient whose delay has begun, changed or ended."""
+        """Callbacks for each recipient whose messages have a new state or cause of delay."""
         self.on_refused = Callbacks[Callable[[Message], None]]()
         """Callbacks for each outgoing message that was refused or expired undelivered."""
         self.on_not_forwarded = Callbacks[Callable[[bytes], None]]()
@@ -182,6 +198,12 @@ class Delivery:
 
     def look(self) -> None:
         self._wakeup.set()
+
+    def _on_stored(self, message: Message) -> None:
+        """Retry now if a message has arrived from someone for whom messages are held."""
+        if not self._held_forwards.is_over(message.author, float("-inf")):
+            self._held_forwards.reset(message.author)
+            self.look()
 
     def heads_moved(self, authors: Iterable[bytes]) -> None:
         """Retry delivery now if `authors` includes a recipient whose encryption key was missing.
@@ -243,7 +265,8 @@ class Delivery:
             message.to in connected for message in self._undelivered()
         ):
             return retry_delay_s
-        return MAIL_ASK_AGAIN_S if "held" in states else float("inf")
+        rounds_s = (_polling.round_s(message, self._clock()) for message in self._undelivered())
+        return min(rounds_s, default=float("inf"))
 
     def _undelivered(self) -> Iterator[Message]:
         """Yield the outgoing messages that still need work, oldest first.
@@ -263,22 +286,19 @@ class Delivery:
                 self._set_state(message, "refused")
 
     def _set_state(self, message: Message, state: MessageState) -> None:
-        if self._store.get(message.id) is None:  # a newer message has replaced it
-            return
+        stored = self._store.get(message.id)
+        if stored is None or (stored.state == "unsaid" and state in _UNDELIVERED):
+            return  # replaced or withdrawn in the meantime
         self._store.keep(message, state)
+        for notify in (
+            () if message.kind in TRANSIENT_KINDS or is_between_devices(message) else self.on_delay
+        ):
+            notify(message.to)
         for callback in self.on_refused if state == "refused" else ():
             callback(message)
 
     def _key_of(self, recipient: bytes) -> bytes | None:
-        """Return a device's box key from its chain, or else from a message that it has signed."""
-        if (key := self._sealing.key_of(recipient)) is not None:
-            return key
-        bodies = (
-            stored.message.body for stored in self._store if stored.message.author == recipient
-        )
-        return next(
-            filter(None, (body.reply_key for body in bodies if isinstance(body, Enquiry))), None
-        )
+        return _introduction.box_key_of(recipient, self._sealing, self._store)
 
     async def _deliver_to(self, recipient: bytes, limiter: trio.CapacityLimiter) -> None:
         if self._key_of(recipient) is None:
@@ -286,6 +306,9 @@ class Delivery:
             self._set_delay(recipient, self._delay_without_path(recipient))
             return
         delay: Delay | None = None
+        forwards_held = self._held_forwards.is_over(recipient, trio.current_time()) or self.is_here(
+            recipient
+        )
         async with limiter:
             peers = list(self._network.peers())
             peers.sort(key=lambda peer: peer != self._last_peer_of.get(recipient))
@@ -308,19 +331,33 @@ class Delivery:
                     peers.remove(peer)
                     peers.insert(0, peer)
                     continue
-                if message.kind not in TRANSIENT_KINDS:
-                    # Queue bids are only useful right now, so they are not left in a mailbox.
+                # If no path was found for one message, there is none for the next.
+                if delay in (None, "deferred") and (forwards_held or not in_mailbox):
+                    delay = await self._forward(message) or delay
+                # Queue bids are only useful right now, so they are not deposited.
+                if message.kind not in TRANSIENT_KINDS and self._is_pending(message):
                     errand = MailboxOperation.ASK if in_mailbox else MailboxOperation.LEAVE
                     await self._contact_mailbox(message, errand)
-                # If no path was found for one message, there is none for the next.
-                if delay in (None, "deferred"):
-                    delay = await self._forward(message) or delay
+        states = {stored.state for stored in self._store if stored.message.to == recipient}
+        if "held" not in states:
+            self._held_forwards.reset(recipient)
+        elif forwards_held:
+            self._held_forwards.extend(recipient, trio.current_time())
+        if "waiting" not in states:  # of held messages, only a deferral needs an explanation
+            is_deferred = delay == "deferred" or (
+                not forwards_held and self.delay_of(recipient) == "deferred"
+            )
+            delay = "deferred" if "held" in states and is_deferred else None
         self._set_delay(recipient, delay)
 
+    def _is_pending(self, message: Message) -> bool:
+        stored = self._store.get(message.id)
+        return stored is not None and stored.state in ("waiting", "held")
+
     async def _forward(self, message: Message) -> Delay | None:
-        """Send a message through neighbours if it is still waiting. Returns why it stays so."""
-        stored, key = self._store.get(message.id), self._key_of(message.to)
-        if stored is None or stored.state != "waiting" or key is None or self.forwarder is None:
+        """Send a message through neighbours if it is still pending. Returns why it stays so."""
+        key = self._key_of(message.to)
+        if not self._is_pending(message) or key is None or self.forwarder is None:
             return None
         if self.is_here(message.to) and self._clock() - message.at_ms < _CONNECTED_GRACE_MS:
             return None
@@ -365,6 +402,10 @@ class Delivery:
         try:
             framed = seal_message(message, key, self._random_bytes)
             response = await ask(self._network, peer, TALK_PROTOCOL, framed, 1 + RECEIPT_BYTES)
+            # An older recipient refuses with the receipt, as a node in between could too.
+            is_plain_refusal = response == bytes([Status.REFUSED]) + message.receipt
+            if is_plain_refusal and self._proven_author(peer) == message.to:
+                return Status.REFUSED
             return parse_status(response, message)
         except RemoteError as error:
             log.debug("could not deliver a message to %s: %s", peer, error)
@@ -387,7 +428,6 @@ class Delivery:
             case MailboxOperation.LEAVE, MailStatus.HELD:
                 self._set_state(message, "held")
             case MailboxOperation.ASK, _ if status is not MailStatus.HELD:
-                # The mailbox has lost the message or is unreachable.
                 self._set_state(message, "waiting")
             case _:
                 pass  # the state is unchanged

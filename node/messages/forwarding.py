@@ -22,7 +22,7 @@ from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.rpc import ask, read_framed
 from passby.node.network.token_bucket import Buckets
-from passby.protocol.codec import read_uvarint
+from passby.protocol import _hold_requests, _refusal_proof
 from passby.protocol.direct_messages import (
     RECEIPT_BYTES,
     Message,
@@ -30,7 +30,7 @@ from passby.protocol.direct_messages import (
     encode_status,
     seal_message,
 )
-from passby.protocol.errors import RemoteError
+from passby.protocol.errors import Code, RemoteError
 from passby.protocol.forwarded_messages import (
     FORWARD_HOPS_MAX,
     FORWARD_REQUEST_MAX,
@@ -78,7 +78,30 @@ class _Outcome(NamedTuple):
     status: Status
     receipt: bytes = b""
     peer: PeerId | None = None
-    """The peer that returned the receipt."""
+    """The peer that returned the receipt, or None if the outcome is not verified."""
+
+
+def _outcome_of(
+    response: bytes, peer: PeerId, request: ForwardRequest, refusal: bytes | None
+) -> _Outcome:
+    """Evaluate a peer's response. Raises `RemoteError` if it is malformed or has a false proof."""
+    if len(response) == 1 + RECEIPT_BYTES and response[0] == Status.REFUSED:
+        proof = response[1:]
+        if proof == refusal:
+            return _Outcome(Status.REFUSED, proof, peer)
+        if refusal is not None:
+            raise RemoteError(Code.BAD_FIELD, "a refusal without the recipient's proof")
+        if hash_receipt(proof, request.envelope) != request.receipt_hash:
+            return _Outcome(Status.REFUSED, proof)  # the author will verify it
+    status, receipt = parse_forward_response(response, request)
+    return _Outcome(status, receipt, peer if receipt else None)
+
+
+def _better(first: _Outcome, second: _Outcome) -> _Outcome:
+    """Prefer a verified outcome, then an unverified refusal, and then a deferral."""
+    if first.peer is not None:
+        return first
+    return second if second.peer is not None or second.status > first.status else first
 
 
 class Forwarder:
@@ -145,20 +168,21 @@ class Forwarder:
             framed = seal_message(message, box_key, self._random_bytes)
         except RemoteError:  # the recipient has published an invalid key
             return Status.NOT_MINE
-        envelope = framed[read_uvarint(framed, 0, len(framed))[1] :]
+        envelope = _hold_requests.unframed(framed)
+        refusal = _refusal_proof.refusal_proof(message.receipt, message.raw)
         request = ForwardRequest(
             FORWARD_HOPS_MAX, hash_receipt(message.receipt, envelope), envelope
         )
         peers = [peer for peer in self._network.peers() if self._authors.get(peer) != recipient]
         route = self._routes.pop(box_key[:KEY_ID_BYTES], None)
-        outcome = await self._ask_all([peer for peer in peers if peer == route], request)
+        outcome = await self._ask_all([peer for peer in peers if peer == route], request, refusal)
         if outcome.peer is None:
-            outcome = await self._ask_all(self._sample(peers), request._replace(hops=1))
+            outcome = await self._ask_all(self._sample(peers), request._replace(hops=1), refusal)
         if outcome.peer is None and not self._deferrals.is_over(message.id, trio.current_time()):
             return Status.NOT_NOW
         if outcome.peer is None and self._searches.is_over(recipient, trio.current_time()):
             self._searches.extend(recipient, trio.current_time())
-            outcome = await self._ask_all(self._sample(peers), request)
+            outcome = await self._ask_all(self._sample(peers), request, refusal)
             if outcome.status is Status.NOT_NOW:
                 self._deferrals.extend(message.id, trio.current_time())
                 self._searches.reset(recipient)
@@ -193,8 +217,7 @@ class Forwarder:
         async def ask_group(peers: list[PeerId], hops: int, has_failed: trio.Event) -> None:
             nonlocal outcome
             result = await self._send_on(peers, request._replace(hops=hops), requester)
-            if outcome.peer is None and result.status is not Status.NOT_MINE:
-                outcome = result
+            outcome = _better(outcome, result)
             if outcome.peer is not None:
                 nursery.cancel_scope.cancel()
             has_failed.set()
@@ -253,8 +276,13 @@ class Forwarder:
             return peers
         return sorted(peers, key=lambda _peer: self._random_bytes(4))[:FORWARD_FANOUT]
 
-    async def _ask_all(self, peers: Iterable[PeerId], request: ForwardRequest) -> _Outcome:
-        """Send a request to peers concurrently, and return as soon as one has a valid receipt."""
+    async def _ask_all(
+        self, peers: Iterable[PeerId], request: ForwardRequest, refusal: bytes | None = None
+    ) -> _Outcome:
+        """Send a request to peers concurrently, and return as soon as one has a valid proof.
+
+        `refusal` is the proof of a refusal, which only the message's author knows.
+        """
         outcome, framed = _Outcome(Status.NOT_MINE), encode_forward(request)
 
         async def ask_peer(peer: PeerId) -> None:
@@ -263,16 +291,14 @@ class Forwarder:
                 response = await ask(
                     self._network, peer, FORWARD_PROTOCOL, framed, 1 + RECEIPT_BYTES
                 )
-                status, receipt = parse_forward_response(response, request)
+                result = _outcome_of(response, peer, request, refusal)
             except RemoteError as error:
                 # No penalty: the requester may have sent a false receipt hash.
                 log.debug("%s did not forward a message: %s", peer, error)
                 return
-            if status in (Status.TAKEN, Status.REFUSED):
-                outcome = _Outcome(status, receipt, peer)
+            outcome = _better(outcome, result)
+            if outcome.peer is not None:
                 nursery.cancel_scope.cancel()
-            elif status is Status.NOT_NOW and outcome.peer is None:
-                outcome = _Outcome(status)
 
         async with trio.open_nursery() as nursery:
             for peer in peers:

@@ -51,7 +51,7 @@ MessageState = Literal["in", "done", "waiting", "held", "unsaid", "sent", "refus
     in         received
     done       received RPC request that has been executed
     waiting    outgoing and not delivered yet
-    held       stored in the recipient's mailbox
+    held       stored in the recipient's mailbox, or by neighbours
     unsaid     withdrawn by the user, but not yet erased from the mailbox
     sent       accepted by the recipient
     refused    refused by the recipient, or expired undelivered

@@ -15,14 +15,17 @@ their responses are transient and stay in memory only.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 import msgspec
 import trio
 
+from passby.ledger.ingest import SignatureCheck
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
+from passby.node.messages import _collaborators, _introduction
 from passby.node.messages.delivery import (
     TALK_PROTOCOL,
     Delay,
@@ -38,7 +41,7 @@ from passby.node.messages.message_store import (
     StoredMessage,
     is_between_devices,
 )
-from passby.node.messages.retention_limits import TALK_WAITING_MAX
+from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, TALK_WAITING_MAX
 from passby.node.messages.send_once import derived_receipt
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, PeerId, Stream
@@ -46,12 +49,15 @@ from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.rpc import read_framed
 from passby.node.network.token_bucket import Buckets
 from passby.node.storage.chains import Chains
+from passby.protocol import _refusal_proof
 from passby.protocol.direct_messages import (
     RECEIPT_BYTES,
+    Bid,
     Enquiry,
     Message,
     MessageBody,
     MessageKind,
+    MessageText,
     Status,
     compose,
     encode_status,
@@ -59,7 +65,7 @@ from passby.protocol.direct_messages import (
     open_message,
 )
 from passby.protocol.entry_types import PLACED_TYPES
-from passby.protocol.errors import Code, RefusedError, RemoteError, UsageError
+from passby.protocol.errors import Code, LocalError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import TALK_MAX
@@ -76,6 +82,8 @@ TALK_PEERS_METERED_MAX: Final = 1024
 
 The oldest is evicted first, which resets its limit.
 """
+_INTRODUCTION_OVERHEAD: Final = 32
+"""Bytes of a message that are reserved for the key and length of `first_entries`."""
 
 __all__ = ["TALK_PROTOCOL", "MailboxOperation", "MailboxRoute", "Messenger"]
 
@@ -106,7 +114,10 @@ class Messenger:
         clock: Clock,
         is_known: Callable[[bytes], bool],
         is_refused: Callable[[bytes], bool] = lambda _author: False,
+        *,
+        _others: _collaborators.Collaborators | None = None,
     ) -> None:
+        self._others = others = _others or _collaborators.Collaborators()
         self.has_guests = False
         """Whether this node forwards messages from guest nodes on the same machine."""
         self._store = MessageStore(path)
@@ -117,11 +128,27 @@ class Messenger:
         self._box = box
         self._clock = clock
         self._filter = MessageFilter(chains, self._store, is_known, is_refused)
-        self._delivery = Delivery(self._store, network, sealing, chains.draw, clock, TALK_RETRY_S)
+        self._delivery = Delivery(
+            self._store,
+            network,
+            sealing,
+            chains.draw,
+            clock,
+            TALK_RETRY_S,
+            _proven_author=others.proven_author,
+        )
+        self._deliveries = [self._delivery]
+        if others.requests is not None:
+            probes = Delivery(
+                others.requests.probes, network, sealing, chains.draw, clock, MAIL_ASK_AGAIN_S
+            )
+            others.requests.on_queued(probes.look)
+            self._deliveries.append(probes)
         self._forwarder = Forwarder(network, box.public, sealing.key_of, self.receive, chains.draw)
-        self._delivery.forwarder = self._forwarder
+        for delivery in self._deliveries:
+            delivery.forwarder = self._forwarder
         self.on_delay = self._delivery.on_delay
-        """Callbacks for each recipient for whom the result of `delay_of` has changed."""
+        """Callbacks for each recipient whose messages have a new state or cause of delay."""
         self._buckets = Buckets[PeerId](
             TALK_PEER_RATE_PER_S, TALK_PEER_BURST, TALK_PEERS_METERED_MAX
         )
@@ -137,7 +164,8 @@ class Messenger:
 
     @post.setter
     def post(self, route: MailboxRoute | None) -> None:
-        self._delivery.mailbox = route
+        for delivery in self._deliveries:
+            delivery.mailbox = route
 
     @property
     def has_queue(self) -> Callable[[bytes, bytes], bool]:
@@ -174,7 +202,8 @@ class Messenger:
     def introduced(self, peer: PeerId, author: bytes | None) -> None:
         """Record the device key that a peer claims. Pass None when the peer has disconnected."""
         self._forwarder.introduced(peer, author)
-        self._delivery.introduced(peer, author)
+        for delivery in self._deliveries:
+            delivery.introduced(peer, author)
 
     def delay_of(self, recipient: bytes) -> Delay | None:
         """Return why messages to `recipient` are waiting, or None if no attempt has failed."""
@@ -187,7 +216,9 @@ class Messenger:
     async def run(self) -> None:
         """Deliver pending messages until cancelled, then save the store."""
         try:
-            await self._delivery.run()
+            async with trio.open_nursery() as nursery:
+                for delivery in self._deliveries:
+                    nursery.start_soon(delivery.run)
         finally:
             # Save messages queued just before shutdown, so they are delivered after the next start.
             with trio.CancelScope(shield=True):
@@ -292,8 +323,9 @@ class Messenger:
             UsageError: the message is invalid, for example too long.
         """
         if (receipt := derived_receipt(self._box, to)) is not None:
+            receipts = (receipt, _refusal_proof.marked(receipt))
             for stored in self._store:
-                if (stored.message.receipt, stored.message.to) == (receipt, to):
+                if stored.message.to == to and stored.message.receipt in receipts:
                     return stored.message
         if self._encryption.key_of(to) is None and not self._awaits_chain(to):
             raise RefusedError(
@@ -308,9 +340,15 @@ class Messenger:
             )
         if isinstance(body, Enquiry) and self._may_lack_our_chain(to, about):
             body = msgspec.structs.replace(body, reply_key=self._box.public)
-        receipt, now_ms = receipt or self._chains.draw(RECEIPT_BYTES), self._clock()
+        receipt = _refusal_proof.marked(receipt or self._chains.draw(RECEIPT_BYTES))
+        now_ms = self._clock()
         try:
             message = compose(self._key, to, now_ms, receipt, kind, about, body)
+            if isinstance(body, MessageText | Bid) and body.reply_key and not self._has_met(to):
+                room = TALK_MAX - len(message.raw) - _INTRODUCTION_OVERHEAD
+                entries = _introduction.first_entries(self._chains.reader, self._key.public, room)
+                body = msgspec.structs.replace(body, first_entries=entries)
+                message = compose(self._key, to, now_ms, receipt, kind, about, body)
             replaced = self._store.instead_of(message)
             if replaced is not None and replaced.message.at_ms >= now_ms:
                 # The replacement needs a later timestamp, or the recipient would keep the older
@@ -344,9 +382,10 @@ class Messenger:
 
     def _awaits_chain(self, author: bytes) -> bool:
         """Return whether `author` has messaged us but its first ledger entry has not arrived."""
-        return self._chains.reader.record_at(author, 1) is None and any(
-            stored.message.author == author for stored in self._store
-        )
+        return self._chains.reader.record_at(author, 1) is None and self._has_met(author)
+
+    def _has_met(self, author: bytes) -> bool:
+        return any(stored.message.author == author for stored in self._store)
 
     def take_back(self, kind: MessageKind, about: bytes) -> None:
         """Withdraw undelivered outgoing messages of type `kind` about the listing or trade `about`.
@@ -404,7 +443,7 @@ class Messenger:
         """Decrypt, validate and store an incoming message, from a peer or a mailbox.
 
         Returns:
-            The status for the sender and the message's receipt. The receipt is empty unless the
+            The status for the sender and its proof. The proof is empty unless the
             status is TAKEN or REFUSED. With TAKEN, the message is on disk, unless it is transient
             or a newer message has already replaced it. NOT_MINE means that it is encrypted to
             another device.
@@ -415,10 +454,23 @@ class Messenger:
         message = open_message(sealed, self._box)
         if message is None:
             return Status.NOT_MINE, b""
+        await self._load_context(message)
         status = self._accept_message(message)
         if status is Status.TAKEN and not await self._store.try_save():
             return Status.NOT_NOW, b""
-        return status, message.receipt if status in (Status.TAKEN, Status.REFUSED) else b""
+        if status is Status.REFUSED:
+            return status, _refusal_proof.refusal_proof(message.receipt, message.raw)
+        return status, message.receipt if status is Status.TAKEN else b""
+
+    async def _load_context(self, message: Message) -> None:
+        """Store an unknown sender's first entries, or fetch a subject that a quota has skipped."""
+        chains, author = self._chains, message.author
+        if chains.skipped_to(author) and chains.reader.record(message.about) is None:
+            self._others.load_chain(author)
+        is_unknown = not chains.head_seq(author) and author != chains.author
+        if is_unknown and (records := self._others.within_quota(_introduction.entries_in(message))):
+            with suppress(LocalError):  # the message is readable without them
+                await chains.admit(records, SignatureCheck.EACH)
 
     def _accept_message(self, message: Message) -> Status:
         if self._store.get(message.id) is not None:

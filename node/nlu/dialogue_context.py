@@ -176,7 +176,7 @@ def _trade_actions(trade: Json, legs: list[Json]) -> Iterator[str]:
     if state in _AGREED_STATES and not is_handed:
         yield from ("cancel", "nobody_came", *(["code"] if is_buyer else []))
     is_lent = any(leg["back_by_ms"] and not leg["returned"] for leg in legs)
-    if trade["can_ask_later"] and state != "RESERVED" and (is_lent or not is_handed):
+    if trade["can_ask_later"] and (is_lent or not is_handed):
         yield "later"
         if trade["day_asked"] and not trade["day_asked"]["said"]:
             yield "agree"

@@ -36,11 +36,13 @@ from passby.node.parsing.display_formatting import moment, money_with_sign, show
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import owed_minor, terms_in
+from passby.node.trade import _pickup_price
 from passby.node.trade.conversations import Threads
 from passby.node.trade.failed_trade_detection import TradeFailure
 from passby.node.trade.limits import LOT_SETTLES_S
 from passby.node.trade.replaced_trades import is_negotiated
 from passby.node.trade.terms_text import event_text
+from passby.protocol import _single_seller
 from passby.protocol.direct_messages import Bid, Message, MessageKind, MessageText, Quote
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import EntryType
@@ -116,13 +118,19 @@ class NotificationProducer:
             self._purchased_offers[trade.id] = first_id(self._node.chains, trade.legs[0].lot)
         else:
             self._purchased_offers.pop(trade.id, None)
+        if trade.state in _ACCEPTED_OR_LATER:
+            self._retract_endings(trade.id, "unanswered", "gone")
         with use_catalogue(self._language):
             self._notify_follow_up(trade)
             if trade.state is not TradeState.PROPOSED and not is_agreed:
                 return
             if trade.taker == me:
                 reserved_legs = [leg for leg in trade.legs if leg.reserve and leg.lister != me]
-                if is_agreed and reserved_legs and reserved_legs[-1].reserve:
+                is_too_late = (
+                    trade.confirm is None
+                    and self._node.clock() > _single_seller.pickup_deadline_ms(trade)
+                )
+                if is_agreed and not is_too_late and reserved_legs and reserved_legs[-1].reserve:
                     self._notify_accepted(trade, reserved_legs[-1].reserve)
                 return
             own_leg = next((leg for leg in trade.legs if leg.lister == me), None)
@@ -193,6 +201,11 @@ class NotificationProducer:
             text = _(
                 "{who} agreed to {price} for {thing}.", who=buyer_name, price=price, thing=title
             )
+        elif _pickup_price.totals(self._node.chains, trade) and (
+            terms := terms_in(self._node.chains, trade)
+        ):
+            price = show_money(terms.lots[0].total_minor, terms.lots[0].currency)
+            text += " " + _("The price at pickup is {price}.", price=price)
         propose = self._node.chains.reader.record(trade.id)
         if propose is not None and (note := self._node.desk.words(propose)):
             text = f"{text} {note}"
@@ -202,9 +215,17 @@ class NotificationProducer:
         if self._book.is_news(entry.at_ms):
             self._add(notice_id(kind, trade.id), kind, text, entry.author, lot, trade.id)
 
+    def _retract_endings(self, trade_id: bytes, *reasons: str) -> None:
+        """Retract the notifications of a failure that later entries have disproved."""
+        for why in reasons:
+            self._book.retract(notice_id("ended", trade_id, why), can_recur=True)
+
     def _on_ending(self, ending: TradeFailure) -> None:
+        why = "unconfirmed" if ending.author == self._node.chains.author else ending.why
+        if why != "unanswered":
+            self._retract_endings(ending.trade, "unanswered")
         if self._book.is_news(ending.at_ms):
-            notification_id = notice_id("ended", ending.trade, ending.why)
+            notification_id = notice_id("ended", ending.trade, why)
             self._add(
                 notification_id, "ended", ending.text, ending.author, ending.lot, ending.trade
             )
@@ -290,10 +311,13 @@ class NotificationProducer:
             return False
         trade = self._node.desk.trade(message.about)
         # Both times are by the sender's clock.
-        committed = [
-            leg.commit for leg in trade.legs if leg.lister == message.author and leg.commit
+        is_single = _single_seller.has_single_seller(trade)
+        steps = [
+            leg.commit or (leg.reserve if is_single else None)
+            for leg in trade.legs
+            if leg.lister == message.author
         ]
-        return any(message.at_ms > commit.at_ms + _WITH_AGREEMENT_MS for commit in committed)
+        return any(message.at_ms > step.at_ms + _WITH_AGREEMENT_MS for step in steps if step)
 
     def _reports_offer_change(self, quote: Message) -> bool:
         """Return whether a price quote reports that an offer changed after the user proposed on it.

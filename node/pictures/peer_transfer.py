@@ -4,7 +4,7 @@ Offers are replicated to every node, but photos are transferred only to nodes th
 forward a request for them: the small size for lists, and the large size for a listing's own page.
 The seller is asked first if connected, then other peers that may have cached the photo. If none of
 them has it, they are asked to forward the request to their own peers, because a seller is rarely
-connected to everyone who can see the offer.
+connected to everyone who can see the offer. `_held_photos` keeps copies for when they are offline.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
 from passby.node.network.rpc import ask, read_framed
 from passby.node.network.token_bucket import Buckets
+from passby.node.pictures import _held_photos
 from passby.node.pictures.refusals import refusal, too_many_bytes
 from passby.node.pictures.sandbox import PHOTO_MAX, SHRINK_WITHIN_S, SHRUNK_AT_ONCE
 from passby.node.pictures.store import PictureStore
@@ -129,8 +130,15 @@ class Pictures:
     """
 
     def __init__(
-        self, network: Network, chains: Chains, identities: PeerIdentities, store: PictureStore
+        self,
+        network: Network,
+        chains: Chains,
+        identities: PeerIdentities,
+        store: PictureStore,
+        *,
+        _held: _held_photos.HeldPhotos | None = None,
     ) -> None:
+        self._held = _held
         self._network = network
         self._chains = chains
         self._identities = identities
@@ -237,12 +245,20 @@ class Pictures:
         """Host background downloads and periodically delete expired photos, until cancelled."""
         async with trio.open_nursery() as nursery:
             self._nursery = nursery
+            if self._held is not None:
+                nursery.start_soon(self._held.run, self._request_from_peer)
             await self.store.run()
+
+    async def _read(self, picture: bytes, size: PictureSize) -> bytes | None:
+        response = await self.store.read(picture, size)
+        if response is None and self._held is not None:
+            return await self._held.read(picture, size)
+        return response
 
     async def get(self, picture: bytes, size: PictureSize) -> bytes | None:
         """Return a photo's JPEG from the store or a peer, or None if it does not arrive in time."""
         key = picture, size
-        response = await self.store.read(picture, size)
+        response = await self._read(picture, size)
         if response is None and not self._recently_missed(key):
             download = self._downloads.get(key) or self._start_download(key, PICTURE_HOPS_MAX)
             response = await download.wait(PICTURE_AWAITED_S)
@@ -329,7 +345,7 @@ class Pictures:
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
             request = parse_picture_asked(await read_framed(stream, QUESTION_BYTES))
-            response = await self.store.read(request.picture, request.size)
+            response = await self._read(request.picture, request.size)
             if response is None and request.hops:
                 response = await self._forward_request(request, stream.peer)
             payload = response or b""

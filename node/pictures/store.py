@@ -146,7 +146,8 @@ class PictureStore:
             self._total_bytes += stored.size
 
     def _write(self, file: Path, response: bytes, stored: _StoredFile) -> None:
-        self._path.mkdir(mode=0o700, exist_ok=True)
+        for folder in (self._path.parent, self._path):
+            folder.mkdir(mode=0o700, exist_ok=True)
         if stored.is_own:
             replace_private(file, response)
         else:

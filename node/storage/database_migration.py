@@ -67,6 +67,7 @@ _SCHEMAS: Final[dict[str, tuple[int, Callable[[Path], _Closable]]]] = {
     _LEDGER: (schema.VERSION, SqliteStore),
     "things.db": (item_events_sqlite.VERSION, item_events_sqlite.ItemHistoryStore),
     "makers.db": (side_databases.VERSION, side_databases.ValueStore),
+    "delivery.db": (side_databases.VERSION, side_databases.ValueStore),
     "series.db": (sensor_series_sqlite.VERSION, sensor_series_sqlite.SeriesStore),
 }
 """For each database file: the current schema version, and the opener that migrates it."""

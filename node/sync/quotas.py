@@ -6,7 +6,8 @@ in the chain do not count, because its author chooses them. All strangers of one
 share a pool of limited size (see `StrangerPools`).
 
 While a chain fits its allowance, sync requests only as many entries as are certain to fit. Of a
-longer chain, the node stores the newest entries (see `node.sync.chain_tails`).
+longer chain, the node stores the newest entries (see `node.sync.chain_tails`). The tail is longer
+where open trades (`_grants`) or open listings (`_listing_history`) would otherwise drop out of it.
 
 When a pool overflows, whole chains are evicted and are not fetched again for a while. A vouched
 author is never evicted, even if frozen. Otherwise a cheat could flood the node and then return with
@@ -18,8 +19,9 @@ from __future__ import annotations
 import logging
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from heapq import nsmallest
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 import trio
@@ -30,11 +32,15 @@ from passby.ledger.store_types import Footprint
 from passby.node.callbacks import Callbacks
 from passby.node.network.token_bucket import Bucket
 from passby.node.storage.chains import Chains
+from passby.node.sync import _listing_history
 from passby.node.trust.web_of_trust import WebOfTrust
 from passby.protocol.entry import Record
-from passby.protocol.errors import LocalError
-from passby.protocol.limits import SEQ_MAX
+from passby.protocol.errors import DamagedError, LocalError
+from passby.protocol.limits import AT_MS_MAX, SEQ_MAX
 from passby.protocol.sync_messages import RECORD_MAX
+
+if TYPE_CHECKING:
+    from passby.node.sync._grants import Grants, Reason
 
 UNVOUCHED_BYTES: Final = 64 * 1024
 """Initial storage allowance in bytes for an unvouched author: `UNVOUCHED_ENTRIES` times 1 KiB."""
@@ -201,6 +207,8 @@ def _choose_evictions(
 DAY_MS: Final = 24 * 3600 * 1000
 ENTRY_BYTES: Final = UNVOUCHED_BYTES // UNVOUCHED_ENTRIES
 """Bytes of allowance that an unvouched author gets for each entry of its allowance."""
+_HEADROOM: Final = 16
+"""Number of entries below its allowance from which a chain's history is counted."""
 _CHAINS_PER_SLICE: Final = 32
 """Number of chains measured at start-up between yields to the event loop: about 8 ms."""
 
@@ -213,7 +221,21 @@ class Quotas:
     Strangers are authors whom nobody vouches for. Those in one topic cell share a storage pool.
     """
 
-    def __init__(self, chains: Chains, circle: WebOfTrust, cells: Iterable[int]) -> None:
+    def __init__(
+        self,
+        chains: Chains,
+        circle: WebOfTrust,
+        cells: Iterable[int],
+        *,
+        _grants: Grants | None = None,
+    ) -> None:
+        self._grants = _grants
+        self._granted: dict[Reason, StrangerPools] = {}
+        """The pool for each kind of grant. A stranger is in one of these or in `_crowd`."""
+        self._history: dict[bytes, int] = {}
+        """The number of entries that do not count, for each chain that is near its allowance."""
+        if _grants is not None:
+            _grants.on_changed(self._on_trust_changed)
         self._chains = chains
         self._web_of_trust = circle
         self._crowd = StrangerPools(cells)
@@ -264,11 +286,11 @@ class Quotas:
         large that share is, because a tail is rewritten whenever it moves.
         """
         share = self.share(author)
+        entries = share if head_seq <= share else min(share, UNVOUCHED_ENTRIES_MAX)
         if self._is_stranger(author):
-            return Allowance(share, share * ENTRY_BYTES) if self._accepts_stranger(author) else None
-        if not share:
-            return None
-        return Allowance(share if head_seq <= share else min(share, UNVOUCHED_ENTRIES_MAX))
+            is_accepted = self._accepts_stranger(author)
+            return Allowance(entries, share * ENTRY_BYTES) if is_accepted else None
+        return Allowance(entries) if share else None
 
     def share(self, author: bytes) -> int:
         """Return how many entries of an author's chain may be stored today. `SEQ_MAX` means all.
@@ -277,12 +299,28 @@ class Quotas:
         author whom nobody vouches for.
         """
         share = self._web_of_trust.share(author)
+        if share and (reason := self._reason_for(author)) is not None:
+            return max(share, reason.entries)
         if not UNVOUCHED_ENTRIES <= share < UNVOUCHED_ENTRIES_MAX:
             return share
-        since_ms, now_ms = self._since_ms(author), self._chains.now_ms()
-        days = max(now_ms - since_ms, 0) // DAY_MS
-        grown = UNVOUCHED_ENTRIES + days * UNVOUCHED_ENTRIES_A_DAY
+        grown = self._earned(author) + self._history.get(author, 0)
         return max(share, min(grown, UNVOUCHED_ENTRIES_MAX))
+
+    def _earned(self, author: bytes) -> int:
+        days = max(self._chains.now_ms() - self._since_ms(author), 0) // DAY_MS
+        return UNVOUCHED_ENTRIES + days * UNVOUCHED_ENTRIES_A_DAY
+
+    def _reason_for(self, author: bytes) -> Reason | None:
+        return None if self._grants is None else self._grants.reason_for(author)
+
+    def _pools(self) -> tuple[StrangerPools, ...]:
+        return self._crowd, *self._granted.values()
+
+    def _member(self, author: bytes) -> Member | None:
+        for pool in self._pools():
+            if (member := pool.get(author)) is not None:
+                return member
+        return None
 
     @property
     def own_devices(self) -> frozenset[bytes]:
@@ -337,12 +375,12 @@ class Quotas:
     def _size(self, author: bytes) -> int:
         if self._chains.head_seq(author) == 0:
             return 0
-        member = self._crowd.get(author) or self._chains.reader.footprint(author)
+        member = self._member(author) or self._chains.reader.footprint(author)
         return member.size
 
     def _since_ms(self, author: bytes) -> int:
         """Return when the author's chain was first stored. A new time is queued for saving."""
-        member = self._crowd.get(author)
+        member = self._member(author)
         if member is not None:
             return member.since_ms
         if self._chains.head_seq(author) == 0:
@@ -362,13 +400,13 @@ class Quotas:
     @property
     def crowd(self) -> tuple[int, int]:
         """The number of unvouched authors whose chains are stored, and their total bytes."""
-        return len(self._crowd), self._crowd.size()
+        return sum(map(len, self._pools())), sum(pool.size() for pool in self._pools())
 
     def _on_heads(self, authors: Iterable[bytes]) -> None:
         used_up: list[bytes] = []
         for author in authors:
             head = self._chains.head_seq(author)
-            if author not in self._crowd and head:
+            if self._member(author) is None and head:
                 self._web_of_trust.meet(author)
             if self._is_stranger(author):
                 self._update_usage(author)
@@ -399,20 +437,33 @@ class Quotas:
             return
         self._admitted.pop(author, None)
         footprint, since_ms = self._chains.reader.footprint(author), self._since_ms(author)
-        if self._crowd.weigh(author, footprint, since_ms) > CROWD_BYTES:
+        pool, bytes_max = self._crowd, CROWD_BYTES
+        if (reason := self._reason_for(author)) is not None:
+            pool, bytes_max = self._granted.setdefault(reason, StrangerPools(())), reason.pool_bytes
+        elif head - self._chains.skipped_to(author) + _HEADROOM > self._earned(author):
+            with suppress(DamagedError):  # counted again after the repair
+                self._history[author] = _listing_history.count_history(
+                    self._chains.reader, author, self._chains.now_ms()
+                )
+        for other in self._pools():
+            if other is not pool:
+                other.leave(author)
+        if pool.weigh(author, footprint, since_ms) > bytes_max:
             self._wakeup.set()
         if self.wanted_to(author) <= head:
             self._used_up.add(author)
 
     def _untrack(self, author: bytes) -> None:
-        self._crowd.leave(author)
+        for pool in self._pools():
+            pool.leave(author)
+        self._history.pop(author, None)
         self._unsaved_first_seen.pop(author, None)
         self._used_up.discard(author)
 
     async def run(self) -> None:
         """Measure the stored chains, then evict strangers whenever needed, until cancelled."""
         for count, author in enumerate(list(self._chains.heads)):
-            if author not in self._crowd:
+            if self._member(author) is None:
                 self._on_heads([author])
             if count % _CHAINS_PER_SLICE == 0:
                 await trio.lowlevel.checkpoint()
@@ -422,8 +473,15 @@ class Quotas:
                 await self._wakeup.wait()
                 self._wakeup = trio.Event()
                 await self._save_first_seen()
-                while evicted := self._crowd.leaving(CROWD_BYTES, self._chains.now_ms()):
+                while evicted := self._next_evictions():
                     await self._forget(evicted)
+
+    def _next_evictions(self) -> list[bytes]:
+        for reason, pool in self._granted.items():
+            # All count as established, so that the largest go first and a flood spares households.
+            if evicted := pool.leaving(reason.pool_bytes, AT_MS_MAX):
+                return evicted
+        return self._crowd.leaving(CROWD_BYTES, self._chains.now_ms())
 
     async def _watch_allowances(self) -> None:
         """Periodically report authors whose used-up storage quota has grown, to resume sync."""

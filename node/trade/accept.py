@@ -13,6 +13,7 @@ from typing import Protocol
 from passby.ledger.entry_drafts import Draft
 from passby.node.clock import Clock
 from passby.node.storage.chains import Chains
+from passby.node.trade import _deadlines
 from passby.node.trade.entry_drafts import reserve_entries
 from passby.node.trade.handover import HandoverCodes, Handovers
 from passby.node.trade.proposal_checks import (
@@ -143,10 +144,11 @@ class ProposalAcceptor:
         self._recalls.require((leg.lot for leg in trade.legs), acknowledged)
         legs = [trade.legs[number - 1] for number in leg_numbers]
         hashes = {leg.number: await self._codes.hashes(trade, leg.number) for leg in legs}
+        grace_ms = _deadlines.commit_grace_ms(self._chains, trade)
 
         def draft(at_ms: int) -> list[Draft]:
             in_time(at_ms, trade.respond_by_ms)
-            return reserve_entries(trade, legs, hashes, at_ms)
+            return reserve_entries(trade, legs, hashes, at_ms, _grace_ms=grace_ms)
 
         await self._chains.append(draft)
 

@@ -286,5 +286,7 @@ class LoweredPriceAcceptor:
 
 def _differs_only_in_price(old: Offer, new: Offer) -> bool:
     """Return whether two versions of an offer differ in nothing but their price."""
-    ignored_fields = {name: getattr(old, name) for name in ("price", "replaces", "first")}
+    ignored_fields = {
+        name: getattr(old, name) for name in ("price", "priced_at_pickup", "replaces", "first")
+    }
     return msgspec.structs.replace(new, **ignored_fields) == old

@@ -12,6 +12,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
+from msgspec.structs import replace
+
 from passby.ledger.open_lots import said_in
 from passby.node.market.listing_edit_entries import first_id, newest_id
 from passby.node.market.market import Market
@@ -20,7 +22,7 @@ from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, speaks_for
 from passby.node.trade.replaced_trades import replacement_of
-from passby.protocol.direct_messages import Message, Quote
+from passby.protocol.direct_messages import Message, MessageBody, MessageText, Quote
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.payloads import Offer, Request
@@ -192,9 +194,16 @@ class Threads:
 def _is_duplicate(stored: StoredMessage, previous: StoredMessage) -> bool:
     """Return whether a message duplicates the previous one, sent to another recipient device."""
     message, earlier = stored.message, previous.message
-    return (message.author, message.kind, message.about, message.body) == (
+    return (message.author, message.kind, message.about, _content(message)) == (
         earlier.author,
         earlier.kind,
         earlier.about,
-        earlier.body,
+        _content(earlier),
     ) and message.to != earlier.to
+
+
+def _content(message: Message) -> MessageBody:
+    """Return a message's body without the fields that depend on the recipient device."""
+    if isinstance(message.body, MessageText):
+        return replace(message.body, reply_key=None, first_entries=None)
+    return message.body

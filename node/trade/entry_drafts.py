@@ -17,26 +17,41 @@ from typing import Final
 
 from passby.ledger.entry_drafts import Draft, ReserveStock, Resolve
 from passby.node.trade.handover import offer_seq
+from passby.protocol import _single_seller
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TAKER, Leg, Trade
 from passby.protocol.trade_next_steps import Step, cancel_names, release_causes
 
-CONFIRM_WITHIN_S: Final = 24 * 3600
-"""Seconds for which reserved stock waits for the buyer's confirm. The buyer may be offline."""
+CONFIRM_WITHIN_S: Final = 4 * 24 * 3600
+"""Seconds for the confirm and the commits if a trade has several sellers, a carrier or a swap.
+
+The other sellers, the buyer and all sellers again have to be online in turn.
+"""
 
 
 def reserve_entries(
-    trade: Trade, legs: Sequence[Leg], hashes: Mapping[int, Sequence[bytes]], at_ms: int
+    trade: Trade,
+    legs: Sequence[Leg],
+    hashes: Mapping[int, Sequence[bytes]],
+    at_ms: int,
+    *,
+    _grace_ms: int = 0,
 ) -> list[Draft]:
     """Build an unsigned reserve entry for each of `legs`, this device's offers in a trade.
 
     `hashes` maps each leg number to the hashes of its handover codes.
     """
+
+    def commit_by_ms(leg: Leg) -> int:
+        if _single_seller.has_single_seller(trade):
+            return leg.handover_until_ms + _grace_ms
+        return min(at_ms + CONFIRM_WITHIN_S * 1000, leg.handover_until_ms)
+
     return [
         Draft(
             EntryType.RESERVE,
             (trade.id, leg.lot),
-            (min(at_ms + CONFIRM_WITHIN_S * 1000, leg.handover_until_ms), *hashes[leg.number]),
+            (commit_by_ms(leg), *hashes[leg.number]),
             move=ReserveStock(offer_seq(leg), leg.amount),
         )
         for leg in legs

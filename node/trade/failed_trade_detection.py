@@ -1,8 +1,9 @@
 """Detect trades that have fallen through and explain the reason to the user.
 
 A buyer learns that a proposal was declined or expired unanswered, or that the goods are no longer
-available. A seller learns that the buyer has withdrawn. Users are not notified of their own
-cancellations, and not twice of the same failure.
+available. A seller learns that the buyer has withdrawn, or that they have missed a request. Users
+are not notified of their own cancellations, and not twice of the same failure. A missed deadline is
+reported only once the node has synced.
 
 The module also warns when the other party to an open trade is proven to have cheated.
 """
@@ -25,11 +26,13 @@ from passby.node.market.listing_edit_entries import newest_id, paused_by
 from passby.node.market.market import Market
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of
+from passby.node.trade import _deadlines
 from passby.node.trade.json_types import ProvenViolation
 from passby.node.trade.limits import LOT_SETTLES_S, TRADES_WATCHED_MAX
 from passby.node.trade.replaced_trades import replacement_of
 from passby.node.trade.trade_service import TradeService
 from passby.node.trust.display_names import Names
+from passby.protocol import _single_seller
 from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
@@ -95,7 +98,14 @@ class FailedTrades:
         names: Names,
         clock: Clock,
         events: Events,
+        *,
+        _sync: _deadlines.SyncState | None = None,
     ) -> None:
+        self._sync = _sync
+        self._unsynced: dict[bytes, bool] = {}
+        """The trades that seem to have lapsed, and whether each was open since the node started."""
+        if _sync is not None:
+            _sync.on_synced(self._recheck_unsynced)
         self._chains = chains
         self._trade_service = desk
         self._market = market
@@ -149,7 +159,7 @@ class FailedTrades:
         for callback in self.on_ended:
             callback(ending)
         # Send no events for trades that had already ended before the node started.
-        if self._trade_service.is_watched(ending.trade):
+        if self._trade_service.is_watched(ending.trade) or self._unsynced.get(ending.trade):
             self._events.emit(
                 trade_ended(ending.trade, ending.lot, ending.author, ending.why, ending.text)
             )
@@ -167,6 +177,23 @@ class FailedTrades:
     # --- trades that end -------------------------------------------------------------
 
     def see_trade(self, trade: Trade) -> None:
+        is_lapsed = trade.state is TradeState.LAPSED
+        if is_lapsed and _deadlines.awaits_sync(self._sync, trade, self._clock()):
+            self._unsynced.setdefault(trade.id, self._trade_service.is_watched(trade.id))
+            while len(self._unsynced) > TRADES_WATCHED_MAX:
+                del self._unsynced[next(iter(self._unsynced))]
+        else:
+            self._evaluate(trade)
+            self._unsynced.pop(trade.id, None)
+
+    def _recheck_unsynced(self) -> None:
+        for trade_id in list(self._unsynced):
+            try:
+                self.see_trade(self._trade_service.trade(trade_id))
+            except RefusedError:  # the proposal has been evicted
+                del self._unsynced[trade_id]
+
+    def _evaluate(self, trade: Trade) -> None:
         if trade.state is TradeState.PROPOSED:
             previous = self._ended.get(trade.id)
             if previous is not None and previous.why == "unanswered":
@@ -227,9 +254,9 @@ class FailedTrades:
         return TradeFailure(trade.id, trade.legs[0].lot, entry.author, why, text, entry.at_ms)
 
     def _lapsed(self, trade: Trade) -> TradeFailure | None:
-        """Describe a trade that expired because one party did not respond in time.
+        """Describe a trade that expired because one party's response did not arrive in time.
 
-        Returns None if that party is this device as the seller, since the user knows already.
+        The text never claims that another party was silent, because a response may be under way.
         """
         me, title = self._chains.author, self._trade_title(trade)
         if trade.commit_by_ms is None:
@@ -238,25 +265,44 @@ class FailedTrades:
         else:
             uncommitted = (leg.lister for leg in trade.legs if not leg.commits)
             silent_party = trade.taker if trade.confirm is None else next(uncommitted, None)
+            if _single_seller.has_single_seller(trade) and _is_released_early(trade):
+                silent_party = trade.taker
             at_ms = trade.commit_by_ms
-        if silent_party is None or (silent_party == me and trade.taker != me):
+            at_ms = min([at_ms, *(leg.release.at_ms for leg in trade.legs if leg.release)])
+        if silent_party is None or (trade.taker != me and self._market.is_shunned(trade.taker)):
             return None
         silent_name = self._names.shown(silent_party)
-        if silent_party == me:
+        if silent_party == me != trade.taker:
+            buyer_name = self._names.shown(trade.taker)
+            if trade.commit_by_ms is None:
+                text = _(
+                    "{who} requested {thing}, but the request expired before you replied.",
+                    who=buyer_name,
+                    thing=title,
+                )
+            else:
+                text = _(
+                    "Your trade with {who} for {thing} expired before your device confirmed it.",
+                    who=buyer_name,
+                    thing=title,
+                )
+            # Attribute it to the buyer, because the limits on notifications apply per author.
+            silent_party = trade.taker
+        elif silent_party == me:
             text = _(
-                "Your request for {thing} was accepted, but your device was offline for too"
-                " long to confirm it. Please request it again.",
+                "Your request for {thing} was accepted, but your device couldn't confirm it in"
+                " time. Please request it again.",
                 thing=title,
             )
         elif trade.taker == me:
             text = _(
-                "{who} didn't respond in time to your request for {thing}.",
+                "Your request for {thing} expired. No reply from {who} arrived in time.",
                 who=silent_name,
                 thing=title,
             )
         else:
             text = _(
-                "{who} didn't respond in time, so {thing} is available again.",
+                "No confirmation from {who} arrived in time, so {thing} is available again.",
                 who=silent_name,
                 thing=title,
             )
@@ -349,6 +395,12 @@ class FailedTrades:
         if stock.reserved or kind == EntryType.HANDOVER:
             return _("{thing} has gone to somebody else.", thing=title)
         return _("{thing} is no longer available.", thing=title)
+
+
+def _is_released_early(trade: Trade) -> bool:
+    """Return whether the seller could still have committed, had the confirm arrived."""
+    release = trade.legs[0].release
+    return release is not None and release.at_ms <= (trade.commit_by_ms or 0)
 
 
 def _is_cleanup_cancel(trade: Trade, cancel: Entry) -> bool:

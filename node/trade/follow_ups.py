@@ -41,6 +41,7 @@ from passby.node.trade.outstanding_payments import kept_money, refunds_of
 from passby.node.trade.reschedule import Rescheduler
 from passby.node.trade.terms_text import deposit_event, issue_event
 from passby.node.trade.trade_service import TradeService
+from passby.protocol import _single_seller
 from passby.protocol.direct_messages import (
     DepositUpdate,
     IssueReport,
@@ -383,7 +384,7 @@ class TradeFollowUps:
 
     def _is_gift(self, trade: Trade) -> bool:
         leg = trade.legs[0]
-        if len(trade.legs) != 1 or leg.commit is None:
+        if len(trade.legs) != 1 or not (leg.commit or _single_seller.awaits_only_commit(trade)):
             return False
         offer = said_in(self._chains.reader.record(leg.lot))
         terms = priced_in(terms_in(self._chains, trade), leg)
@@ -413,7 +414,9 @@ class TradeFollowUps:
 
     def may_mark_collected(self, trade: Trade, party: bytes) -> bool:
         """Return whether `party` can mark a gift as collected now."""
-        if party not in trade.parties() or trade.cancel or not is_to_come(trade, trade.legs[0]):
+        has_code = party == trade.taker and _single_seller.awaits_only_commit(trade)
+        is_due = has_code or is_to_come(trade, trade.legs[0])
+        if party not in trade.parties() or trade.cancel or not is_due:
             return False
         if not self._is_gift(trade):
             return False

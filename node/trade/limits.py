@@ -13,8 +13,8 @@ PROPOSE_SKEW_MAX_S: Final = 120
 
 Later proposals are refused, because prices can depend on time.
 """
-RESPOND_WITHIN_S: Final = 24 * 3600
-"""Default number of seconds that a seller has to answer a proposal. People check once a day."""
+RESPOND_WITHIN_S: Final = 7 * 24 * 3600
+"""Default number of seconds that a seller has to answer a proposal. They may be away for days."""
 NODE_ANSWERS_WITHIN_S: Final = 120
 """Seconds that a seller has to answer an automatic proposal, where no person is involved.
 
@@ -41,8 +41,8 @@ ASKED_TOLD_MAX: Final = 64
 
 Each quote is a message that must be stored, and anyone can send a proposal.
 """
-QUOTE_FOR_S: Final = 24 * 3600
-"""Default validity of a quote in seconds. The buyer may be at work until the evening."""
+QUOTE_FOR_S: Final = RESPOND_WITHIN_S
+"""Default validity of a quote in seconds. The buyer needs as long to answer as a seller."""
 RULES_MAX: Final = 64
 """Maximum number of rules of each kind in rules.toml. Every proposal is checked against each."""
 

@@ -10,6 +10,7 @@ wait for the user.
 from __future__ import annotations
 
 import logging
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -24,12 +25,14 @@ from passby.node.market.listing import WholeAmount
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import offer_of
+from passby.node.trade import _pickup_price
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.trade.price_negotiation import Quotes
 from passby.protocol.direct_messages import Bid, Message
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
+from passby.protocol.trade import Trade
 
 log = logging.getLogger(__name__)
 
@@ -83,13 +86,18 @@ class LowestPrices:
         chains: Chains,
         clock: Clock,
         is_near: Callable[[bytes], bool],
+        *,
+        _on_request: Callable[[Callable[[Trade], bool]], None] = lambda _accepts: None,
     ) -> None:
         self._file = PrivateFile[tuple[LowestPrice, ...]](path, tuple[LowestPrice, ...], ())
         self._quotes = quoting
         self._chains = chains
         self._clock = clock
         self._is_near = is_near
+        self._approved = deque[bytes](maxlen=HAGGLED_BY_MAX)
+        """The latest requests that have reached a minimum price."""
         talk.on_heard(self._on_message)
+        _on_request(self._accepts)
 
     def keep(self, lot: bytes, minor: int, per_amount: int) -> None:
         """Set the minimum price of our offer `lot`, in minor units per `per_amount` of goods.
@@ -142,20 +150,36 @@ class LowestPrices:
         bid, lowest = message.body, self.of(message.about)
         if not isinstance(bid, Bid) or lowest is None or bid.total_minor is None:
             return
-        author = message.author
-        is_excluded = author in lowest.bidders or len(lowest.bidders) >= HAGGLED_BY_MAX
-        if is_excluded or not self._is_near(author):
-            return
-        updated = msgspec.structs.replace(lowest, bidders=(*lowest.bidders, author))
         try:
-            # Record the bidder before answering. After a crash in between, the bidder gets no
-            # automatic answer, but cannot try a second price either.
-            self._file.write(
-                tuple(updated if stored is lowest else stored for stored in self._file.read())
-            )
-            self._answer_bid(message, bid, lowest)
+            if self._take_attempt(lowest, message.author):
+                self._answer_bid(message, bid, lowest)
         except LocalError as error:
             log.info("could not answer a bid yet: %s", error)
+
+    def _accepts(self, trade: Trade) -> bool:
+        """Treat a request at the lower price of its pickup time like a bid."""
+        for lot, total in _pickup_price.totals(self._chains, trade).items():
+            lowest = self.of(lot)
+            if (
+                lowest is not None
+                and self._take_attempt(lowest, trade.taker)
+                and total >= lowest.total_minor(trade.legs[0].amount)
+            ):
+                self._approved.append(trade.id)
+        return trade.id in self._approved
+
+    def _take_attempt(self, lowest: LowestPrice, author: bytes) -> bool:
+        """Use up a bidder's one automatic answer, and return whether they still had it."""
+        is_excluded = author in lowest.bidders or len(lowest.bidders) >= HAGGLED_BY_MAX
+        if is_excluded or not self._is_near(author):
+            return False
+        # Record the bidder before answering. After a crash in between, the bidder gets no
+        # automatic answer, but cannot try a second price either.
+        updated = msgspec.structs.replace(lowest, bidders=(*lowest.bidders, author))
+        self._file.write(
+            tuple(updated if stored is lowest else stored for stored in self._file.read())
+        )
+        return True
 
     def _answer_bid(self, message: Message, bid: Bid, lowest: LowestPrice) -> None:
         record = self._chains.reader.record(message.about)

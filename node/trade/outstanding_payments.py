@@ -11,6 +11,7 @@ from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import priced_in, speaks_for
 from passby.node.trade.issues import Issue
+from passby.protocol import _single_seller
 from passby.protocol.direct_messages import MessageText
 from passby.protocol.entry import Record
 from passby.protocol.payloads import Offer, Terms
@@ -90,7 +91,8 @@ def debts_in(
         issue: the trade's issue. It can reduce the price or put the payment on hold.
     """
     retained = kept_money(trade, refunds)
-    is_open = trade.state in _AWAITING_GOODS or is_put_off
+    awaits_commit = _single_seller.awaits_only_commit(trade)
+    is_open = trade.state in _AWAITING_GOODS or is_put_off or awaits_commit
     is_agreed = issue is not None and issue.state == "agreed"
     if terms is None or not (is_open or is_agreed or trade.state in COUNTED):
         return
@@ -99,7 +101,7 @@ def debts_in(
         if lot_terms is None or not lot_terms.total_minor or leg.lister is None or payer is None:
             continue
         is_handed_over = leg.handover is not None or leg.received
-        is_expected = is_open and leg.commit is not None and leg.release is None
+        is_expected = is_open and (leg.commit is not None or awaits_commit) and leg.release is None
         is_returned_sale = leg.returned is not None and not is_lent(leg, record)
         price_minor = lot_terms.total_minor - (issue.discount_minor if issue else 0)
         refund_minor = retained[leg.number] - (0 if is_returned_sale else price_minor)

@@ -1,9 +1,9 @@
-"""Send the pickup address and payment details to the other party once a trade is confirmed.
+"""Send the pickup address and payment details to the other party once a trade is agreed.
 
-An offer reveals only an H3 cell. When a trade becomes CONFIRMED, the exact address is sent in an
-encrypted message to each party who needs to come there. The buyer is sent the payment details once
-this device has committed. If the trade ends before the address was delivered, that message is
-withdrawn.
+An offer reveals only an H3 cell. When a single seller accepts, or any other trade becomes
+CONFIRMED, the exact address is sent in an encrypted message to each party who needs to come there.
+The buyer is sent the payment details once this device has committed. If the trade ends before the
+address was delivered, that message is withdrawn.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import logging
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import owed_minor
+from passby.protocol import _single_seller
 from passby.protocol.direct_messages import MessageBody, MessageKind, MessageText, Payment
 from passby.protocol.errors import LocalError
 from passby.protocol.trade import TAKER, Trade, TradeState
@@ -52,7 +53,9 @@ class ContactDetails:
         Withdraws an undelivered address once the trade no longer awaits a handover.
         """
         me = self._chains.author
-        if trade.state not in _AWAITING_HANDOVER:
+        if trade.state is TradeState.NO_SHOW and not any(leg.releases for leg in trade.legs):
+            return  # the pickup may have been postponed
+        if trade.state not in _AWAITING_HANDOVER and not _single_seller.is_accepted(trade):
             self._messenger.take_back(MessageKind.PLACE, trade.id)
             if trade.state is not TradeState.DELIVERED:  # payment may still be outstanding
                 return

@@ -159,6 +159,8 @@ def proposal_entry(
     seal: Callable[[bytes], Sealed | None],
     check: Callable[[Terms], None] = lambda _terms: None,
     shown_deposits: Sequence[int] = (),
+    *,
+    _priced_at_ms: int | None = None,
 ) -> Draft:
     """Build the unsigned ledger entry that proposes a trade for the offers in `parts`.
 
@@ -175,7 +177,16 @@ def proposal_entry(
             offer's deposit only if it is no higher.
     """
     offers = [(part.lot, part.offer, part.amount) for part in parts]
-    terms = at_quoted(terms_of(offers, at_ms, None), totals)
+    priced_at_ms = _priced_at_ms if (_priced_at_ms or 0) > at_ms else None
+    if priced_at_ms is not None:
+        if len(parts) != 1 or totals or not parts[0].offer.priced_at_pickup:
+            raise RefusedError(
+                _("This listing can't be requested at a later price."),
+                _("Make an offer instead: `passby trade bid`"),
+            )
+        if priced_at_ms > parts[0].handover_until_ms:
+            raise UsageError(_("The time of the price must not be after the pickup deadline."))
+    terms = at_quoted(terms_of(offers, priced_at_ms or at_ms, None), totals)
     check(terms)
     digest = terms_hash(salt, terms)
     legs = ((part.amount, part.to, part.handover_until_ms) for part in parts)
@@ -187,7 +198,16 @@ def proposal_entry(
         EntryType.PROPOSE,
         tuple(part.lot for part in parts),
         (digest, respond_by_ms, *(fact for leg in legs for fact in leg)),
-        encode_payload(Propose(terms, salt, seal(digest), deposits if any(deposits) else ())),
+        encode_payload(
+            Propose(
+                terms,
+                salt,
+                seal(digest),
+                deposits if any(deposits) else (),
+                late_commit=True,
+                priced_at_ms=priced_at_ms,
+            )
+        ),
     )
 
 

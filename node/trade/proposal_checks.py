@@ -33,8 +33,10 @@ from passby.node.storage.trade_queries import (
     proposed_since,
     terms_in,
 )
+from passby.node.trade import _pickup_price
 from passby.node.trade.limits import HANDOVER_GRACE_S, PROPOSE_SKEW_MAX_S
 from passby.node.trade.swaps import exchanged, swap_totals
+from passby.protocol import _single_seller
 from passby.protocol.customary_units import exact_amount
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
@@ -45,10 +47,10 @@ from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_model import brought_to
 from passby.protocol.trade_next_steps import Step
 
-HANDOVER_WITHIN_S: Final = 7 * 24 * 3600
+HANDOVER_WITHIN_S: Final = 14 * 24 * 3600
 """Default seconds until the handover deadline if the offer has no pickup window.
 
-A week should include a free evening.
+That is a week for the seller to answer, and another to find a free evening.
 """
 HANDOVER_AHEAD_MAX_S: Final = 366 * 24 * 3600
 """Maximum number of seconds that a handover deadline may lie in the future.
@@ -161,7 +163,7 @@ def check_terms(
         (leg.lot, _checked_offer(chains, trade, leg, promised, available), leg.amount)
         for leg in trade.legs
     ]
-    totals = {**swap_totals(chains, trade), **promised}
+    totals = {**swap_totals(chains, trade), **_pickup_price.totals(chains, trade), **promised}
     # An older node ignores `sold_in`, and computes its totals from the rounded amounts.
     plain_offers = [
         (lot, replace(offer, price=price_in_unit(offer.price, None)), amount)
@@ -430,11 +432,13 @@ def latest_ms(now_ms: int) -> int:
 def binds_too_long(trade: Trade, step: Step) -> bool:
     """Return whether `step` confirms a trade that would bind the buyer for too long.
 
-    That is the case if the sellers' deadline to commit is after a handover deadline. An honest
-    seller never asks for this, and it would let the seller bind the buyer indefinitely.
+    That is the case if the deadline to commit is after a handover deadline, or with a single seller
+    more than a week after it. A seller could otherwise bind the buyer indefinitely.
     """
-    first_handover_ms = min(leg.handover_until_ms for leg in trade.legs)
-    return step.type == EntryType.CONFIRM and (trade.commit_by_ms or 0) > first_handover_ms
+    limit_ms = _single_seller.pickup_deadline_ms(trade)
+    if _single_seller.has_single_seller(trade):
+        limit_ms += _single_seller.LATE_COMMIT_MS
+    return step.type == EntryType.CONFIRM and (trade.commit_by_ms or 0) > limit_ms
 
 
 def in_time(at_ms: int, by_ms: int) -> None:

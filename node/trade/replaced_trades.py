@@ -14,6 +14,7 @@ from passby.ledger.open_lots import said_in
 from passby.node.market.listing_edit_entries import first_id
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, priced_in, terms_in
+from passby.node.trade import _pickup_price
 from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import Trade
@@ -35,7 +36,7 @@ def is_negotiated(chains: Chains, trade: Trade) -> bool:
     if offer is None or terms is None:
         return False
     if terms.total_minor != offer.price.total_minor(leg.amount, trade.propose.at_ms):
-        return True
+        return not _pickup_price.totals(chains, trade) or replaced_by(chains, trade) is not None
     return offer.replaces is not None and replaced_by(chains, trade) is not None
 
 

@@ -34,6 +34,7 @@ from passby.node.storage.trade_queries import (
     parties_of,
     receipts_for,
 )
+from passby.node.trade import _deadlines
 from passby.node.trade.accept import AvailableStock, ProposalAcceptor
 from passby.node.trade.deposits import lacks_deposit
 from passby.node.trade.entry_drafts import commit_entry, confirm_entry, ending_entries
@@ -45,6 +46,7 @@ from passby.node.trade.proposal_checks import binds_too_long, in_time, is_restri
 from passby.node.trade.recall_guard import Acknowledged, RecallGuard
 from passby.node.trade.shown_terms_check import TermsCheck, TradeCheck
 from passby.node.trade.swaps import even, wanted_of
+from passby.protocol import _single_seller
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
@@ -62,6 +64,9 @@ _BEFORE_HANDOVER: Final = frozenset(
 )
 _TRADES_PER_SLICE: Final = 16
 """Number of trades loaded at start-up between yields to the event loop: about 8 ms."""
+_HANDSHAKE_WAIT_S: Final = 5
+"""Seconds for which a pickup code waits for the buyer's confirm to arrive by sync."""
+_HANDSHAKE_POLL_S: Final = 0.1
 RandomBytes = Callable[[int], bytes]
 log = logging.getLogger(__name__)
 
@@ -95,7 +100,12 @@ class TradeService:
         may_confirm: Callable[[Trade], bool] = lambda _trade: True,
         is_vouched: Callable[[bytes], bool] = lambda _author: True,
         recalls_path: Path | None = None,
+        *,
+        _sync: _deadlines.SyncState | None = None,
     ) -> None:
+        self._sync = _sync
+        if _sync is not None:
+            _sync.on_synced(self.recheck_all)
         self._chains = chains
         self._clock = clock
         self._codes = HandoverCodes(chains.author, code_key)
@@ -224,7 +234,7 @@ class TradeService:
         """Return the handover code that the user tells the giver on receiving the goods.
 
         Returns None if no goods can currently be received, for example before the trade is
-        CONFIRMED. Each giver has a separate code, and this is the code for the first one.
+        agreed. Each giver has a separate code, and this is the code for the first one.
         """
         return next(
             (handover_code for leg in trade.legs if (handover_code := self.code_for(trade, leg))),
@@ -302,6 +312,7 @@ class TradeService:
         check: TermsCheck = lambda _parts, _terms: None,
         acknowledged: Acknowledged = None,
         shown_deposits: Sequence[int] = (),
+        priced_at_ms: int | None = None,
     ) -> Trade:
         """Propose to take `amount` of an offer at its current price, and return the new trade.
 
@@ -324,6 +335,7 @@ class TradeService:
                 must leave this None, so that the user is notified of a recall.
             shown_deposits: the deposit that the user was shown for each lot. The proposal does not
                 agree to any other or higher deposit.
+            priced_at_ms: the pickup time, to propose a falling price as it will be then.
 
         Raises:
             RecalledError: an offer has a recall that is not in `acknowledged`.
@@ -370,6 +382,7 @@ class TradeService:
                     lambda terms: self._encryption.seal(text, listers, terms) if text else None,
                     partial(check, parts),
                     shown_deposits,
+                    _priced_at_ms=priced_at_ms,
                 )
             ]
 
@@ -478,10 +491,25 @@ class TradeService:
             RefusedError: it is not this device's turn, the code is wrong, or `amount` is more than
                 agreed.
         """
+        await self._complete_handshake(trade_id)
         return await self._run_step(
             trade_id,
             lambda trade: self._handovers.handover(trade, code, amount, is_collected=is_collected),
         )
+
+    async def _complete_handshake(self, trade_id: bytes) -> None:
+        """Wait briefly for the buyer's confirm and commit, as the node may have just started."""
+        trade, started_ms = self.trade(trade_id), self._clock()
+        if not _single_seller.is_accepted(trade) or trade.taker == self.me:
+            return
+        with trio.move_on_after(_HANDSHAKE_WAIT_S):
+            while (  # noqa: ASYNC110 - two conditions, of which one has no event
+                self.trade(trade_id).confirm is None
+                and self._sync is not None
+                and not self._sync.has_synced(started_ms - 1, trade.parties())
+            ):
+                await trio.sleep(_HANDSHAKE_POLL_S)
+        await self._advance(trade_id)
 
     async def close_gift(self, trade_id: bytes) -> Trade:
         """State as the giver that a gift was collected. This writes no handover entry."""
@@ -640,7 +668,11 @@ class TradeService:
         for step in self.steps(trade):
             if step.party != self.me or self._must_wait(trade, step):
                 continue
-            if step.automatic:
+            if step.automatic or (step.type == EntryType.RELEASE and self._is_abandoned(trade)):
+                if step.type not in _BINDING_TYPES and _deadlines.awaits_sync(
+                    self._sync, trade, self._clock(), self._held_until_ms(trade)
+                ):
+                    continue
                 await self._perform_step(trade, step)
                 return True
             if step.type == EntryType.RESERVE and trade.taker == self.me:
@@ -696,12 +728,25 @@ class TradeService:
             return True
         match step.type:
             case EntryType.CONFIRM:
-                return binds_too_long(trade, step) or not self._may_confirm(trade)
+                return (
+                    binds_too_long(trade, step)
+                    or self._is_abandoned(trade)
+                    or not self._may_confirm(trade)
+                )
             case EntryType.RELEASE:
                 leg = trade.legs[step.number - 1]
                 return self._is_rescheduled(trade) or may_hold_goods(trade, leg, self._clock())
             case _:
                 return False
+
+    def _is_abandoned(self, trade: Trade) -> bool:
+        """Return whether the time for the pickup has passed before the buyer has confirmed."""
+        return (
+            _single_seller.is_accepted(trade)
+            and trade.confirm is None
+            and self._clock() > _single_seller.pickup_deadline_ms(trade)
+            and not self._is_rescheduled(trade)
+        )
 
     def _is_rescheduled(self, trade: Trade) -> bool:
         """Return whether the handover was rescheduled to a deadline that has not passed yet."""
@@ -710,12 +755,14 @@ class TradeService:
     def _held_until_ms(self, trade: Trade) -> int | None:
         """Return when the reservation for a rescheduled handover ends, with a grace period.
 
-        Returns None if the handover was not rescheduled, or if a party has left the trade.
+        A commit after the handover deadline extends the reservation too. Returns None if neither
+        applies, or if a party has left the trade.
         """
         if trade.cancel is not None or any(leg.releases for leg in trade.legs):
             return None
         put_off_ms = self._rescheduled_until(trade)
-        return None if put_off_ms is None else put_off_ms + HANDOVER_GRACE_S * 1000
+        grace_ms = None if put_off_ms is None else put_off_ms + HANDOVER_GRACE_S * 1000
+        return max(filter(None, (grace_ms, _deadlines.code_entry_until_ms(trade))), default=None)
 
     def _is_preapproved(self, trade: Trade) -> bool:
         """Return whether the user approved this proposal in advance, e.g. by a rule or quote."""

@@ -29,6 +29,7 @@ from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.rpc import read_exactly
 from passby.node.network.subnets import distance_of_dial
 from passby.node.storage.chains import Chains
+from passby.node.trust import _join_hooks
 from passby.node.trust.invite_link import TOKEN_BYTES, Invite
 from passby.node.trust.limits import INVITE_ADDRESSES_MAX
 from passby.node.trust.web_of_trust import WebOfTrust
@@ -92,7 +93,10 @@ class Joining:
         clock: Clock,
         code_key: bytes,
         draw: Callable[[int], bytes],
+        *,
+        _hooks: _join_hooks.JoinHooks | None = None,
     ) -> None:
+        self._hooks = _hooks or _join_hooks.JoinHooks()
         self._network = network
         self._chains = chains
         self._web_of_trust = circle
@@ -267,7 +271,12 @@ class Joining:
         if invite.community is not None:
             for callback in self.on_community:
                 callback(invite.community, prove)
-        return peer, await self._present_token(peer, invite)
+        answer = await self._present_token(peer, invite)
+        is_community = invite.community is not None and (prove or address not in self.abandoned)
+        if is_community or answer is InviteAnswer.WELCOME:
+            for hook in self._hooks.on_joined:
+                await hook(_join_hooks.Joined(peer, invite.addresses, is_community, prove))
+        return peer, answer
 
     async def _present_token(self, peer: PeerId, invite: Invite) -> InviteAnswer | None:
         if invite.author is None or invite.token is None or invite.author == self._chains.author:

@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 from passby.node.api.message_types import MessageJson, ThreadJson
 from passby.node.api.trade_types import TradeEntry, TradeJson
 from passby.node.i18n.catalogue import LOCALE, catalogue
+from passby.node.messages import _delivery_wording
 from passby.node.messages.delay_wording import delay_text, last_delayed
 from passby.node.parsing.display_formatting import named_day
 from passby.node.parsing.times import local_zone
@@ -57,6 +58,7 @@ class ChatLine(NamedTuple):
         time: the time of day, as text.
         day: the label of the day separator above this line, or "" if there is none.
         deposit_minor: the deposit that `text` states for the quoted listing, or 0.
+        delivery: how far the user's own message has got, as a label.
     """
 
     text: str
@@ -72,6 +74,7 @@ class ChatLine(NamedTuple):
     time: str = ""
     day: str = ""
     deposit_minor: int = 0
+    delivery: str = ""
 
 
 async def chat_of(
@@ -108,6 +111,7 @@ async def talk_of(visit: RequestContext, found: ThreadJson) -> list[ChatLine]:
             waits=message["state"] in {"waiting", "held"},
             lost=_delivery_failure(message, found["trade"], other),
             at_ms=message["at_ms"],
+            delivery=_delivery_wording.label(message["state"], other),
         )
         if event:
             system_line = line._replace(text=event, is_system=True)
@@ -120,7 +124,9 @@ async def talk_of(visit: RequestContext, found: ThreadJson) -> list[ChatLine]:
                     thing=f"/thing/{message['lot']}",
                     recalls=tuple(open_quotes[message["id"]]),
                 )
-            lines.append(system_line._replace(waits=False, lost="") if text else system_line)
+            lines.append(
+                system_line._replace(waits=False, lost="", delivery="") if text else system_line
+            )
         if text:
             lines.append(line)
     # This includes the pickup address and the bank details, which have no line of their own.
@@ -294,6 +300,8 @@ def _step_line(trade: TradeJson, entry: TradeEntry, who: str | None) -> str:
             return (
                 _("{who} declined the request", who=who) if who else _("You declined the request")
             )
+        case "cancel" | "release" if _is_after_missed_commit(trade, entry):
+            return _("The trade expired")
         case "cancel" | "release" if is_seller_cancelling or entry["type"] == "cancel":
             return _("{who} cancelled the trade", who=who) if who else _("You cancelled the trade")
         case "handover" if any(leg["handed_over"] for leg in legs):
@@ -304,3 +312,9 @@ def _step_line(trade: TradeJson, entry: TradeEntry, who: str | None) -> str:
             return _("{who} returned the item", who=who) if who else _("You returned the item")
         case _:
             return ""
+
+
+def _is_after_missed_commit(trade: TradeJson, entry: TradeEntry) -> bool:
+    """Return whether a node, and not its user, ended a trade whose handshake was not completed."""
+    is_late = trade["commit_by_ms"] is not None and entry["at_ms"] > trade["commit_by_ms"]
+    return is_late and not all(leg["committed"] for leg in trade["legs"])

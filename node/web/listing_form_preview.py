@@ -209,6 +209,7 @@ def seen_by_others(lot: ListingDraft | ListingJson, now_ms: int) -> LotJson:
         "other_device": False,
         "amount": lot["amount"],
         "listed": lot["amount"],
+        "may_reply_slowly": None,
         "remaining": lot["amount"],
         "reserved": 0,
         "minimum": lot.get("minimum") or 1,

@@ -386,9 +386,13 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
 
 
 def _state(trade: TradeJson, now_ms: int) -> str:
-    """Return a trade's state. A rescheduled or collected trade does not count as a no-show."""
-    is_rescheduled = trade["state"] == "NO_SHOW" and (trade["put_off_until_ms"] or 0) > now_ms
-    return "CONFIRMED" if is_rescheduled or trade["collected"] else trade["state"]
+    """Return a trade's state. It is CONFIRMED whenever the user can go ahead with the pickup."""
+    is_rescheduled = trade["state"] == "NO_SHOW" and (
+        (trade["put_off_until_ms"] or 0) > now_ms
+        or any(step["step"] == "handover" for step in trade["your_turn"])
+    )
+    has_code = trade["state"] == "RESERVED" and bool(trade["code"])
+    return "CONFIRMED" if is_rescheduled or has_code or trade["collected"] else trade["state"]
 
 
 def _is_paused(trade: TradeJson) -> bool:
@@ -590,7 +594,7 @@ def _progress_stages(
     handover = _("Delivery") if is_carried(trade) else _("Pickup")
     names = (_("Requested"), _("Accepted"), handover, _last_stage_name(trade, leg))
     entry_times = {entry["type"]: entry["at_ms"] for entry in reversed(trade.get("entries", ()))}
-    past = (trade["at_ms"], entry_times.get("commit"), entry_times.get("handover"), None)
+    past = (trade["at_ms"], entry_times.get("reserve"), entry_times.get("handover"), None)
     return tuple(
         ProgressStage(
             name,
@@ -704,7 +708,7 @@ def _waiting_text(trade: TradeJson, other: str) -> str:
         is_payee = step["party"] == trade["legs"][step["number"] - 1]["lister"]
         match step["step"]:
             case "reserve" if trade["price_note"]:  # the buyer has accepted the seller's quote
-                return _("Confirming…")
+                return _("This trade will be confirmed as soon as {who} is online.", who=who)
             case "reserve":
                 return _("Waiting for {who} to accept or decline.", who=who)
             case "confirm" | "commit":

@@ -55,8 +55,16 @@ class CommunityNodeFeature(NodeFeature):
         self._service, self._node = node, node.participant
         self._mailbox = node.feature(MailboxFeature).server
         self._since_file = PrivateFile(Home(node.home).street_path, int, 0)
+        self._note_openness()
+        node.on_settings.append(lambda _config: self._note_openness())
         if node.config().metrics != "off":
             node.tasks["the figures for a monitor"] = self._serve_metrics
+
+    def _note_openness(self) -> None:
+        from passby.node.network._uptime import Uptime
+
+        is_open = self.is_on and self._service.config().relay_for == "anybody"
+        self._node.part(Uptime).is_community_node = is_open
 
     async def _serve_metrics(self) -> None:
         from passby.node.features.community_node.metrics import show_metrics
@@ -136,8 +144,12 @@ class CommunityNodeFeature(NodeFeature):
         elif self._service.config().relay_for == "nobody":
             admin.change("relay_for", "circle")
         admin.change("witness", "true" if on else "false")
-        self._mailbox.serve_all(on=on)
         self._since_file.write((self._since_file.read() or self._node.clock()) if on else 0)
+        self._note_openness()
+        if on:
+            await self._service.feature(MailboxFeature).serve("vouched")
+        else:
+            self._mailbox.serve_all(on=False)
         await self._service.serve_anew()
 
 

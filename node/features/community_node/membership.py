@@ -20,6 +20,7 @@ from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import PeerId
 from passby.node.network.websocket_address import websocket_address
 from passby.node.participant import Participant
+from passby.node.trust import _join_hooks
 from passby.protocol.community_link import CommunityLink
 from passby.protocol.errors import LocalError, RemoteError
 
@@ -78,6 +79,8 @@ class Membership:
     async def remove(self, peer: PeerId) -> None:
         """Stop maintaining a community. Disconnecting ends the listing and the reservation."""
         self._communities.pop(peer, None)
+        for hook in self._node.part(_join_hooks.JoinHooks).on_left:
+            await hook(peer)
         await self._network.disconnect(peer)
 
     async def run(self) -> None:
@@ -145,7 +148,9 @@ class Membership:
 
     def _needed_authors(self) -> set[bytes]:
         node = self._node
-        authors = {sent.message.to for sent in node.messenger.every() if sent.state == "waiting"}
+        authors = {
+            sent.message.to for sent in node.messenger.every() if sent.state in ("waiting", "held")
+        }
         if not node.is_told_of:
             # Nobody can look this node up, so it has to connect in order to receive messages.
             authors.update(party for trade in node.desk.open_trades() for party in trade.parties())

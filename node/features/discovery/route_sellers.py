@@ -101,7 +101,9 @@ class RouteSellerFinder:
         route_cells = node.interest.route_cells
         if not route_cells:
             return {}
-        authors = {sent.message.to for sent in node.messenger.every() if sent.state == "waiting"}
+        authors = {
+            sent.message.to for sent in node.messenger.every() if sent.state in ("waiting", "held")
+        }
         authors.update(self._guest_recipients.values())
         for trade in node.desk.open_trades():
             if trade.taker == me:

@@ -1,161 +1,17 @@
-"""Persistent key-value maps, and serialised access to small side databases.
-
-The maps are read and changed in memory. Changes are durable once `PersistentMaps.save` returns.
-"""
+"""Persistent key-value maps, and serialised access to small side databases."""
 
 from __future__ import annotations
 
-import logging
 import threading
-from collections.abc import Callable, ItemsView
+from collections.abc import Callable
 from pathlib import Path
-from typing import Generic, TypeVar
+from typing import TypeVar
 
-import msgspec
 import trio
 
-from passby.ledger.side_databases import Place, ValueStore
-from passby.node.home.atomic_files import go_on_with_copy
-from passby.node.home.corrupt_files import is_run_here, read_or_begin
-from passby.protocol.errors import LocalError
+from passby.node.home._persistent_maps import PersistentMap, PersistentMaps, V, log
 
-V = TypeVar("V")
-log = logging.getLogger(__name__)
-
-
-class PersistentMaps:
-    """A set of named key-value maps that are persisted in one database file.
-
-    Args:
-        path: the database file. None keeps the maps in memory only.
-    """
-
-    def __init__(self, path: Path | None) -> None:
-        self._path = path
-        self._is_copy = False
-        self._store: ValueStore | None = None
-        self._loaded_rows: dict[str, dict[bytes, bytes]] = {}
-        if path is not None:
-            self._store, self._loaded_rows = read_or_begin(path, lambda: _open_and_load(path))
-        self._pending: dict[Place, bytes | None] = {}
-        self._write_lock = trio.Lock()
-
-    def close(self) -> None:
-        if self._store is not None:
-            self._store.close()
-
-    def map(self, name: str, kind: type[V], most: int) -> PersistentMap[V]:
-        """Load a named map as it was last saved. Call this only once per name.
-
-        Values that cannot be decoded are logged and skipped. If the node runs in this process, the
-        file is then set aside intact and replaced by a copy without those values.
-
-        Args:
-            name: the name of the map in the file.
-            kind: the type of the values, for msgspec.
-            most: the maximum number of values. The oldest is evicted first.
-        """
-        decode, values = msgspec.msgpack.Decoder(kind).decode, dict[bytes, V]()
-        undecodable: dict[Place, None] = {}
-        for key, value in self._loaded_rows.pop(name, {}).items():
-            try:
-                values[key] = decode(value)
-            except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-                log.warning("could not read a record in %s: %s", name, error)
-                undecodable[name, key] = None
-        if undecodable and self._path is not None and is_run_here(self._path):
-            self._discard_undecodable(self._path, undecodable)
-        return PersistentMap(
-            values, most, lambda key, value: self._record_change((name, key), value)
-        )
-
-    def _discard_undecodable(self, path: Path, undecodable: dict[Place, None]) -> None:
-        assert self._store is not None
-        if not self._is_copy:
-            self._store.close()
-            go_on_with_copy(path)
-            self._store, self._is_copy = ValueStore(path), True
-        self._store.write(undecodable)
-
-    def _record_change(self, place: Place, value: bytes | None) -> None:
-        if self._store is not None:
-            self._pending[place] = value
-
-    async def save(self) -> None:
-        """Write all pending changes to disk.
-
-        Raises:
-            LocalError: the write failed. The changes stay pending for the next call.
-        """
-        store = self._store
-        if store is None:
-            return
-        # Finish the write even if the caller is cancelled.
-        with trio.CancelScope(shield=True):
-            async with self._write_lock:
-                if not self._pending:
-                    return
-                changes, self._pending = self._pending, {}
-                try:
-                    await trio.to_thread.run_sync(store.write, changes)
-                except BaseException:
-                    self._pending = changes | self._pending
-                    raise
-
-    async def try_save(self) -> None:
-        """Save like `save`, but log a failure instead of raising. The next save retries."""
-        try:
-            await self.save()
-        except LocalError as error:
-            log.warning("could not save a change yet: %s %s", error.message, error.hint)
-
-
-def _open_and_load(path: Path) -> tuple[ValueStore, dict[str, dict[bytes, bytes]]]:
-    """Open a store and return it with its contents, by map name and key."""
-    store = ValueStore(path)
-    try:
-        return store, store.every()
-    except BaseException:
-        store.close()
-        raise
-
-
-class PersistentMap(Generic[V]):
-    """A bounded, insertion-ordered map whose changes are persisted by `PersistentMaps.save`."""
-
-    def __init__(
-        self, values: dict[bytes, V], most: int, change: Callable[[bytes, bytes | None], None]
-    ) -> None:
-        self._values = values
-        self._max_entries = most
-        self._record_change = change
-
-    def __len__(self) -> int:
-        return len(self._values)
-
-    def __contains__(self, key: bytes) -> bool:
-        return key in self._values
-
-    def get(self, key: bytes) -> V | None:
-        return self._values.get(key)
-
-    def items(self) -> ItemsView[bytes, V]:
-        """Return a view of the keys and values, oldest first."""
-        return self._values.items()
-
-    def put(self, key: bytes, value: V) -> None:
-        self._values[key] = value
-        self._record_change(key, msgspec.msgpack.encode(value))
-        while len(self._values) > self._max_entries:
-            self.drop(next(iter(self._values)))
-
-    def drop(self, key: bytes) -> None:
-        """Remove a key, if it is present."""
-        if self._values.pop(key, None) is not None:
-            self._record_change(key, None)
-
-
-# Access to a small local database that is separate from the ledger.
+__all__ = ["PersistentMap", "PersistentMaps", "StoreAccess", "V", "log"]
 
 T = TypeVar("T")
 

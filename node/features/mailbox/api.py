@@ -20,30 +20,45 @@ class MailboxFeature(NodeFeature):
     """Shows and configures this node's `MailboxClient` and `MailboxServer`."""
 
     def __init__(self, node: Service) -> None:
+        from passby.node.features.mailbox._admission import Admission
         from passby.node.features.mailbox.client import MailboxClient
         from passby.node.features.mailbox.server import MailboxServer
 
         self._node, self._people = node.participant, node.people
         self._client, self.server = self._node.part(MailboxClient), self._node.part(MailboxServer)
+        self._admission = self._node.part(Admission)
         self._notices, self._language = node.notices, node.spoken
         node.health.checks["mailbox"] = self.check
         self._client.on_moved(self._notify_moved)
 
     @staticmethod
     def take_part(node: Participant) -> None:
+        from passby.node.features.mailbox._admission import Admission
+        from passby.node.features.mailbox._enrolment import Enrolment
+        from passby.node.features.mailbox._holders import Holders
+        from passby.node.features.mailbox._push import Pusher
         from passby.node.features.mailbox.client import MailboxClient
         from passby.node.features.mailbox.server import MailboxServer
 
         network, chains, private = node.network, node.chains, node.private
+        admission = Admission(node)
+        node.add("_mail_admission", admission, admission.run)
         server = MailboxServer(
-            network, chains, node.clock, node.circle.has, private.mail_path, private.served_path
+            network,
+            chains,
+            node.clock,
+            node.circle.has,
+            private.mail_path,
+            private.served_path,
+            _admission=admission,
         )
         server.addresses, node.holds_for = node.addresses, server.holds_for
-        node.add("mailbox_server", server)
+        node.add("mailbox_server", server, Pusher(node, server.room).run)
         client = MailboxClient(
             network, chains, node.sealing, node.joining, node.identity.key, node.messenger
         )
-        node.add("mailbox_client", client, client.run)
+        node.messenger.post = holders = Holders(node, client.post)
+        node.add("mailbox_client", client, client.run, holders.run, Enrolment(node, client).run)
 
     @route("GET /v1/mailbox")
     async def show(self) -> Mailboxes:
@@ -74,9 +89,9 @@ class MailboxFeature(NodeFeature):
         """Choose the people whose messages your node stores while they are offline.
 
         Args:
-            whom: `vouched` serves everyone in your web of trust, and `nobody` stops serving.
-            author: The key or name of a person to add to the allowlist. The node then serves only
-                the allowlist, and ignores `whom`.
+            whom: `vouched` serves everyone in your web of trust. `nobody` stops serving, and also
+                stops holding messages for neighbours who have no mailbox.
+            author: The key or name of a person to serve in addition. `whom` is then ignored.
 
         Raises:
             RefusedError: `author` is unknown or ambiguous, or too many devices are served.
@@ -85,6 +100,7 @@ class MailboxFeature(NodeFeature):
 
         server = self.server
         if author is None:
+            self._admission.turn(on=whom == "vouched")
             server.serve_all(on=whom == "vouched")
         elif not server.serve_also(self._people.author(author)):
             raise RefusedError(
@@ -116,13 +132,15 @@ class MailboxFeature(NodeFeature):
                 "note": state.said,
             },
             "serves": server.served.whom,
+            "serves_members": self._admission.is_open(),
+            "holds_for_neighbours": bool(self._admission.availability()),
             "held": [
                 {
                     "author": owner.hex(),
                     "name": node.names.of(owner),
                     "messages": message_counts[owner],
                     "bytes": byte_counts[owner],
-                    "served": server.holds_for(owner),
+                    "served": server.holds_for(owner) or self._admission.is_member(owner),
                 }
                 for owner in owners[:API_LIST_MAX]
             ],
@@ -142,7 +160,7 @@ class MailboxFeature(NodeFeature):
         """Return the health check result for our mailbox: (ok, description, suggested fix)."""
         mailbox = self._status()["uses"]
         if mailbox is None:
-            return True, _("no mailbox stores your messages while this node is offline"), ""
+            return True, _("none, so neighbours who are online hold your messages"), ""
         if mailbox["connected"]:
             return True, _("hosted by {peer}", peer=mailbox["peer"]), ""
         detail = _(

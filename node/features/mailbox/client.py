@@ -8,54 +8,45 @@ chain.
 
 from __future__ import annotations
 
-import hashlib
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
 import trio
 
-from passby.ledger.entry_drafts import Draft
-from passby.ledger.open_lots import updates_of
 from passby.node.callbacks import Callbacks
+from passby.node.features.mailbox import _deposit, _session
 from passby.node.features.mailbox.server import MAIL_PROTOCOL
+from passby.node.messages import _polling
 from passby.node.messages.delivery import MailboxOperation, NamedMailboxes
 from passby.node.messages.messenger import Messenger
 from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, MAIL_BOX_MAX, TALK_WAITING_MAX
 from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerId, Stream
-from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.rpc import ask, read_framed
 from passby.node.storage.chains import Chains
 from passby.node.trust.invite_link import Invite
 from passby.node.trust.invite_redemption import Joining
-from passby.protocol.codec import decode, encode_uvarint
-from passby.protocol.direct_messages import Message, Status, encode_status, seal_message
+from passby.protocol.codec import encode_uvarint
+from passby.protocol.direct_messages import Message, Status, encode_status
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import Code, LocalError, RefusedError, RemoteError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SigningKey
-from passby.protocol.limits import MAIL_ADDRESSES_MAX
 from passby.protocol.mailbox_requests import (
     ANSWER_MAX,
-    NONCE_BYTES,
     SEALED_MAX,
     MailStatus,
     encode_ask,
     encode_back,
-    encode_fetch,
-    encode_named,
-    encode_put,
-    fetching,
     mail_id,
-    parse_answer,
 )
 from passby.protocol.payloads import Posted, decode_payload, encode_payload
 
-MAIL_MOVES_MAX: Final = 256
+MAIL_MOVES_MAX: Final = _session.MAIL_MOVES_MAX
 """Maximum number of times that a device can change its mailbox. Readers ignore later changes."""
 MAIL_FETCH_AGAIN_S: Final = 20
 """Seconds between attempts to connect to this device's own mailbox."""
@@ -65,12 +56,8 @@ MAIL_DIAL_AGAIN_S: Final = 300
 The device's owner can put any address in its mailbox entry.
 """
 
-WELCOME_MAX = 4096
+WELCOME_MAX = _session.WELCOME_MAX
 log = logging.getLogger(__name__)
-
-
-class _NotServedError(RemoteError):
-    """The mailbox responded that it does not serve this device."""
 
 
 @dataclass(slots=True)
@@ -126,19 +113,19 @@ class MailboxClient(NamedMailboxes):
             mailbox = decode_payload(record.payload, Posted)
         except RemoteError:
             return None
-        return mailbox if all(_leads_to(address, mailbox.peer) for address in mailbox.at) else None
+        return (
+            mailbox
+            if all(_session.leads_to(address, mailbox.peer) for address in mailbox.at)
+            else None
+        )
 
     def _last(self, author: bytes) -> Record | None:
         """Return the ledger entry that announces an author's current mailbox.
 
         Falls back to the author's genesis (first) entry, or to None if the author is unknown.
         """
-        records = list(self._mailbox_entries(author))
+        records = list(_session.announcements(self._chains, author))
         return records[-1] if records else None
-
-    def _mailbox_entries(self, author: bytes) -> Iterator[Record]:
-        """Yield an author's first ledger entry, then each entry that announces their mailbox."""
-        return updates_of(self._chains.reader, EntryType.MAILBOX, author, MAIL_MOVES_MAX)
 
     async def use(self, text: str) -> Posted:
         """Use another node as this device's mailbox, and announce that in this device's chain.
@@ -163,8 +150,8 @@ class MailboxClient(NamedMailboxes):
                 "Specify its address or an invite link.",
             )
         try:
-            stream, addresses = await self._authenticate(peer)
-        except _NotServedError:
+            stream, addresses = await _session.authenticate(self._network, peer, self._key)
+        except _session.NotServedError:
             raise RefusedError(
                 "That node doesn't provide a mailbox for you.",
                 "Ask its owner to run: passby community mailbox serve --for YOUR_NAME",
@@ -175,19 +162,16 @@ class MailboxClient(NamedMailboxes):
                 "Try again in a moment; `passby neighbour list` shows whether it is connected.",
             ) from None
         await stream.close()
-        valid_addresses = [
-            address for address in (*given_addresses, *addresses) if _leads_to(address, peer)
-        ]
-        mailbox = Posted(peer, tuple(dict.fromkeys(valid_addresses))[:MAIL_ADDRESSES_MAX])
+        mailbox = _session.announcement(peer, (*given_addresses, *addresses))
         if mailbox != self.named_by(self._chains.author):
-            await self._append_mailbox_entry(encode_payload(mailbox))
+            await _session.announce(self._chains, encode_payload(mailbox))
         self._restart_fetching()
         return mailbox
 
     async def leave(self) -> None:
         """Stop using a mailbox. Messages that it still stores are not fetched."""
         if self.named_by(self._chains.author) is not None:
-            await self._append_mailbox_entry(None)
+            await _session.announce(self._chains, None)
         self._restart_fetching()
 
     async def _find_another(self, mailbox: Posted) -> None:
@@ -215,19 +199,6 @@ class MailboxClient(NamedMailboxes):
         self._fetching.cancel()
         self._wakeup.set()
 
-    async def _append_mailbox_entry(self, payload: bytes | None) -> None:
-        history = list(self._mailbox_entries(self._chains.author))
-        if len(history) > MAIL_MOVES_MAX:
-            raise RefusedError(
-                _(
-                    "This device has reached the limit of {mail_moves_max} mailbox changes.",
-                    mail_moves_max=MAIL_MOVES_MAX,
-                ),
-                "Set up a new device: `passby init --for`.",
-            )
-        draft = Draft(EntryType.MAILBOX, refs=(history[-1].entry.id,), payload=payload)
-        await self._chains.append(lambda _at_ms: [draft])
-
     # --- fetching our messages -------------------------------------------------------
 
     def look(self) -> None:
@@ -251,7 +222,7 @@ class MailboxClient(NamedMailboxes):
             if not await self._connect(mailbox):
                 self.fetched.said = "It cannot be reached."
                 return
-            stream, _ = await self._authenticate(mailbox.peer)
+            stream, _ = await _session.authenticate(self._network, mailbox.peer, self._key)
             self.fetched.connected, self.fetched.said = True, ""
             try:
                 await self._fetch(stream)
@@ -259,32 +230,12 @@ class MailboxClient(NamedMailboxes):
                 self.fetched.connected = False
                 with trio.CancelScope(shield=True):
                     await stream.reset()
-        except _NotServedError as error:
+        except _session.NotServedError as error:
             self.fetched.said = error.detail
             await self._find_another(mailbox)
         except RemoteError as error:
             self.fetched.said = error.detail
             log.info("the mailbox at %s: %s", mailbox.peer, error)
-
-    async def _authenticate(self, peer: PeerId) -> tuple[Stream, list[str]]:
-        """Authenticate to a mailbox, and return the stream for our messages and its addresses."""
-        own_key = self._chains.author
-        with trio.move_on_after(ASK_WITHIN_S):
-            stream = await self._network.open_stream(peer, MAIL_PROTOCOL)
-            await stream.send_all(encode_fetch(own_key))
-            nonce = await read_framed(stream, NONCE_BYTES)
-            if len(nonce) != NONCE_BYTES:
-                # The mailbox sent a status instead of a nonce, because we are rate limited.
-                raise RemoteError(Code.GONE, "it is busy", penalty=0)
-            signature = self._key.sign(fetching(nonce, peer, self._network.peer_id, own_key))
-            await stream.send_all(encode_uvarint(len(signature)) + signature)
-            match decode(await read_framed(stream, WELCOME_MAX), WELCOME_MAX):
-                case [MailStatus.WELCOME, list(addresses)]:
-                    return stream, [address for address in addresses if isinstance(address, str)]
-                case _:
-                    await stream.reset()
-                    raise _NotServedError(Code.GONE, "that node has no mailbox for you", penalty=0)
-        raise RemoteError(Code.GONE, "no answer", penalty=0)
 
     async def _fetch(self, stream: Stream) -> None:
         await stream.send_all(encode_uvarint(0))
@@ -307,8 +258,7 @@ class MailboxClient(NamedMailboxes):
     async def post(self, message: Message, errand: MailboxOperation) -> MailStatus:
         """Deposit, check on or withdraw a message at its recipient's mailbox.
 
-        A status query within `MAIL_ASK_AGAIN_S` seconds of the last HELD response returns HELD
-        without contacting the mailbox.
+        A status query soon after a HELD response returns HELD without contacting the mailbox.
 
         Args:
             message: a message from this device.
@@ -324,19 +274,24 @@ class MailboxClient(NamedMailboxes):
         box_key = self._sealing.key_of(message.to)
         if mailbox is None or box_key is None or mailbox.peer == self._network.peer_id:
             return MailStatus.NOT_SERVED
-        now_s = trio.current_time()
-        last_query_s = self._last_query_s.get(message.id, -MAIL_ASK_AGAIN_S)
-        if errand is MailboxOperation.ASK and now_s - last_query_s < MAIL_ASK_AGAIN_S:
-            return MailStatus.HELD
-        sealed = _strip_length_prefix(seal_message(message, box_key, self._drawn_for(message)))
-        was_connected = mailbox.peer in self._network.peers()
+        if errand is MailboxOperation.ASK and message.id in self._last_query_s:
+            since_query_s = trio.current_time() - self._last_query_s[message.id]
+            connected_s = self._network.connected_since().get(mailbox.peer, float("-inf"))
+            has_reconnected = connected_s > self._last_query_s[message.id]
+            if not has_reconnected and not _polling.is_due(
+                message, self._chains.now_ms(), since_query_s
+            ):
+                return MailStatus.HELD
+        own_mailbox = self.named_by(self._chains.author)
+        stays_connected = mailbox.peer in (*self._network.peers(), own_mailbox and own_mailbox.peer)
         try:
+            sealed = _deposit.envelope(message, box_key, self._key)
             if not await self._connect(mailbox):
                 return MailStatus.NOT_NOW
             try:
                 return await self._run_errand(errand, mailbox.peer, message, sealed)
             finally:
-                if not was_connected:
+                if not stays_connected:
                     with trio.CancelScope(shield=True):
                         await self._network.disconnect(mailbox.peer, forget=False)
         except RemoteError as error:
@@ -348,7 +303,7 @@ class MailboxClient(NamedMailboxes):
     ) -> MailStatus:
         async def send_request(request: bytes) -> MailStatus:
             response = await ask(self._network, peer, MAIL_PROTOCOL, request, ANSWER_MAX)
-            return parse_answer(response, message.receipt)
+            return _deposit.verified_status(response, message)
 
         if errand is MailboxOperation.TAKE_BACK:
             return await send_request(encode_back(message.to, mail_id(message.to, sealed)))
@@ -356,20 +311,14 @@ class MailboxClient(NamedMailboxes):
         if errand is MailboxOperation.ASK:
             status = await send_request(encode_ask(message.to, mail_id(message.to, sealed)))
         if status is MailStatus.UNKNOWN:
-            status = await send_request(encode_put(message.to, sealed))
-        if status is MailStatus.CROWDED:
-            # Anonymous senders share a small quota. A sender that signs may get its own.
-            status = await send_request(encode_named(message.to, sealed, self._key, peer))
+            status = await _deposit.deposit(
+                send_request, message, sealed, peer, self._key, self._chains
+            )
         if status is MailStatus.HELD:
             while len(self._last_query_s) >= TALK_WAITING_MAX:
                 del self._last_query_s[next(iter(self._last_query_s))]
             self._last_query_s[message.id] = trio.current_time()
         return status
-
-    def _drawn_for(self, message: Message) -> Callable[[int], bytes]:
-        """Return a deterministic entropy source, so a message always encrypts to the same bytes."""
-        secret = self._key.sign(b"passby mail\x00" + message.id)
-        return lambda size: hashlib.blake2b(message.raw, key=secret, digest_size=size).digest()
 
     async def _connect(self, mailbox: Posted) -> bool:
         """Connect to a mailbox at its announced addresses, and return whether it is connected.
@@ -396,12 +345,3 @@ class MailboxClient(NamedMailboxes):
         # The mailbox is reachable, so do not delay the next dial.
         self._last_dial_s.pop(mailbox.peer, None)
         return True
-
-
-def _leads_to(address: str, peer: PeerId) -> bool:
-    return address.startswith("/") and address.endswith(f"/p2p/{peer}")
-
-
-def _strip_length_prefix(framed: bytes) -> bytes:
-    prefix_end = next(index for index, byte in enumerate(framed) if byte < 0x80)
-    return framed[prefix_end + 1 :]

@@ -45,9 +45,13 @@ class Mailboxes(TypedDict):
         uses: The node that acts as your mailbox, or null.
         serves: The people for whom your node acts as a mailbox: `nobody`, `vouched` (everyone in
             your web of trust) or `named` (only those on your allowlist).
+        serves_members: True if everyone who joins your community gets a mailbox too.
+        holds_for_neighbours: True if your node holds messages for people without a mailbox.
         held: The messages that your node stores for other people, per recipient.
     """
 
     uses: OwnMailbox | None
     serves: Literal["nobody", "named", "vouched"]
+    serves_members: bool
+    holds_for_neighbours: bool
     held: list[HeldFor]

@@ -1,11 +1,8 @@
 """The mailbox server, which stores encrypted messages for other devices while they are offline.
 
-The user chooses which devices to serve. A device (the owner) fetches its messages over a stream
-that stays open, so that new messages reach it immediately. Nobody else can find out whether a
-device has messages waiting.
-
-Senders deposit messages anonymously by default, and share one small quota. Only when that is used
-up does a sender sign its request, which gives it a quota of its own if it is in the web of trust.
+It serves the devices that the user has chosen, and the members of an open community. Such a device
+(the owner) fetches its messages over a stream that stays open, so that new messages reach it
+immediately. The server also holds messages for other neighbours, which `_push` delivers.
 """
 
 from __future__ import annotations
@@ -13,13 +10,15 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
-from typing import Final, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 import msgspec
 import trio
 
 from passby.node.clock import Clock
+from passby.node.features.mailbox import _mail_store
 from passby.node.features.mailbox.store import HeldMail, MailboxStore
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, MAIL_OWNERS_MAX
@@ -29,6 +28,7 @@ from passby.node.network.rpc import read_framed
 from passby.node.network.token_bucket import Buckets
 from passby.node.parsing.json_value import HexText
 from passby.node.storage.chains import Chains
+from passby.protocol import _hold_requests
 from passby.protocol.codec import encode, encode_uvarint
 from passby.protocol.direct_messages import Status
 from passby.protocol.errors import Code, LocalError, RemoteError
@@ -48,8 +48,11 @@ from passby.protocol.mailbox_requests import (
     parse_request,
 )
 
+if TYPE_CHECKING:
+    from passby.node.features.mailbox._admission import Admission
+
 MAIL_PEER_RATE_PER_S: Final = 1.0
-"""Rate limit on mailbox requests from one peer, per second. Each may write a file."""
+"""Rate limit on mailbox requests from one peer, per second. Each may write to disk."""
 MAIL_PEER_BURST: Final = 64
 """Burst size of the rate limit on mailbox requests, for a peer that was offline overnight."""
 MAIL_PEERS_METERED_MAX: Final = 1024
@@ -92,7 +95,10 @@ class MailboxServer:
         is_vouched: Callable[[bytes], bool],
         room_path: Path | None,
         served_path: Path | None,
+        *,
+        _admission: Admission | None = None,
     ) -> None:
+        self._admission = _admission
         self._network = network
         self._chains = chains
         self._is_vouched = is_vouched
@@ -108,6 +114,9 @@ class MailboxServer:
         """For each connected owner, an event that is set when a message arrives for it."""
         self._fetching: dict[bytes, trio.CancelScope] = {}
         network.handle(MAIL_PROTOCOL, self._serve)
+        if _admission is not None:
+            network.handle(_hold_requests.HOLD_PROTOCOL, partial(self._serve_hold, _admission))
+        self.room.on_added(self._wake_owner)
 
     @property
     def served(self) -> MailboxUsers:
@@ -121,19 +130,18 @@ class MailboxServer:
 
     def serve_all(self, *, on: bool) -> None:
         """Run a mailbox for the whole web of trust or, if `on` is false, for nobody."""
-        self.serve(MailboxUsers("vouched") if on else MailboxUsers())
+        self.serve(MailboxUsers("vouched", self._served.authors) if on else MailboxUsers())
         self.turn_away()
 
     def serve_also(self, author: bytes) -> bool:
-        """Add the device `author` to the mailbox's allowlist, and serve only that list.
+        """Add the device `author` to the mailbox's allowlist. Others who are served stay so.
 
         Returns False if the list would have too many devices.
         """
-        previous = self._served.authors if self._served.whom == "named" else ()
-        authors = tuple(dict.fromkeys((*previous, author.hex())))
+        authors = tuple(dict.fromkeys((*self._served.authors, author.hex())))
         if len(authors) > MAIL_OWNERS_MAX:
             return False
-        self.serve(MailboxUsers("named", authors))
+        self.serve(MailboxUsers("vouched" if self._served.whom == "vouched" else "named", authors))
         return True
 
     def holds_for(self, owner: bytes) -> bool:
@@ -145,9 +153,20 @@ class MailboxServer:
             case "vouched":
                 if owner.hex() in self._served.authors:
                     return True
-                users = self.users()
-                has_capacity = owner in users or len(users) < MAIL_OWNERS_MAX
-                return has_capacity and self._is_vouched(owner)
+                if not self._is_vouched(owner):
+                    return False
+                users = set(filter(self._is_vouched, self.users()))
+                return owner in users or len(users) < MAIL_OWNERS_MAX
+
+    def _serves(self, owner: bytes) -> bool:
+        """Return whether a device has a mailbox. Unlike `holds_for`, that grants no backup."""
+        is_member = self._admission is not None and self._admission.is_member(owner)
+        return is_member or self.holds_for(owner)
+
+    def _may_fetch(self, owner: bytes) -> bool:
+        """Return whether a device is served, or has mail left from when it was."""
+        deposits = filter(None, map(self.room.deposit_of, self.room.held(owner)))
+        return self._serves(owner) or any(not deposit.hashes for deposit in deposits)
 
     def users(self) -> set[bytes]:
         """Return the devices that are connected, or have stored messages or delivery results."""
@@ -156,7 +175,7 @@ class MailboxServer:
     def turn_away(self) -> None:
         """Close the streams of devices that are no longer served, so they reconnect and notice."""
         for owner, scope in list(self._fetching.items()):
-            if not self.holds_for(owner):
+            if not self._serves(owner):
                 scope.cancel()
 
     # --- stream handlers -------------------------------------------------------------
@@ -169,6 +188,8 @@ class MailboxServer:
                 await stream.send_all(encode_answer(MailStatus.NOT_NOW))
                 return
             match request:
+                case MailPut() if not self._serves(request.owner):
+                    await stream.send_all(encode_answer(MailStatus.NOT_SERVED))
                 case MailPut():
                     await stream.send_all(encode_answer(*await self._put(request, stream.peer)))
                 case MailAsk():
@@ -181,20 +202,38 @@ class MailboxServer:
                         scope.deadline = float("inf")
                         await self._deliver_all(stream, request.owner)
 
-    async def _put(self, put: MailPut, peer: PeerId) -> tuple[MailStatus, bytes]:
-        if not self.holds_for(put.owner):
-            return MailStatus.NOT_SERVED, b""
-        is_vouched = put.author is not None and self._is_vouched(put.author)
+    async def _serve_hold(self, admission: Admission, stream: Stream) -> None:
+        with trio.move_on_after(ASK_WITHIN_S):
+            data = await read_framed(stream, _hold_requests.HOLD_REQUEST_MAX)
+            if not data:
+                await stream.send_all(encode_uvarint(1) + bytes([admission.availability()]))
+            elif not self._buckets.take(stream.peer, trio.current_time()):
+                await stream.send_all(encode_answer(MailStatus.NOT_NOW))
+            else:
+                hashes, put = _hold_requests.parse_deposit(data, self._network.peer_id)
+                message_id = _hold_requests.held_id(put.owner, put.sealed, hashes)
+                status, receipt = self.room.answer(put.owner, message_id)
+                if status is MailStatus.UNKNOWN and admission.accepts(put.owner):
+                    status, receipt = await self._put(put, stream.peer, hashes)
+                elif status is MailStatus.UNKNOWN:
+                    status = MailStatus.NOT_SERVED
+                await stream.send_all(encode_answer(status, receipt))
+
+    async def _put(
+        self, put: MailPut, peer: PeerId, hashes: _hold_requests.ProofHashes | None = None
+    ) -> tuple[MailStatus, bytes]:
         try:
-            status = await self.room.put(
-                put.owner, put.sealed, peer, put.author if is_vouched else None
-            )
+            if self._admission is not None:
+                return await self.room.add(await self._admission.classify(put, hashes), peer)
+            author = put.author if put.author and self._is_vouched(put.author) else None
+            return await self.room.put(put.owner, put.sealed, peer, author)
         except LocalError as error:
             log.warning("could not store mail: %s", error)
             return MailStatus.NOT_NOW, b""
-        if (new_mail := self._new_mail.get(put.owner)) is not None:
+
+    def _wake_owner(self, owner: bytes) -> None:
+        if (new_mail := self._new_mail.get(owner)) is not None:
             new_mail.set()
-        return status
 
     async def _withdraw(self, request: MailBack) -> tuple[MailStatus, bytes]:
         try:
@@ -211,7 +250,9 @@ class MailboxServer:
         challenge = fetching(nonce, self._network.peer_id, stream.peer, owner)
         if len(signature) != SIGNATURE_BYTES or not verify(owner, signature + challenge):
             raise RemoteError(Code.BAD_SIGNATURE, "another's mail asked for")
-        is_admitted = self.holds_for(owner) or bool(self.room.held(owner))
+        if self._admission is not None:
+            self._admission.enrol(owner)
+        is_admitted = self._may_fetch(owner)
         status = MailStatus.WELCOME if is_admitted else MailStatus.NOT_SERVED
         response = encode([int(status), list(self.addresses()[:MAIL_ADDRESSES_MAX])])
         await stream.send_all(encode_uvarint(len(response)) + response)
@@ -222,6 +263,10 @@ class MailboxServer:
 
         Also ends if the device opens a newer stream, or if `turn_away` closes this one.
         """
+        # A device that only registers closes the stream here, and must not end its own fetch.
+        await self._read(stream, 0)
+        if not self._may_fetch(owner):  # turned away in the meantime
+            return
         if (old_scope := self._fetching.get(owner)) is not None:
             old_scope.cancel()
         with trio.CancelScope() as scope:
@@ -229,7 +274,6 @@ class MailboxServer:
             deferred: set[bytes] = set()
             pause_s = MAIL_HAND_AGAIN_FIRST_S
             try:
-                await self._read(stream, 0)
                 while True:
                     self._new_mail[owner] = new_mail = trio.Event()
                     for mail in self.room.held(owner):
@@ -257,9 +301,7 @@ class MailboxServer:
             if self.room.answer(mail.owner, mail.id)[0] is not MailStatus.HELD:
                 return True  # just withdrawn by its sender
             log.warning("dropped a stored message that was damaged on disk")
-            return await self._record_result(
-                mail, bytes([MailStatus.REFUSED]) + bytes(ANSWER_MAX - 1)
-            )
+            return await self._record_result(mail, _mail_store.UNREADABLE)
         self.room.in_hand.add(mail.id)
         try:
             await stream.send_all(encode_uvarint(len(sealed)) + sealed)
@@ -272,7 +314,7 @@ class MailboxServer:
         if status is Status.NOT_NOW:
             return False
         if status not in _FINAL_STATUSES or len(answer) != ANSWER_MAX:
-            answer = bytes([MailStatus.REFUSED]) + bytes(ANSWER_MAX - 1)
+            answer = _mail_store.UNREADABLE
         return await self._record_result(mail, answer)
 
     async def _record_result(self, mail: HeldMail, response: bytes) -> bool:

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import click
 
+from passby.node.api import market_endpoints
 from passby.node.api.admin_types import NamedPlace
 from passby.node.api.listing_types import LotJson
 from passby.node.cli import formatting
@@ -24,6 +25,7 @@ from passby.node.features.routes.responses import PassingJson, PickupJson, Route
 from passby.node.features.routes.schedule import DETOUR_DEFAULT_S, is_return_id
 from passby.node.features.routes.schedule_input import minute_from, split_route_words, weekdays_from
 from passby.node.features.routes.wording import WORKDAYS, detour_text, passing_text, schedule_text
+from passby.node.messages import _delivery_wording
 from passby.node.parsing.display_formatting import long_distance
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.journey_phrases import take_on_the_way
@@ -316,7 +318,12 @@ def _request(
             )
     seller = formatting.who(lot["author_name"], lot["author"])
     line = _("Requested. `passby notifications` shows when {who} accepts.", who=seller)
-    session.out(pickup, lambda: [session.addressed(line)])
+    if pickup["trade"]:
+        state = market_endpoints.get_trade(session, pickup["trade"]).get("delivery")
+        delivery = _delivery_wording.advice(state, seller)
+    else:
+        delivery = _("`passby message list` shows whether it has been delivered.")
+    session.out(pickup, lambda: [session.addressed(text) for text in (line, delivery) if text])
 
 
 @route_command.add("publish", "passby route publish brake fluid --back")

@@ -1,8 +1,8 @@
 """Requests an offer for the time at which the user passes it, at the price of that time.
 
-A trade proposal always has the price of the moment at which it is signed. If the price will have
-fallen by the time of passing, the request is therefore sent as a bid. When the seller accepts the
-bid with a quote, this node proposes the trade without asking again, because the user has already
+An older seller's node accepts only the price of the moment at which a proposal is signed. If the
+price will have fallen by the time of passing, such a seller is sent a bid instead. When they accept
+it with a quote, this node proposes the trade without asking again, because the user has already
 agreed to exactly that amount and price.
 """
 
@@ -29,6 +29,7 @@ from passby.node.notifications.notice_store import NoticeStore, notice_id
 from passby.node.parsing.json_value import HexText
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
+from passby.node.trade import _pickup_price
 from passby.node.trade.pickup_time import deadline_for_pickup
 from passby.protocol.direct_messages import Message, MessageKind, Quote
 from passby.protocol.errors import LocalError
@@ -118,7 +119,8 @@ class PickupRequests:
             when=passing_text(passing_ms, local_zone()),
         )
         until_ms = deadline_for_pickup(passing_ms)
-        if offer.price.total_minor(match.amount, self._node.clock()) <= match.total_minor:
+        is_falling = offer.price.total_minor(match.amount, self._node.clock()) > match.total_minor
+        if not is_falling or _pickup_price.is_supported(self._node.chains, offer.id):
             body = ProposeBody(
                 offer.id.hex(),
                 match.amount,
@@ -127,6 +129,7 @@ class PickupRequests:
                 respond_within_s=self._answer_within_s(until_ms),
                 text=text,
                 acknowledged_recalls=acknowledged,
+                priced_at_ms=passing_ms if is_falling else None,
             )
             return bytes.fromhex((await self._trades.begin(body))["id"])
         bid = PendingBid(

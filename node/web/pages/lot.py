@@ -23,6 +23,7 @@ from passby.node.api.lots import OwnAnswer
 from passby.node.api.trade_types import TradeJson
 from passby.node.market.deposit_note import without_deposit_note
 from passby.node.parsing.times import parse_until
+from passby.node.trade import _pickup_price
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.web import formatting, terms_panels
 from passby.node.web.http_base import SHOWN_ENDED, SHOWN_NEW
@@ -52,6 +53,9 @@ from passby.node.web.witness_indicator import WitnessIndicator, witness_indicato
 from passby.protocol.customary_units import CUSTOMARY_CODES, nearest, size_of
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
+
+_PICKUP_DAY_MS = 24 * 3_600_000 - 1
+"""Time to collect from the start of a bar in the price chart, which may stand for a whole day."""
 
 
 async def thing(visit: RequestContext) -> Response:
@@ -99,7 +103,8 @@ def _listing_path(visit: RequestContext) -> str:
 async def ask(visit: RequestContext) -> Response:
     """Propose a trade at the current price, or send the user's price offer.
 
-    For a falling price and a later pickup time, this bids the price at that time.
+    For a falling price and a later pickup time, this proposes the price at that time. It bids that
+    price instead if the seller's node is older, or if the listing has changed since it was shown.
     """
     lot = visit.node.lots.lot(visit.part("id"))
     amount, snapshot = _validated_amount(visit.form, lot), lot_in(visit.form)
@@ -119,22 +124,18 @@ async def ask(visit: RequestContext) -> Response:
             handover_until_ms=pickup_ms if pickup_ms > visit.now_ms else _chosen_pickup_ms(visit),
         )
         return visit.redirect(f"/thing/{lot['id']}#offers")
-    if (
-        pickup_ms > visit.now_ms
-    ):  # a time that was in the future when the page loaded may have passed
-        pickup_text = formatting.moment(pickup_ms, visit.now_ms, visit.zone)
-        pickup_note = _("I can pick it up {day}.", day=pickup_text)
-        bid = {
-            "lot": lot["id"],
-            "amount": amount,
-            "total_minor": total_at(lot if snapshot is None else snapshot.lot(), amount, pickup_ms),
-            "text": f"{pickup_note} {text or ''}".strip(),
-            **seen,
-        }
-        await visit.do(visit.node.talking.bid, **bid)
-        return visit.redirect(f"/thing/{lot['id']}?said=price")
     body: dict[str, Any] = {"lot": lot["id"], "amount": amount, "text": text, **seen}
-    if chosen_ms := _chosen_pickup_ms(visit):
+    if pickup_ms > visit.now_ms:  # it may have passed since the page was loaded
+        pickup_text = formatting.moment(pickup_ms, visit.now_ms, visit.zone)
+        body["text"] = f"{_('I can pick it up {day}.', day=pickup_text)} {text or ''}".strip()
+        shown_minor = total_at(lot if snapshot is None else snapshot.lot(), amount, pickup_ms)
+        chains, version = visit.node.participant.chains, bytes.fromhex(lot["entry"])
+        is_unchanged = shown_minor == total_at(lot, amount, pickup_ms)
+        if not (is_unchanged and _pickup_price.is_supported(chains, version)):
+            await visit.do(visit.node.talking.bid, total_minor=shown_minor, **body)
+            return visit.redirect(f"/thing/{lot['id']}?said=price")
+        body |= {"priced_at_ms": pickup_ms, "handover_until_ms": pickup_ms + _PICKUP_DAY_MS}
+    elif chosen_ms := _chosen_pickup_ms(visit):
         body["handover_until_ms"] = chosen_ms
     trade = await visit.do(
         visit.node.trading.begin, acknowledged_recalls=acknowledged_in(visit), **body
@@ -269,7 +270,7 @@ async def _total(visit: RequestContext) -> Response:
         return PlainTextResponse("")
     come = visit.query.get("come", "")
     at_ms = max(int(come) if re.fullmatch(r"[0-9]{1,15}", come) else 0, visit.now_ms)
-    is_bid = snapshot is not None and at_ms > visit.now_ms  # `ask` bids the price that was shown
+    is_bid = snapshot is not None and at_ms > visit.now_ms  # `ask` uses the price that was shown
     terms = snapshot.lot() if snapshot and is_bid else lot
     return PlainTextResponse(_total_text(terms, amount, at_ms))
 
@@ -321,6 +322,7 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         lamp=await witness_indicator(visit, lot["entry"], lot["author"], owner)
         if is_buying
         else None,
+        may_reply_slowly=lot["may_reply_slowly"],
         owner_key=lot["author"],
         pays=formatting.money(lot["total_minor"], lot["currency"])
         if view.is_wanted and 0 < minor < ANY_PRICE_MINOR

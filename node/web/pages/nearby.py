@@ -15,6 +15,7 @@ from passby.node.home.named_places import LANDMARK_NAME_MAX
 from passby.node.market.search_refinement import Refinement
 from passby.node.parsing.journey_phrases import take_on_the_way
 from passby.node.parsing.region import currency_sign
+from passby.node.web import _missing_listings
 from passby.node.web.further_away import ANY_DISTANCE_M, FEW_NEARBY, further_away
 from passby.node.web.http_base import SHOWN_NEAR
 from passby.node.web.listing_form_preview import FormPreview, preview_form
@@ -147,6 +148,7 @@ async def near(visit: RequestContext) -> Response:
         "near",
         search=search,
         things=cards,
+        missing=_missing_listings.describe(visit),
         further=await with_stars(visit, further),
         radius_m=visit.radius_m,
         count=min(len(lots), end),
@@ -245,6 +247,7 @@ async def forget_place(visit: RequestContext) -> Response:
 
 PATHS: Final[list[Path]] = [
     ("GET", "/near", near),
+    ("POST", "/near/load", _missing_listings.load),
     ("GET", "/look", look),
     ("POST", "/look", look_for),
     ("GET", "/places", places),

@@ -9,6 +9,7 @@ from starlette.responses import Response
 
 from passby.node.api.message_types import ThreadJson
 from passby.node.api.trade_types import PaymentDetails, TradeJson
+from passby.node.messages import _delivery_wording
 from passby.node.parsing.bank_transfer import epc_picture
 from passby.node.web import formatting, qr_code, terms_panels
 from passby.node.web.chat import chat_of
@@ -80,6 +81,12 @@ async def trade(visit: RequestContext) -> Response:
         lamp=await _witness_indicator(visit, trade_json, view),
         talk=await chat_of(visit, await talk_in(visit, trade_json, view), trade_json),
         code=code_to_show(trade_json, view),
+        delivery=_delivery_wording.advice(trade_json["delivery"], view.others),
+        address_delivery=[
+            _delivery_wording.advice(place["state"], place["other_name"] or view.other)
+            for place in places
+            if place["state"] != "in"
+        ],
         doors=addresses_of(trade_json, view),
         directions=(view.awaits_pickup and trade_json["directions"]) or {},
         panels=terms_panels.for_trade(visit, trade_json),

@@ -1,0 +1,37 @@
+"""Connects the photo components to a participant."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from passby.geo.book_lots import Side
+from passby.node.home._persistent_maps import LazyMaps
+from passby.node.network._uptime import Uptime
+from passby.node.participant import Participant
+from passby.node.pictures._held_photos import HeldPhotos
+from passby.node.pictures.peer_transfer import Pictures
+from passby.node.pictures.store import PictureStore
+from passby.node.sync._grants import Grants, Reason
+
+_OFFERS_MAX: Final = 4096
+"""Number of a seller's newest offers whose photos are considered. No quota has room for more."""
+
+
+def make_pictures(node: Participant, path: Path) -> Pictures:
+    """Build the component that stores photos in the directory `path` and exchanges them."""
+
+    def offers_of(author: bytes) -> list[bytes]:
+        return [lot.id for lot, _ in node.market.by_author(Side.OFFER, author, _OFFERS_MAX)]
+
+    is_member = partial(node.part(Grants).has, Reason.MEMBER)
+    held = HeldPhotos(
+        path, node.chains, node.part(LazyMaps), node.part(Uptime), offers_of, is_member
+    )
+    if not node.identity.trip:  # it may be on a metered connection
+        node.replication.on_introduced(held.introduced)
+    node.chains.on_heads(held.offers_changed)
+    node.market.on_lot(lambda lot: held.offers_changed([lot.author]))
+    store = PictureStore(path, node.clock)
+    return Pictures(node.network, node.chains, node.peer_identities, store, _held=held)

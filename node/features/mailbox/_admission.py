@@ -1,0 +1,108 @@
+"""Decides whose mail this node holds without being asked to by its user, and classifies it."""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import Final
+
+import trio
+
+from passby.node.features.mailbox._mail_store import ANONYMOUS, Deposit
+from passby.node.features.mailbox._quota import MailClass, Standing
+from passby.node.home._persistent_maps import LazyMaps
+from passby.node.network._uptime import Uptime
+from passby.node.participant import Participant
+from passby.node.storage.trade_queries import folded_trades
+from passby.node.sync._grants import Grants, Reason
+from passby.node.sync.quotas import NEWCOMER_MS
+from passby.protocol._hold_requests import Availability, ProofHashes
+from passby.protocol.mailbox_requests import MailPut
+from passby.protocol.trade import OPEN_STATES, TradeState
+
+_TRADES_CHECKED: Final = 4
+"""Number of the newest trades between a sender and a recipient that are evaluated."""
+_SYNC_WAIT_S: Final = 1
+"""Seconds for which a signed deposit waits for its trade's entry, which was sent just before."""
+_OFF: Final = b"off"
+
+
+class Admission:
+    """The policy for community members' and neighbours' mail."""
+
+    def __init__(self, node: Participant) -> None:
+        self._node, self._chains = node, node.chains
+        self._grants, self._uptime = node.part(Grants), node.part(Uptime)
+        self._maps = node.part(LazyMaps)
+        self._switches = self._maps.map("holding", bool, 1)
+        self._is_switched = trio.Event()
+
+    def turn(self, *, on: bool) -> None:
+        """Start or stop holding mail for neighbours and members, also after a restart."""
+        self._switches.put(_OFF, not on)
+        self._is_switched.set()
+
+    async def run(self) -> None:
+        """Save each call of `turn`, until cancelled."""
+        while True:
+            await self._is_switched.wait()
+            self._is_switched = trio.Event()
+            await self._maps.try_save()
+
+    def availability(self) -> Availability:
+        if self._switches.get(_OFF) or self._node.identity.trip:
+            return Availability.NEVER
+        return Availability.ALWAYS_ON if self._uptime.is_always_on() else Availability.INTERMITTENT
+
+    def accepts(self, owner: bytes) -> bool:
+        """Return whether to hold a neighbour's message for the device `owner`."""
+        is_excluded = owner == self._chains.author or self._node.blocking.has(owner)
+        return self.availability() is not Availability.NEVER and not is_excluded
+
+    def is_open(self) -> bool:
+        """Return whether anyone may join this node's community and get a mailbox."""
+        return self._uptime.is_community_node and self.availability() is not Availability.NEVER
+
+    def is_member(self, owner: bytes) -> bool:
+        return self.is_open() and self.accepts(owner) and self._grants.has(Reason.MEMBER, owner)
+
+    def enrol(self, owner: bytes) -> None:
+        """Make an authenticated device a member, if this node has an open community."""
+        if self.is_open() and self.accepts(owner):
+            self._grants.give(Reason.MEMBER, [owner])
+
+    async def classify(self, put: MailPut, hashes: ProofHashes | None = None) -> Deposit:
+        """Return a deposit with its class and its recipient's standing."""
+        author, mail_class = put.author or ANONYMOUS, MailClass.STRANGER
+        if put.author is not None:
+            # Senders sign mail about trades, whose entries may lie outside the stored tails.
+            self._grants.give(Reason.TRADE, filter(self._chains.head_seq, (author, put.owner)))
+            mail_class = self._class_of(author, put.owner)
+            if mail_class is MailClass.STRANGER:
+                await trio.sleep(_SYNC_WAIT_S)
+                mail_class = self._class_of(author, put.owner)
+        if mail_class is MailClass.STRANGER:
+            author = ANONYMOUS
+        now_ms, standing = self._node.clock(), self._standing_of(put.owner)
+        return Deposit(put.owner, put.sealed, now_ms, author, mail_class, standing, hashes)
+
+    def _class_of(self, author: bytes, owner: bytes) -> MailClass:
+        if self._node.circle.has(author):
+            return MailClass.KNOWN
+        indexed = self._chains.trade_index.of_parties([author] if author != owner else [])
+        shared = islice((trade for trade in indexed if owner in trade.parties), _TRADES_CHECKED)
+        mail_class = MailClass.STRANGER
+        for trade in folded_trades(self._chains, shared, self._node.clock()):
+            is_postponed = trade.state is TradeState.NO_SHOW and not trade.legs[0].releases
+            if trade.state in OPEN_STATES or trade.state is TradeState.DISPUTED or is_postponed:
+                if owner in (trade.taker, *(leg.lister for leg in trade.legs if leg.reserve)):
+                    return MailClass.KNOWN
+                mail_class = MailClass.REQUEST
+        return mail_class
+
+    def _standing_of(self, owner: bytes) -> Standing:
+        node = self._node
+        since_ms = self._chains.reader.known_since(owner)
+        is_settled = since_ms is not None and node.clock() - since_ms >= NEWCOMER_MS
+        if is_settled or node.circle.has(owner) or node.holds_for(owner):
+            return Standing.ESTABLISHED
+        return Standing.NEW if self._chains.head_seq(owner) else Standing.UNKNOWN

@@ -1,0 +1,50 @@
+"""The parts of a deposit that are the same for a mailbox and for a neighbour."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from hashlib import blake2b
+
+from passby.node.network.interface import PeerId
+from passby.node.storage.chains import Chains
+from passby.protocol._hold_requests import unframed
+from passby.protocol._refusal_proof import refusal_proof
+from passby.protocol.direct_messages import Message, seal_message
+from passby.protocol.keys import SigningKey
+from passby.protocol.mailbox_requests import MailStatus, encode_named, encode_put, parse_answer
+
+
+def envelope(message: Message, box_key: bytes, key: SigningKey, holder: PeerId = "") -> bytes:
+    """Encrypt a message deterministically, but differently for each `holder`."""
+    secret = key.sign(b"passby mail\x00" + message.id + holder.encode())
+
+    def entropy(size: int) -> bytes:
+        return blake2b(message.raw, key=secret, digest_size=size).digest()
+
+    return unframed(seal_message(message, box_key, entropy))
+
+
+def verified_status(response: bytes, message: Message) -> MailStatus:
+    """Return a holder's status. Raises `RemoteError` if a result lacks the recipient's proof."""
+    if response.startswith(bytes([MailStatus.REFUSED])):
+        return parse_answer(response, refusal_proof(message.receipt, message.raw))
+    return parse_answer(response, message.receipt)
+
+
+async def deposit(
+    send: Callable[[bytes], Awaitable[MailStatus]],
+    message: Message,
+    sealed: bytes,
+    holder: PeerId,
+    key: SigningKey,
+    chains: Chains,
+) -> MailStatus:
+    """Deposit a message with `send`, and sign the request only if that is useful.
+
+    A signature gets mail about a trade its own quota, and the parties of a trade are public anyway.
+    """
+    if chains.trade_index.get(message.about) is None:
+        status = await send(encode_put(message.to, sealed))
+        if status is not MailStatus.CROWDED:
+            return status
+    return await send(encode_named(message.to, sealed, key, holder))

@@ -1,0 +1,162 @@
+"""Delivers held messages to recipients who do not know that this node has mail for them.
+
+The holder is a forwarder that waits. It uses the forwarding protocol, which older recipients speak
+too, and verifies their responses with the hashes that the sender has deposited.
+"""
+
+from __future__ import annotations
+
+import logging
+from itertools import islice
+from typing import Final
+
+import trio
+
+from passby.node.features.mailbox._mail_store import UNREADABLE, HeldMail, MailStore
+from passby.node.messages.forwarding import FORWARD_FANOUT, FORWARD_PROTOCOL
+from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S
+from passby.node.network.backoff import Backoff
+from passby.node.network.interface import PeerId
+from passby.node.network.rpc import ask
+from passby.node.participant import Participant
+from passby.protocol.direct_messages import Status
+from passby.protocol.errors import LocalError, RemoteError
+from passby.protocol.forwarded_messages import ForwardRequest, encode_forward, hash_receipt
+from passby.protocol.mailbox_requests import ANSWER_MAX
+
+_RETRY_FIRST_S: Final = 1
+"""Seconds before a deferred message is offered again. Sync soon brings the entry it is about."""
+_SEARCH_FIRST_S: Final = 15
+"""Seconds between rounds of the search for recipients who are connected only to a peer."""
+_SEARCH_AGAIN_S: Final = 60
+_SEARCH_MAX_S: Final = 3000
+"""Maximum seconds between two searches for one recipient, who may be online for only an hour."""
+_SEARCHES_PER_ROUND: Final = 4
+"""Keeps the search within the forwarders' rate limit, however many recipients there are."""
+_EXPIRY_CHECK_S: Final = 3600
+
+log = logging.getLogger(__name__)
+
+
+class Pusher:
+    """Offers the messages in `store` to their recipients, directly or through one peer."""
+
+    def __init__(self, node: Participant, store: MailStore) -> None:
+        self._node, self._store = node, store
+        self._claimed: dict[PeerId, bytes] = {}
+        self._wakeups: dict[PeerId, trio.Event] = {}
+        """An event for each peer that has a delivery task."""
+        self._searches: dict[bytes, Backoff] = {}
+        self._search_wakeup = trio.Event()
+        self._nursery: trio.Nursery | None = None
+        node.replication.on_introduced(self._introduced)
+        store.on_added(self._on_added)
+
+    def _introduced(self, peer: PeerId, author: bytes | None) -> None:
+        self._claimed.pop(peer, None)
+        if author is not None:
+            self._claimed[peer] = author
+        self._wake(peer)
+        self._search_wakeup.set()
+
+    def _on_added(self, owner: bytes) -> None:
+        for peer, author in self._claimed.items():
+            if author == owner:
+                self._wake(peer)
+        self._search_wakeup.set()
+
+    def _wake(self, peer: PeerId) -> None:
+        if peer in self._wakeups:
+            self._wakeups[peer].set()
+        elif self._nursery is not None and peer in self._claimed:
+            self._wakeups[peer] = trio.Event()
+            self._nursery.start_soon(self._serve_peer, peer)
+
+    async def run(self) -> None:
+        """Deliver and expire messages until cancelled."""
+        try:
+            async with trio.open_nursery() as nursery:
+                self._nursery = nursery
+                try:
+                    for peer in self._claimed:
+                        self._wake(peer)
+                    nursery.start_soon(self._expire)
+                    await self._search()
+                finally:
+                    self._nursery = None
+        finally:
+            self._store.close()
+
+    async def _expire(self) -> None:
+        while True:
+            try:
+                await self._store.expire()
+            except LocalError as error:
+                log.warning("could not delete expired mail: %s", error)
+            await trio.sleep(_EXPIRY_CHECK_S)
+
+    async def _serve_peer(self, peer: PeerId) -> None:
+        retry = Backoff(_RETRY_FIRST_S, MAIL_ASK_AGAIN_S)
+        try:
+            while messages := self._store.held(self._claimed.get(peer, b"")):
+                wakeup = self._wakeups[peer] = trio.Event()
+                for mail in messages:
+                    await self._offer(mail, peer, hops=0)
+                retry.extend(trio.current_time())
+                with trio.move_on_at(retry.until_s):
+                    await wakeup.wait()
+                    retry.reset()
+                    await trio.sleep(_RETRY_FIRST_S)
+        finally:
+            del self._wakeups[peer]
+
+    async def _search(self) -> None:
+        while True:
+            await trio.sleep(_SEARCH_FIRST_S)
+            self._search_wakeup, now_s = trio.Event(), trio.current_time()
+            self._searches = {
+                owner: self._searches.get(owner) or Backoff(_SEARCH_AGAIN_S, _SEARCH_MAX_S, 8)
+                for owner in self._store.push_recipients()
+            }
+            searches = self._searches if self._claimed else {}
+            due = (owner for owner, backoff in searches.items() if backoff.take(now_s))
+            for owner in list(islice(due, _SEARCHES_PER_ROUND)):
+                await self._search_for(owner)
+            next_s = min((backoff.until_s for backoff in searches.values()), default=float("inf"))
+            with trio.move_on_at(next_s):
+                await self._search_wakeup.wait()
+
+    async def _search_for(self, owner: bytes) -> None:
+        async def offer_all(peer: PeerId) -> None:
+            for mail in messages:
+                if not await self._offer(mail, peer, hops=1):
+                    return
+
+        messages = self._store.held(owner)
+        peers = [peer for peer, author in self._claimed.items() if author != owner]
+        peers.sort(key=lambda _peer: self._node.chains.draw(4))
+        async with trio.open_nursery() as nursery:
+            for peer in peers[:FORWARD_FANOUT]:
+                nursery.start_soon(offer_all, peer)
+
+    async def _offer(self, mail: HeldMail, peer: PeerId, *, hops: int) -> bool:
+        """Offer a message to a peer, and return False if the recipient is not to be found there."""
+        deposit = self._store.deposit_of(mail)
+        if deposit is None or deposit.hashes is None:
+            return True
+        request = encode_forward(ForwardRequest(hops, deposit.hashes.receipt, deposit.sealed))
+        self._store.in_hand.add(mail.id)
+        try:
+            response = await ask(self._node.network, peer, FORWARD_PROTOCOL, request, ANSWER_MAX)
+            if len(response) > 1 and hash_receipt(response[1:], deposit.sealed) in deposit.hashes:
+                await self._store.settle(mail, response)
+            elif response != bytes([Status.NOT_NOW]):
+                if self._node.peer_identities.of(peer) == mail.owner:
+                    await self._store.settle(mail, UNREADABLE)
+                return False
+        except (LocalError, RemoteError) as error:
+            log.debug("could not deliver held mail through %s: %s", peer, error)
+            return False
+        finally:
+            self._store.in_hand.discard(mail.id)
+        return True

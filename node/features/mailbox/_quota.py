@@ -1,0 +1,109 @@
+"""Decides whether a node has room for a message, and which messages make way for it.
+
+Keys cost nothing, so a limit per sender is not enough. Messages fall into three classes with
+separate limits, and a full store evicts by what the node knows about the recipients.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+from enum import IntEnum
+from typing import Final
+
+from passby.node.messages.retention_limits import MAIL_AUTHOR_MAX, MAIL_BOX_MAX
+
+MAIL_BYTES_MAX: Final = 16 * 2**20
+"""Maximum total size in bytes of all stored messages."""
+MAIL_HELD_MAX: Final = 8192
+"""Maximum number of messages for all devices together."""
+MAIL_AUTHOR_ALL_MAX: Final = 256
+"""Maximum number of messages of one class from one sender for all devices (one megabyte)."""
+MAIL_CROWD_MAX: Final = 32
+"""Maximum number of messages for one device in each class that anyone can use."""
+MAIL_CROWD_ALL_MAX: Final = 1024
+"""Maximum number of messages for all devices in each class that anyone can use (four megabytes)."""
+MAIL_PEER_MAX: Final = 8
+"""Maximum number of messages from one sender for one device in each class that anyone can use."""
+
+
+class MailClass(IntEnum):
+    """What the holder knows about the relation between the sender and the recipient."""
+
+    STRANGER = 0
+    REQUEST = 1
+    """The sender has proposed a trade that the recipient has not accepted."""
+    KNOWN = 2
+    """The recipient has proposed or accepted an open trade, or the holder trusts the sender."""
+
+
+class Standing(IntEnum):
+    """What the holder knows about the recipient."""
+
+    UNKNOWN = 0
+    NEW = 1
+    ESTABLISHED = 2
+    """Trusted, served by name, or known for at least a day."""
+
+
+@dataclass(frozen=True, slots=True)
+class Usage:
+    """What the quotas count of one message. `sender` is a device key or a peer id."""
+
+    id: bytes
+    owner: bytes
+    sender: bytes | str
+    size: int
+    mail_class: MailClass
+    standing: Standing
+
+
+def make_room(stored: Collection[Usage], new: Usage) -> list[Usage] | None:
+    """Return the messages to evict for `new`, or None to refuse it. `stored` is oldest first."""
+    same_class = [usage for usage in stored if usage.mail_class is new.mail_class]
+    from_sender = [usage for usage in same_class if usage.sender == new.sender]
+    is_known = new.mail_class is MailClass.KNOWN
+    if (
+        _count(stored, new.owner) >= MAIL_BOX_MAX
+        or _count(from_sender, new.owner) >= (MAIL_AUTHOR_MAX if is_known else MAIL_PEER_MAX)
+        or len(from_sender) >= MAIL_AUTHOR_ALL_MAX
+        or (not is_known and _count(same_class, new.owner) >= MAIL_CROWD_MAX)
+    ):
+        return None
+    evicted: list[Usage] = []
+    if not is_known and len(same_class) >= MAIL_CROWD_ALL_MAX:
+        if (victim := _victim(same_class, new)) is None:
+            return None
+        evicted.append(victim)
+    while _overflows(remaining := [usage for usage in stored if usage not in evicted], new):
+        if (victim := _victim(remaining, new)) is None:
+            return None
+        evicted.append(victim)
+    return evicted
+
+
+def _count(usages: Iterable[Usage], owner: bytes) -> int:
+    return sum(usage.owner == owner for usage in usages)
+
+
+def _overflows(stored: Collection[Usage], new: Usage) -> bool:
+    size = sum(usage.size for usage in stored) + new.size
+    return len(stored) >= MAIL_HELD_MAX or size > MAIL_BYTES_MAX
+
+
+def _victim(candidates: list[Usage], new: Usage) -> Usage | None:
+    """Return the message with the weakest claim, or None if that is `new` itself.
+
+    It is for the least known recipient, then of the lowest class, then for the recipient with the
+    most bytes in that class, and then the newest.
+    """
+    newest_first = [new, *reversed(candidates)]
+    sizes = Counter[tuple[bytes, MailClass]]()
+    for usage in newest_first:
+        sizes[usage.owner, usage.mail_class] += usage.size
+    weakest = min(
+        newest_first,
+        key=lambda usage: (usage.standing, usage.mail_class, -sizes[usage.owner, usage.mail_class]),
+    )
+    return None if weakest is new else weakest

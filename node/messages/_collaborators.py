@@ -1,0 +1,27 @@
+"""What the messenger needs from components that are created after it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from passby.node.messages._request_receipts import RequestReceipts
+from passby.node.network.interface import PeerId
+from passby.protocol.entry import Record
+
+
+@dataclass(frozen=True, slots=True)
+class Collaborators:
+    """The messenger's optional dependencies.
+
+    Attributes:
+        requests: has a second outbox, for the probes of the user's requests.
+        proven_author: returns the device key that a peer has proved to hold.
+        within_quota: returns those of some unsolicited records that may be stored.
+        load_chain: fetches the skipped entries of an author whose message is about one of them.
+    """
+
+    requests: RequestReceipts | None = None
+    proven_author: Callable[[PeerId], bytes | None] = lambda _peer: None
+    within_quota: Callable[[Sequence[Record]], Sequence[Record]] = lambda _records: ()
+    load_chain: Callable[[bytes], None] = lambda _author: None

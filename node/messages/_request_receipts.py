@@ -1,0 +1,129 @@
+"""Finds out whether the user's requests have reached their sellers.
+
+A proposal is a ledger entry, so nobody acknowledges it. This module sends each seller a *probe*, a
+bid whose subject is the proposal instead of an offer. Nodes of every version defer such a message
+until they have the proposal, and then refuse it with its receipt, without showing it to the user.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from hashlib import blake2b
+from typing import Final, Literal
+
+import trio
+
+from passby.node.callbacks import Callbacks
+from passby.node.home._persistent_maps import PersistentMaps
+from passby.node.messages.message_store import MessageStore
+from passby.node.messages.retention_limits import TALK_WAITING_MAX
+from passby.protocol.direct_messages import RECEIPT_BYTES, Bid, Message, MessageKind, compose
+from passby.protocol.keys import SigningKey
+from passby.protocol.trade import Trade, TradeState
+
+RequestDelivery = Literal["waiting", "held", "sent"]
+
+_PROBE: Final = Bid(amount=1, total_minor=0, currency="XXX")
+_DELAY_S: Final = 1
+"""Seconds before a probe is sent. A request that is accepted automatically needs none."""
+
+
+class RequestReceipts:
+    """Tracks the delivery of this device's unanswered proposals.
+
+    Args:
+        is_replicated: returns whether a peer has this device's entry with the given seq.
+    """
+
+    def __init__(
+        self, maps: PersistentMaps, key: SigningKey, is_replicated: Callable[[int], bool]
+    ) -> None:
+        self.probes = MessageStore(None)
+        """The outbox. A probe is derived from its proposal, so it is the same after a restart."""
+        self.on_queued = Callbacks[Callable[[], None]]()
+        self.on_changed = Callbacks[Callable[[bytes], None]]()
+        """Called with each seller of a request whose state has changed."""
+        self._maps = maps
+        self._key = key
+        self._is_replicated = is_replicated
+        self._is_delivered = maps.map("requests", bool, TALK_WAITING_MAX)
+        """For each request that has left this device, whether all its sellers have it."""
+        self._pending: dict[bytes, Trade] = {}
+        self._wakeup = trio.Event()
+        self.probes.on_changed(lambda _probe: self.wake())
+
+    def state_of(self, trade: Trade) -> RequestDelivery | None:
+        """Return how far a request has got, or None unless it is ours and awaits an answer."""
+        if trade.state is not TradeState.PROPOSED or trade.taker != self._key.public:
+            return None
+        return self.last_state(trade)
+
+    def last_state(self, trade: Trade) -> RequestDelivery:
+        """Return how far a request of the user is known to have got, even if it has ended."""
+        probes = {stored.message.to: stored.state for stored in self.probes.about(trade.id)}
+        if self._is_delivered.get(trade.id) or all(
+            probes.get(seller) == "refused" for seller in _silent_sellers(trade)
+        ):
+            return "sent"
+        is_held = (
+            trade.id in self._is_delivered
+            or trade.taker != self._key.public
+            or self._is_replicated(trade.propose.seq)
+        )
+        return "held" if is_held or "held" in probes.values() else "waiting"
+
+    def is_pending(self, trade_id: bytes) -> bool:
+        return trade_id in self._pending
+
+    def see_trade(self, trade: Trade) -> None:
+        if self.state_of(trade) is None:
+            self._forget(trade.id)
+        elif trade.id in self._pending or len(self._pending) < TALK_WAITING_MAX:
+            self._pending[trade.id] = trade
+            self.wake()
+
+    def wake(self) -> None:
+        self._wakeup.set()
+
+    async def run(self) -> None:
+        """Queue the probes and save their results, until cancelled."""
+        while True:
+            await self._wakeup.wait()
+            await trio.sleep(_DELAY_S)
+            self._wakeup = trio.Event()
+            for trade in list(self._pending.values()):
+                self._update(trade)
+            await self._maps.try_save()
+
+    def _update(self, trade: Trade) -> None:
+        state = self.state_of(trade)
+        if state != "waiting" and self._is_delivered.get(trade.id) != (state == "sent"):
+            self._is_delivered.put(trade.id, state == "sent")
+            for seller in _silent_sellers(trade):
+                for notify in self.on_changed:
+                    notify(seller)
+        if state == "sent":
+            self._forget(trade.id)
+        elif not self.probes.about(trade.id):
+            for seller in filter(None, _silent_sellers(trade)):
+                self.probes.keep(self._probe(trade, seller), "waiting")
+            for callback in self.on_queued:
+                callback()
+
+    def _forget(self, trade_id: bytes) -> None:
+        self._pending.pop(trade_id, None)
+        self.probes.drop(self.probes.about(trade_id))
+
+    def _probe(self, trade: Trade, seller: bytes) -> Message:
+        secret = self._key.sign(b"passby probe\x00" + trade.id + seller)
+        receipt = blake2b(secret, digest_size=RECEIPT_BYTES).digest()
+        at_ms = trade.propose.at_ms
+        return compose(self._key, seller, at_ms, receipt, MessageKind.BID, trade.id, _PROBE)
+
+
+def _silent_sellers(trade: Trade) -> list[bytes]:
+    """Return the sellers who have not answered, with b"" for one whose offer is not stored."""
+    return sorted(
+        {leg.lister or b"" for leg in trade.legs if not (leg.reserves or leg.refusals)}
+        - {trade.taker}
+    )
