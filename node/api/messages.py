@@ -65,7 +65,7 @@ class QuoteBody(msgspec.Struct, forbid_unknown_fields=True):
         lot: The id of your offer.
         total_minor: The total price.
         amount: The amount that the price is for.
-        valid_within_s: How long the quote is valid, up to 30 days. The default is one day.
+        valid_within_s: How long the quote is valid, up to 30 days. The default is a week.
         text: A message to the recipient.
         at: The exact location of the goods, as `[latitude, longitude]`. Only the recipient sees it.
         window: The period in which you can meet for the handover.

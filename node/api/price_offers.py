@@ -107,7 +107,7 @@ class PriceOffersApi(ApiComponent):
     ) -> PriceOfferOutcome:
         """Accept a price that you were offered.
 
-        A seller promises the price to that buyer for one day. A buyer proposes a trade at the
+        A seller promises the price to that buyer for a week. A buyer proposes a trade at the
         price, which replaces their earlier request, and the seller's node accepts it automatically.
 
         Args:

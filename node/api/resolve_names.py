@@ -211,6 +211,11 @@ class ResolveApi(ApiComponent):
             and (search_results := await self._search_offers(words))
         ):
             return await self._response(BestNamed(search_results, is_guess=True), words, now=True)
+        if query_words and for_ in {"take", "ask"} and self._node.chains.partial:
+            raise RefusedError(
+                _("Nothing matches “{text}”.", text=words[:40]),
+                _("Some listings are missing. `passby search` shows how to load them."),
+            )
         actionable = [*self._own(tiers[0]), *actionable_others] if query_words else []
         if not actionable:
             raise self._empty_errors[for_]()

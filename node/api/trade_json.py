@@ -45,6 +45,7 @@ from passby.node.storage.trade_queries import (
     receipts_for,
     terms_in,
 )
+from passby.node.trade import _unsent_steps
 from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.failed_trade_detection import warnings_of
 from passby.node.trade.issues import Issue
@@ -315,7 +316,9 @@ class _TradeJsonBuilder:
             "code": node.desk.code(trade),
             "return_code": node.desk.return_code(trade, also_kept=is_returning),
             "may_leave": node.desk.may_leave(trade, me),
-            "delivery": node.part(_request_receipts.RequestReceipts).state_of(trade),
+            "delivery": "waiting"
+            if trade.id in node.part(_unsent_steps.UnsentSteps)
+            else node.part(_request_receipts.RequestReceipts).state_of(trade),
             "witnesses": self._witnesses_json(),
             "pickup_ms": pickup_before(self._postponed_until_ms or trade.legs[0].handover_until_ms),
             "replaced_by": negotiated["replaced_by"],

@@ -411,7 +411,8 @@ class TradeJson(NegotiatedTerms):
             example after a loan.
         may_leave: True if you can back out now with the `cancel` step.
         delivery: For your unanswered request, `waiting` if it is only on this device, `held` if
-            another node has it, or `sent` once the seller's node has acknowledged it. Else null.
+            another node has it, or `sent` once the seller's node has acknowledged it. Also
+            `waiting` while a later step of yours has not left this device. Otherwise null.
         witnesses: Null unless you are the buyer, the trade is `RESERVED`, and your witness policy
             requires cosignatures.
         pickup_ms: When the buyer expects to pass by. Set if the handover deadline is 437 ms after

@@ -19,6 +19,7 @@ from msgspec import UNSET, Meta
 from msgspec.structs import replace
 
 from passby.ledger.open_lots import said_in
+from passby.node.api import _delivery_wait
 from passby.node.api.device_forwarding import forward_trade_step
 from passby.node.api.ledger import find_entry, find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S, API_LIST_MAX
@@ -330,6 +331,7 @@ class TradesApi(ApiComponent):
         if replaced is not None:
             with suppress(RefusedError):
                 await self._node.desk.cancel(replaced.id, check=_check_unanswered)
+        await _delivery_wait.request_sent(self._node, trade)
         return trade
 
     async def _resolve_lots(self, body: ProposeBody) -> _ProposedLots:
@@ -536,10 +538,14 @@ class TradesApi(ApiComponent):
         if step != "pay" and await forward_trade_step(self._node, id, step, body, body.code):
             return self.trade(id)
         if step in self._steps:
-            updated = await self._steps[step](self._find_entry_id(id), body)
+            trade_id = self._find_entry_id(id)
+            async with _delivery_wait.trade_step(self._node, trade_id):
+                updated = await self._steps[step](trade_id, body)
             return shown_trade(self._node, await self._confirmations.agreed(updated))
         if step in self._side_steps:
-            await self._side_steps[step](self._find_entry_id(id), body)
+            trade_id = self._find_entry_id(id)
+            async with _delivery_wait.trade_step(self._node, trade_id):
+                await self._side_steps[step](trade_id, body)
             return self.trade(id)
         step_names = ", ".join((*self._steps, *self._side_steps))
         raise UsageError(

@@ -59,7 +59,7 @@ def counter_command(
 ) -> None:
     """Make a counter-offer, as a buyer or as a seller.
 
-    A seller's price is binding for a day. A buyer's price is not binding. Given the id of an
+    A seller's price is binding for a week. A buyer's price is not binding. Given the id of an
     unanswered request, this offers another price for it, and leaves the listing unchanged.
     """
     from passby.node.parsing.amounts import TypedAmount

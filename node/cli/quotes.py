@@ -74,7 +74,7 @@ if TYPE_CHECKING:
 @click.option(
     "--valid",
     metavar="TIME",
-    help='How long the quote is valid, such as "2 hours". The default is one day.',
+    help='How long the quote is valid, such as "2 hours". The default is a week.',
 )
 @click.option(
     "--place",

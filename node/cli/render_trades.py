@@ -103,6 +103,13 @@ def _other_device(trade: TradeJson) -> str:
     )
 
 
+def _pickup_deadline(trade: TradeJson) -> str:
+    """Return the pickup deadline if the buyer has a code before the seller's commit, else ""."""
+    if trade["state"] != "RESERVED" or not trade["code"]:
+        return ""
+    return formatting.moment(trade["legs"][0]["handover_until_ms"])
+
+
 def _deadline(step: StepJson) -> str:
     return _(" (by {moment})", moment=formatting.moment(step["by_ms"])) if step["by_ms"] else ""
 
@@ -156,6 +163,8 @@ def _next_step(session: Session, trade: TradeJson) -> str:
         )
         if "--queue" in own_steps[0]["command"]:
             awaited += _(" (not available yet, so the request is queued)")
+    elif pickup_by := _pickup_deadline(trade):
+        awaited = _("you: pick it up by {moment}", moment=pickup_by)
     elif other_steps := trade["waiting_for"]:
         awaited = _describe_awaited_step(trade, other_steps[0]) + until
     else:
@@ -182,7 +191,7 @@ def trade_lines(session: Session, trade: TradeJson) -> list[str]:
                 *_goods_facts(trade),
                 *_pickup_facts(trade),
                 (
-                    _("your request"),
+                    _("your request") if trade["state"] == "PROPOSED" else _("your last step"),
                     _delivery_wording.advice(
                         trade.get("delivery"), formatting.who(*seen(trade)[1])
                     ),
@@ -336,6 +345,7 @@ def _goods_facts(trade: TradeJson) -> list[tuple[str, str]]:
         ("the goods", f"{names[number]}: {holder_text}" if holders_differ else holder_text)
         for number, holder_text in holders.items()
     ]
+    facts.append((_("pick up by"), _pickup_deadline(trade)))
     # Remove duplicates: several legs can have the same name and holder.
     return list(dict.fromkeys(facts)) + _request_facts(trade)
 

@@ -131,7 +131,7 @@ HANDOVER_WORDS = 4
 @click.option(
     "--wait",
     metavar="TIME",
-    help='How long the seller has to respond, such as "3 hours". The default is one day.',
+    help='How long the seller has to respond, such as "3 hours". The default is a week.',
 )
 @click.option("--by", metavar="TIME", help="Deadline for the handover.")
 @anyway_option

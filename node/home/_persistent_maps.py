@@ -17,7 +17,7 @@ import trio
 
 from passby.ledger.side_databases import Place, ValueStore
 from passby.node.home.atomic_files import go_on_with_copy, sync_folder, unwritable
-from passby.node.home.corrupt_files import is_run_here, read_or_begin
+from passby.node.home.corrupt_files import is_run_here, make_way, read_or_begin
 from passby.protocol.errors import LocalError
 
 V = TypeVar("V")
@@ -117,6 +117,8 @@ class LazyMaps(PersistentMaps):
     """Maps whose file is created, or opened again after `close`, only when there is a change."""
 
     def __init__(self, path: Path | None) -> None:
+        if path is not None and is_run_here(path):
+            make_way(path)
         super().__init__(path if path is not None and os.path.lexists(path) else None)
         self._path = path
         self._file_lock = threading.Lock()
@@ -139,7 +141,7 @@ class LazyMaps(PersistentMaps):
 
 def _create(path: Path) -> None:
     """Create a database atomically, because an empty file would count as damaged."""
-    draft = path.with_name(f"{path.name}.new")
+    draft = path.with_name(f".{path.name}.new")
     try:
         path.parent.mkdir(mode=0o700, exist_ok=True)
         for leftover in path.parent.glob(f"{draft.name}*"):

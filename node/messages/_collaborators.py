@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from passby.node.messages._request_receipts import RequestReceipts
@@ -16,12 +16,12 @@ class Collaborators:
 
     Attributes:
         requests: has a second outbox, for the probes of the user's requests.
-        proven_author: returns the device key that a peer has proved to hold.
+        identify: returns the device key that a peer can prove to hold.
         within_quota: returns those of some unsolicited records that may be stored.
         load_chain: fetches the skipped entries of an author whose message is about one of them.
     """
 
     requests: RequestReceipts | None = None
-    proven_author: Callable[[PeerId], bytes | None] = lambda _peer: None
+    identify: Callable[[PeerId], Awaitable[bytes | None]] | None = None
     within_quota: Callable[[Sequence[Record]], Sequence[Record]] = lambda _records: ()
     load_chain: Callable[[bytes], None] = lambda _author: None

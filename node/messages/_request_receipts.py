@@ -7,7 +7,7 @@ until they have the proposal, and then refuse it with its receipt, without showi
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from hashlib import blake2b
 from typing import Final, Literal
 
@@ -36,7 +36,7 @@ class RequestReceipts:
     """
 
     def __init__(
-        self, maps: PersistentMaps, key: SigningKey, is_replicated: Callable[[int], bool]
+        self, maps: PersistentMaps, key: SigningKey, is_replicated: Callable[[int], Awaitable[bool]]
     ) -> None:
         self.probes = MessageStore(None)
         """The outbox. A probe is derived from its proposal, so it is the same after a restart."""
@@ -62,18 +62,11 @@ class RequestReceipts:
         """Return how far a request of the user is known to have got, even if it has ended."""
         probes = {stored.message.to: stored.state for stored in self.probes.about(trade.id)}
         if self._is_delivered.get(trade.id) or all(
-            probes.get(seller) == "refused" for seller in _silent_sellers(trade)
+            probes.get(seller) in ("refused", "sent") for seller in _silent_sellers(trade)
         ):
             return "sent"
-        is_held = (
-            trade.id in self._is_delivered
-            or trade.taker != self._key.public
-            or self._is_replicated(trade.propose.seq)
-        )
+        is_held = trade.id in self._is_delivered or trade.taker != self._key.public
         return "held" if is_held or "held" in probes.values() else "waiting"
-
-    def is_pending(self, trade_id: bytes) -> bool:
-        return trade_id in self._pending
 
     def see_trade(self, trade: Trade) -> None:
         if self.state_of(trade) is None:
@@ -82,33 +75,54 @@ class RequestReceipts:
             self._pending[trade.id] = trade
             self.wake()
 
+    async def check(self, trade: Trade) -> None:
+        """Find out whether a request has left this device."""
+        if self.state_of(trade) == "waiting" and await self._is_replicated(trade.propose.seq):
+            self._record(trade, is_delivered=False)
+
     def wake(self) -> None:
         self._wakeup.set()
 
     async def run(self) -> None:
         """Queue the probes and save their results, until cancelled."""
+        self._update()  # at once, so that the probes from before a restart are not withdrawn
         while True:
             await self._wakeup.wait()
             await trio.sleep(_DELAY_S)
             self._wakeup = trio.Event()
+            self._update()
             for trade in list(self._pending.values()):
-                self._update(trade)
+                await self.check(trade)
             await self._maps.try_save()
 
-    def _update(self, trade: Trade) -> None:
-        state = self.state_of(trade)
-        if state != "waiting" and self._is_delivered.get(trade.id) != (state == "sent"):
-            self._is_delivered.put(trade.id, state == "sent")
+    def _update(self) -> None:
+        """Probe only the newest request to each seller, who receives a chain in order."""
+        delivered: set[bytes] = set()
+        probed: set[bytes] = set()
+        for trade in sorted(self._pending.values(), key=lambda trade: -trade.propose.seq):
+            state, sellers = self.last_state(trade), _silent_sellers(trade)
+            if state == "sent" or delivered.issuperset(sellers):
+                delivered.update(filter(None, sellers))
+                self._record(trade, is_delivered=True)
+                self._forget(trade.id)
+                continue
+            if state == "held":
+                self._record(trade, is_delivered=False)
+            if probed.issuperset(sellers):
+                self.probes.drop(self.probes.about(trade.id))
+            elif not self.probes.about(trade.id):
+                for seller in filter(None, sellers):
+                    self.probes.keep(self._probe(trade, seller), "waiting")
+                for callback in self.on_queued:
+                    callback()
+            probed.update(sellers)
+
+    def _record(self, trade: Trade, *, is_delivered: bool) -> None:
+        if self._is_delivered.get(trade.id) not in (True, is_delivered):
+            self._is_delivered.put(trade.id, is_delivered)
             for seller in _silent_sellers(trade):
                 for notify in self.on_changed:
                     notify(seller)
-        if state == "sent":
-            self._forget(trade.id)
-        elif not self.probes.about(trade.id):
-            for seller in filter(None, _silent_sellers(trade)):
-                self.probes.keep(self._probe(trade, seller), "waiting")
-            for callback in self.on_queued:
-                callback()
 
     def _forget(self, trade_id: bytes) -> None:
         self._pending.pop(trade_id, None)

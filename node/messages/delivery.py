@@ -25,7 +25,7 @@ to be sent twice, and the recipient recognises the duplicate.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from enum import Enum, auto
 from typing import Final, Literal, Protocol
 
@@ -142,9 +142,9 @@ class Delivery:
         clock: Clock,
         retry_s: float,
         *,
-        _proven_author: Callable[[PeerId], bytes | None] = lambda _peer: None,
+        _identify: Callable[[PeerId], Awaitable[bytes | None]] | None = None,
     ) -> None:
-        self._proven_author = _proven_author
+        self._identify = _identify
         self._held_forwards = Backoffs[bytes](
             _HELD_FORWARD_FIRST_S, _HELD_FORWARD_MAX_S, TALK_WAITING_MAX, factor=4
         )
@@ -404,7 +404,7 @@ class Delivery:
             response = await ask(self._network, peer, TALK_PROTOCOL, framed, 1 + RECEIPT_BYTES)
             # An older recipient refuses with the receipt, as a node in between could too.
             is_plain_refusal = response == bytes([Status.REFUSED]) + message.receipt
-            if is_plain_refusal and self._proven_author(peer) == message.to:
+            if is_plain_refusal and self._identify and await self._identify(peer) == message.to:
                 return Status.REFUSED
             return parse_status(response, message)
         except RemoteError as error:

@@ -135,7 +135,7 @@ class Messenger:
             chains.draw,
             clock,
             TALK_RETRY_S,
-            _proven_author=others.proven_author,
+            _identify=others.identify,
         )
         self._deliveries = [self._delivery]
         if others.requests is not None:

@@ -24,21 +24,18 @@ deleted it.
 MAIL_FOR_S: Final = TALK_FOR_S
 """Seconds for which a mailbox stores a message. The recipient would refuse an older one."""
 MAIL_OWNERS_MAX: Final = 64
-"""Maximum number of devices that one mailbox serves, enough for a street.
-
-Each device is guaranteed 1/64 of `MAIL_BYTES_MAX`.
-"""
+"""Maximum number of trusted or named devices that a mailbox serves. Members do not count."""
 MAIL_BOX_MAX: Final = 256
 """Maximum number of messages that a mailbox stores for one device.
 
 Enough for a household that is away for a month.
 """
 MAIL_AUTHOR_MAX: Final = 32
-"""Maximum number of messages in one device's mailbox from one identified, vouched-for author."""
+"""Maximum number of messages in one device's mailbox from one trusted author or trade partner."""
 
 # --- using mailboxes ---------------------------------------------------------------------
 MAIL_ASK_AGAIN_S: Final = 600
-"""Seconds between queries to a mailbox about whether a message has been fetched."""
+"""Maximum seconds between queries about whether a recent message has been delivered."""
 
 # --- backups -----------------------------------------------------------------------------
 BACKUP_CARRY_S: Final = 600

@@ -19,7 +19,9 @@ class Uptime:
 
     def __init__(self, clock: Clock) -> None:
         self.is_community_node = False
-        """Whether the operator has opened a community that anyone may join."""
+        """Whether the operator has turned on the community services."""
+        self.is_open = False
+        """Whether anyone may join that community."""
         self._clock = clock
         self._since_s = trio.current_time()
         self._offset_s = clock() / 1000 - self._since_s

@@ -10,6 +10,7 @@ from __future__ import annotations
 import logging
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -59,6 +60,15 @@ class _Held(msgspec.Struct, frozen=True, gc=False):
     author: bytes
     offer: bytes
     weight: int
+
+
+def disk_bytes(path: Path) -> int:
+    """Return the size of the photos that are held for others in the photo directory `path`."""
+    total = 0
+    for file in path.glob("held-*/*"):
+        with suppress(OSError):  # evicted meanwhile
+            total += file.stat().st_size
+    return total
 
 
 class HeldPhotos:

@@ -35,8 +35,10 @@ class Reason(Enum):
     """The user has asked for all of the author's listings."""
     MEMBER = ("members", 16_384, 64)
     """The author has joined this node's community."""
-    TRADE = ("traders", 4096, 32)
-    """Another party to a trade may have yet to receive one of the author's steps."""
+    SELLER = ("sellers", 4096, 24)
+    """A buyer may have yet to receive the author's answer, which a shop's import can follow."""
+    BUYER = ("buyers", 512, 8)
+    """A seller may have yet to receive the author's request. Anyone can send one."""
 
     def __init__(self, table: str, entries: int, pool_mib: int) -> None:
         self.table, self.entries, self.pool_bytes = table, entries, pool_mib * 2**20
@@ -70,6 +72,9 @@ class Grants:
     def has(self, reason: Reason, author: bytes) -> bool:
         return author in self._grants[reason]
 
+    def holders(self, reason: Reason) -> set[bytes]:
+        return {author for author, _ in self._grants[reason].items()}
+
     def give(self, reason: Reason, authors: Iterable[bytes], at_ms: int | None = None) -> None:
         """Give or renew grants, as of `at_ms` or now. They are saved in the background."""
         grants, now_ms = self._grants[reason], self._chains.now_ms()
@@ -94,7 +99,8 @@ class Grants:
     def _on_trade(self, trade: IndexedTrade) -> None:
         # The web of trust and the retained entries cover this device's own trades.
         if len(set(trade.parties)) > 1 and self._chains.author not in trade.parties:
-            self.give(Reason.TRADE, trade.parties, trade.at_ms)
+            self.give(Reason.BUYER, [trade.buyer], trade.at_ms)
+            self.give(Reason.SELLER, sorted(set(trade.parties) - {trade.buyer}), trade.at_ms)
 
     async def run(self) -> None:
         """Report, save and expire grants until cancelled."""

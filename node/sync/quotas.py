@@ -36,7 +36,7 @@ from passby.node.sync import _listing_history
 from passby.node.trust.web_of_trust import WebOfTrust
 from passby.protocol.entry import Record
 from passby.protocol.errors import DamagedError, LocalError
-from passby.protocol.limits import AT_MS_MAX, SEQ_MAX
+from passby.protocol.limits import SEQ_MAX
 from passby.protocol.sync_messages import RECORD_MAX
 
 if TYPE_CHECKING:
@@ -167,19 +167,21 @@ class StrangerPools:
         if room is not None:
             self._pool_weights[room] -= self._rooms[room].pop(author).weight
 
-    def leaving(self, most: int, now_ms: int) -> list[bytes]:
+    def leaving(self, most: int, now_ms: int, *, _by_size: bool = False) -> list[bytes]:
         """Return the next authors to evict from a pool that exceeds `most` bytes.
 
         Returns at most `FORGET_SLICE` authors, or [] if no pool is over the limit.
         """
         for room, weight in self._pool_weights.items():
             if weight > most:
-                return _choose_evictions(self._rooms[room], weight - most, most // 2, now_ms)
+                return _choose_evictions(
+                    self._rooms[room], weight - most, most // 2, now_ms, by_size=_by_size
+                )
         return []
 
 
 def _choose_evictions(
-    members: Mapping[bytes, Member], excess: int, half: int, now_ms: int
+    members: Mapping[bytes, Member], excess: int, half: int, now_ms: int, *, by_size: bool
 ) -> list[bytes]:
     newcomers: dict[bytes, Member] = {}
     established: dict[bytes, Member] = {}
@@ -189,7 +191,9 @@ def _choose_evictions(
     if above_half > 0:
         excess = min(excess, above_half)
         candidates = nsmallest(
-            FORGET_SLICE, newcomers, key=lambda author: newcomers[author].since_ms
+            FORGET_SLICE,
+            newcomers,
+            key=lambda author: -members[author].weight if by_size else members[author].since_ms,
         )
     else:
         candidates = nsmallest(
@@ -299,12 +303,11 @@ class Quotas:
         author whom nobody vouches for.
         """
         share = self._web_of_trust.share(author)
-        if share and (reason := self._reason_for(author)) is not None:
-            return max(share, reason.entries)
-        if not UNVOUCHED_ENTRIES <= share < UNVOUCHED_ENTRIES_MAX:
-            return share
-        grown = self._earned(author) + self._history.get(author, 0)
-        return max(share, min(grown, UNVOUCHED_ENTRIES_MAX))
+        reason = self._reason_for(author) if share else None
+        if UNVOUCHED_ENTRIES <= share < UNVOUCHED_ENTRIES_MAX:
+            grown = self._earned(author) + self._history.get(author, 0)
+            share = max(share, min(grown, UNVOUCHED_ENTRIES_MAX))
+        return share if reason is None else max(share, reason.entries)
 
     def _earned(self, author: bytes) -> int:
         days = max(self._chains.now_ms() - self._since_ms(author), 0) // DAY_MS
@@ -440,7 +443,8 @@ class Quotas:
         pool, bytes_max = self._crowd, CROWD_BYTES
         if (reason := self._reason_for(author)) is not None:
             pool, bytes_max = self._granted.setdefault(reason, StrangerPools(())), reason.pool_bytes
-        elif head - self._chains.skipped_to(author) + _HEADROOM > self._earned(author):
+        stored = head - self._chains.skipped_to(author)
+        if max(self._earned(author), reason.entries if reason else 0) < stored + _HEADROOM:
             with suppress(DamagedError):  # counted again after the repair
                 self._history[author] = _listing_history.count_history(
                     self._chains.reader, author, self._chains.now_ms()
@@ -478,8 +482,8 @@ class Quotas:
 
     def _next_evictions(self) -> list[bytes]:
         for reason, pool in self._granted.items():
-            # All count as established, so that the largest go first and a flood spares households.
-            if evicted := pool.leaving(reason.pool_bytes, AT_MS_MAX):
+            # The largest go first, so that a flood spares a new household's open trade.
+            if evicted := pool.leaving(reason.pool_bytes, self._chains.now_ms(), _by_size=True):
                 return evicted
         return self._crowd.leaving(CROWD_BYTES, self._chains.now_ms())
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import Final, Protocol
 
 from passby.node.callbacks import Callbacks
@@ -21,6 +21,8 @@ class SyncState(Protocol):
     on_synced: Callbacks[Callable[[], None]]
 
     def has_synced(self, since_ms: int, authors: Iterable[bytes]) -> bool: ...
+
+    def is_well_informed(self, parties: Collection[bytes]) -> bool: ...
 
 
 def commit_grace_ms(chains: Chains, trade: Trade) -> int:
@@ -46,4 +48,9 @@ def awaits_sync(
     deadlines_ms = [trade.commit_by_ms or trade.respond_by_ms, held_until_ms]
     deadlines_ms += [leg.handover_until_ms for leg in trade.legs]
     passed_ms = [at_ms for at_ms in deadlines_ms if at_ms is not None and at_ms < now_ms]
-    return bool(passed_ms) and not sync.has_synced(max(passed_ms), trade.parties())
+    if not passed_ms:
+        return False
+    if not sync.has_synced(max(passed_ms), trade.parties()):
+        return True
+    is_mid_handshake = trade.commit_by_ms is not None and not all(leg.commit for leg in trade.legs)
+    return is_mid_handshake and not sync.is_well_informed(trade.parties())

@@ -79,8 +79,8 @@ def debts_in(
 ) -> Iterator[Debt]:
     """Yield the unconfirmed payments and the refunds owed in a trade.
 
-    Yields nothing unless the trade is CONFIRMED, is in one of the `COUNTED` states, or `is_put_off`
-    is set. A payment is included once its goods have been committed or handed over.
+    Yields nothing unless the trade is agreed, is in one of the `COUNTED` states, or `is_put_off`
+    is set. A payment is included once its goods have been promised or handed over.
 
     Args:
         trade: the current state of the trade.

@@ -707,7 +707,8 @@ def _waiting_text(trade: TradeJson, other: str) -> str:
         who = step["name"] or other
         is_payee = step["party"] == trade["legs"][step["number"] - 1]["lister"]
         match step["step"]:
-            case "reserve" if trade["price_note"]:  # the buyer has accepted the seller's quote
+            # The buyer has accepted a quote, which the seller's node usually honours on arrival.
+            case "reserve" if trade["price_note"] and trade["delivery"] != "sent":
                 return _("This trade will be confirmed as soon as {who} is online.", who=who)
             case "reserve":
                 return _("Waiting for {who} to accept or decline.", who=who)

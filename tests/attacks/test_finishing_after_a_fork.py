@@ -96,7 +96,7 @@ async def test_what_was_agreed_before_the_fork_is_finished_and_marked(liar: str)
 async def test_a_forker_may_step_back_and_so_may_the_other_side() -> None:
     async with agreed() as (anna, bo, cleo, trade):
         await caught(anna, anna, bo, cleo)
-        anna.street.pass_time(8 * 24 * 3600 * 1000)
+        anna.street.pass_time(15 * 24 * 3600 * 1000)
         for house in (anna, bo):
             house.participant.chains.clock_guard.accept()
             house.look_at_the_clock()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import struct
 import threading
 from collections.abc import AsyncIterator
 from hashlib import sha256
@@ -14,7 +15,10 @@ from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.entry_drafts import Draft
+from passby.ledger.side_databases import ValueStore
 from passby.node.clock import machine_clock
+from passby.node.features.mailbox._deposit import envelope
+from passby.node.features.mailbox._session import announce
 from passby.node.features.mailbox.server import MAIL_PEER_BURST, MAIL_PROTOCOL, MailboxUsers
 from passby.node.features.mailbox.store import (
     MAIL_AUTHOR_ALL_MAX,
@@ -26,7 +30,6 @@ from passby.node.features.mailbox.store import (
     MAIL_TOLD_MAX,
     MailboxStore,
 )
-from passby.node.home.atomic_files import write_private
 from passby.node.messages.messenger import MailboxOperation
 from passby.node.messages.retention_limits import (
     MAIL_AUTHOR_MAX,
@@ -38,7 +41,7 @@ from passby.node.network.interface import Stream
 from passby.node.network.rpc import ask, read_framed
 from passby.node.network.token_bucket import Buckets
 from passby.protocol.codec import encode, encode_uvarint
-from passby.protocol.direct_messages import MessageKind, MessageText, compose, seal_message
+from passby.protocol.direct_messages import MessageKind, MessageText, compose
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError, RemoteError
 from passby.protocol.keys import SIGNATURE_BYTES, SigningKey
@@ -54,7 +57,6 @@ from passby.protocol.mailbox_requests import (
     encode_put,
     fetching,
     mail_id,
-    parse_answer,
     parse_request,
 )
 from passby.protocol.payloads import Posted, encode_payload
@@ -196,6 +198,7 @@ async def test_what_was_delivered_is_not_delivered_again_however_often_it_is_sen
     kept = MailboxStore(tmp_path / "mail", machine_clock)
     await kept.put(ann.author, sealed, "peer", None)
     await kept.settle(kept.held(ann.author)[0], SETTLED)
+    kept.close()
     again = MailboxStore(tmp_path / "mail", machine_clock)
     assert (await again.put(ann.author, sealed, "peer", None))[0] is MailStatus.TAKEN
     assert again.all() == []
@@ -231,19 +234,18 @@ async def test_a_holder_sees_to_whom_and_how_long_and_nothing_else(lane: Street)
         mallory.key, ann.author, 1, bytes(16), MessageKind.PLACE, about, MessageText("the red door")
     )
     box_key = ann.participant.identity.box.public
-    using = mallory.participant.mailbox_client
-    twice = {seal_message(message, box_key, using._drawn_for(message)) for _ in range(2)}
+    twice = {envelope(message, box_key, mallory.key) for _ in range(2)}
     assert len(twice) == 1, "left again, it must be known again"
-    (framed,) = twice
-    request = encode_put(ann.author, framed[2:])
+    (first,) = twice
+    request = encode_put(ann.author, first)
     for secret in (b"red door", mallory.author, about, message.id, message.receipt):
         assert secret not in request
     other = compose(
         mallory.key, ann.author, 2, bytes(16), MessageKind.PLACE, about, MessageText("the red door")
     )
     # No two messages share what stands in for chance, or one would tell of the other.
-    sealed = seal_message(other, box_key, using._drawn_for(other))
-    assert sealed[10:42] != framed[10:42]
+    sealed = envelope(other, box_key, mallory.key)
+    assert sealed[8:40] != first[8:40]
     assert await says(mallory, hal, request) is MailStatus.HELD
 
 
@@ -258,7 +260,7 @@ async def test_a_mailbox_that_is_none_is_dialled_seldom_and_only_where_it_was_na
 
     async def name(*at: str) -> None:
         posted = Posted("victim", at)
-        await ann.participant.mailbox_client._append_mailbox_entry(encode_payload(posted))
+        await announce(ann.participant.chains, encode_payload(posted))
         head = ann.participant.chains.head_seq(ann.author)
         await eventually(lambda: ben.participant.chains.head_seq(ann.author) == head)
 
@@ -286,13 +288,13 @@ async def test_a_mailbox_that_is_none_is_dialled_seldom_and_only_where_it_was_na
 async def test_an_author_that_names_ever_new_mailboxes_makes_nobody_look_for_ever(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("passby.node.features.mailbox.client.MAIL_MOVES_MAX", 3)
+    monkeypatch.setattr("passby.node.features.mailbox._session.MAIL_MOVES_MAX", 3)
     (ann,) = await lane.settle("ann")
     using = ann.participant.mailbox_client
     for number in range(3):
-        await using._append_mailbox_entry(encode_payload(Posted(f"peer {number}", ())))
+        await announce(ann.participant.chains, encode_payload(Posted(f"peer {number}", ())))
     with pytest.raises(RefusedError, match=r"limit of \d+ mailbox changes"):
-        await using._append_mailbox_entry(encode_payload(Posted("one more", ())))
+        await announce(ann.participant.chains, encode_payload(Posted("one more", ())))
     assert using.named_by(ann.author) == Posted("peer 2", ())
     # One who breaks the rule is not followed beyond it.
     last = using._last(ann.author)
@@ -372,12 +374,12 @@ async def test_who_leaves_mail_holds_nothing_up_while_it_is_written(
     room, owner = MailboxStore(tmp_path / "mail", machine_clock), b"o" * 32
     reached, may_go_on = threading.Event(), threading.Event()
 
-    def slow(path: Path, data: bytes) -> None:
+    def slow(store, changes, write=ValueStore.write) -> None:
         reached.set()
         assert may_go_on.wait(30)
-        write_private(path, data)
+        write(store, changes)
 
-    monkeypatch.setattr("passby.node.features.mailbox.store.replace_private", slow)
+    monkeypatch.setattr(ValueStore, "write", slow)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(room.put, owner, junk(1), "peer", None)
         nursery.start_soon(room.put, owner, junk(1), "peer", None)
@@ -389,6 +391,7 @@ async def test_who_leaves_mail_holds_nothing_up_while_it_is_written(
             may_go_on.set()
     (mail,) = room.held(owner)
     assert room.sealed(mail) == junk(1)
+    room.close()
 
 
 async def test_a_peer_that_floods_a_mailbox_is_put_off(lane: Street) -> None:
@@ -451,49 +454,42 @@ async def test_the_room_is_bounded_in_all_in_each_box_and_in_time(tmp_path: Path
     assert (await room.put(owner, junk(1), "peer", None))[0] is MailStatus.HELD
 
 
-async def test_answers_are_kept_up_to_a_bound_and_torn_ones_are_passed_over(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("passby.node.features.mailbox.store.MAIL_TOLD_MAX", 8)
+async def test_only_the_newest_results_are_kept(tmp_path, monkeypatch):
+    monkeypatch.setattr("passby.node.features.mailbox._mail_store.MAIL_TOLD_MAX", 8)
     assert MAIL_TOLD_MAX >= TALK_WAITING_MAX
-    path, owner = tmp_path / "mail", b"o" * 32
-    room = MailboxStore(path, machine_clock)
-    for number in range(40):
+    room, owner = MailboxStore(tmp_path, machine_clock), b"o" * 32
+    for number in range(10):
         await room.put(owner, junk(number), "peer", None)
         await room.settle(room.held(owner)[0], SETTLED)
-    answers = path / owner.hex() / "answers"
-    assert answers.stat().st_size <= 17 * 57
-    with answers.open("ab") as file:
-        file.write(b"torn")
-    room = MailboxStore(path, machine_clock)
-    assert room.answer(owner, mail_id(owner, junk(39)))[0] is MailStatus.TAKEN
-    await room.put(owner, junk(50), "peer", None)
-    await room.settle(room.held(owner)[0], SETTLED)
-    room = MailboxStore(path, machine_clock)
-    assert room.answer(owner, mail_id(owner, junk(50)))[0] is MailStatus.TAKEN
+    room.close()
+    room = MailboxStore(tmp_path, machine_clock)
+    statuses = [room.answer(owner, mail_id(owner, junk(number)))[0] for number in range(10)]
+    assert statuses == [MailStatus.UNKNOWN] * 2 + [MailStatus.TAKEN] * 8
 
 
-async def test_mail_answered_before_a_crash_is_not_offered_again_after_it(tmp_path: Path) -> None:
-    path, owner = tmp_path / "mail", b"o" * 32
-    room = MailboxStore(path, machine_clock)
-    await room.put(owner, junk(1), "peer", None)
-    (mail,) = room.held(owner)
-    file = path / owner.hex() / mail.id.hex()
-    data = file.read_bytes()
-    await room.settle(mail, SETTLED)
-    file.write_bytes(data)  # the answer reached the disk, the erasing did not
-    again = MailboxStore(path, machine_clock)
-    assert again.all() == []
-    assert not file.exists()
+@pytest.mark.parametrize("is_interrupted", [False, True])
+async def test_mail_files_move_to_the_database_without_delivered_mail(tmp_path, is_interrupted):
+    owner, at = b"o" * 32, struct.pack(">Q", machine_clock())
+    waiting, delivered = (mail_id(owner, junk(number)) for number in (1, 2))
+    for _ in range(1 + is_interrupted):  # a crash may come before the files are deleted
+        (folder := tmp_path / owner.hex()).mkdir()
+        (folder / waiting.hex()).write_bytes(at + bytes(32) + junk(1))
+        (folder / delivered.hex()).write_bytes(at + bytes(32) + junk(2))
+        (folder / "answers").write_bytes(delivered + at + SETTLED + b"torn")
+        room = MailboxStore(tmp_path, machine_clock)
+        await room.expire()
+        room.close()
+    room = MailboxStore(tmp_path, machine_clock)
+    assert [room.sealed(mail) for mail in room.all()] == [junk(1)]
+    assert room.answer(owner, delivered)[0] is MailStatus.TAKEN
+    assert [path.name for path in tmp_path.iterdir()] == ["mail.db"]
 
 
 async def test_mail_that_was_changed_on_the_disk_is_not_handed_over(tmp_path: Path) -> None:
-    path, owner = tmp_path / "mail", b"o" * 32
-    room = MailboxStore(path, machine_clock)
-    await room.put(owner, junk(1), "peer", None)
-    (mail,) = room.held(owner)
-    file = path / owner.hex() / mail.id.hex()
-    stored = file.read_bytes()
-    file.write_bytes(stored[:-1] + bytes([stored[-1] ^ 1]))
+    room, file = MailboxStore(tmp_path, machine_clock), tmp_path / "mail.db"
+    await room.put(b"o" * 32, junk(1), "peer", None)
+    room.close()
+    file.write_bytes(file.read_bytes().replace(junk(1), junk(2)))
+    room = MailboxStore(tmp_path, machine_clock)
+    (mail,) = room.all()
     assert room.sealed(mail) is None
-    assert parse_answer(bytes([MailStatus.HELD]), bytes(16)) is MailStatus.HELD

@@ -121,7 +121,7 @@ async def test_a_place_that_waits_is_taken_back_when_the_trade_is_off(lane: Stre
     await eventually(lambda: told(ann) == {ben.author})
     for who in (ann, ben):
         who.participant.chains.clock_guard.accept()
-    lane.pass_time(7 * 24 * 3_600_000, ann, ben)
+    lane.pass_time(15 * 24 * 3_600_000, ann, ben)
     await eventually(lambda: told(ann) == set())
     assert ann.participant.desk.trade(trade.id).state not in (
         TradeState.CONFIRMED,

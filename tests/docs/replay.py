@@ -65,7 +65,9 @@ VOLATILE = (
     (r"\b(passby|python|libp2p|pysqlite3|h3|SQLite) [\d.]+", r"\1 VERSION"),
     (r"score \d+|\+\d+ listed .* ago", "NEWS"),
     (r"\+\d+ (?=best before)", "+N "),
-    (r" \(sending\)", ""),
+    # A command can return before or after the recipient's acknowledgement arrives.
+    (r"\((Only on this device|Stored for \w+|Delivered)\)", "(DELIVERY)"),
+    (r"(Only on this device so far|Stored for \w+|Delivered to \w+)\..*", "DELIVERY"),
     (r" +", " "),  # columns are as wide as what stands in them
 )
 """What may differ though nothing has changed: a pattern, and what both sides read instead."""

@@ -47,6 +47,7 @@ from passby.node.features.audit.proof_bundle import check_bundle, decode_bundle,
 from passby.node.features.items.standards.gs1_barcodes import read_minted_code
 from passby.node.features.learning.search_counts import encode_searches, parse_searches
 from passby.protocol import direct_messages, discovery_messages, forwarded_messages
+from passby.protocol._hold_requests import parse_deposit
 from passby.protocol.backup_messages import (
     FetchBackup,
     KeepBackup,
@@ -576,6 +577,13 @@ TARGETS = [
         None,
         mail(),
         ("protocol.mailbox_requests.parse_request",),
+    ),
+    Target(
+        "hold",
+        lambda data: parse_deposit(data, HOLDER),
+        None,
+        tuple(bytes(64) + request for request in mail()[0:3:2]),
+        ("protocol._hold_requests.parse_deposit",),
     ),
     Target(
         "mailbox-answer",

@@ -23,7 +23,6 @@ from passby.node.api.trade_json import shown_trade
 from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.parsing.times import show_moment
 from passby.node.sync.gossip import GOSSIP_TOPIC_BURST
-from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
 from passby.node.trade.limits import RESPOND_WITHIN_S
 from passby.node.trade.proposal_checks import HANDOVER_WITHIN_S
 from passby.protocol.entry import encode_record
@@ -244,12 +243,15 @@ async def test_a_lister_can_release_until_it_has_committed(lane: Street) -> None
     assert ann.remaining(lot) == 946
 
 
-async def test_what_nobody_confirms_is_released_without_being_asked(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+async def test_what_nobody_confirms_is_released_without_being_asked(
+    lane: Street, monkeypatch
+) -> None:
+    monkeypatch.setattr("passby.node.sync._progress._DISCOVERY_S", 0)
+    ann, ben, _ = await lane.settle("ann", "ben", "cem")
     lot, trade = await proposed(ann, ben)
     await ben.stop()
     await ann.participant.desk.accept(trade)
-    lane.pass_time(CONFIRM_WITHIN_S * 1000 + MINUTE_MS, ann)
+    lane.pass_time(HANDOVER_WITHIN_S * 1000 + MINUTE_MS, ann)
     await eventually(lambda: ann.remaining(lot) == 946)
     await ann.sees(trade, TradeState.LAPSED)
 

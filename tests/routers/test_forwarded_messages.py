@@ -45,7 +45,7 @@ def test_messages_reach_a_seller_who_has_turned_discovery_off(tmp_path: Path) ->
 
         seller.says("down")
         buyer.says("say", trade, "I am at the door")
-        until(lambda: "Anna cannot be reached" in buyer.shows("messages", "kettle"))
+        until(lambda: "Stored for Anna" in buyer.shows("messages", "kettle"))
 
 
 def _addresses(node: Node) -> list[str]:

@@ -63,8 +63,9 @@ class CommunityNodeFeature(NodeFeature):
     def _note_openness(self) -> None:
         from passby.node.network._uptime import Uptime
 
-        is_open = self.is_on and self._service.config().relay_for == "anybody"
-        self._node.part(Uptime).is_community_node = is_open
+        uptime = self._node.part(Uptime)
+        uptime.is_community_node = self.is_on
+        uptime.is_open = self.is_on and self._service.config().relay_for == "anybody"
 
     async def _serve_metrics(self) -> None:
         from passby.node.features.community_node.metrics import show_metrics
@@ -78,16 +79,20 @@ class CommunityNodeFeature(NodeFeature):
     @route("GET /v1/street")
     async def show(self) -> CommunityServices:
         """Return the users of this node's community services, and the disk and traffic used."""
+        from passby.node.home.data_directory import Home
         from passby.node.messages.retention_limits import MAIL_OWNERS_MAX
+        from passby.node.pictures import _held_photos
+        from passby.node.sync._grants import Grants, Reason
         from passby.node.trust.limits import WITNESS_CHAINS_MAX
 
         node, relayed = self._node, self._service.relay_use()
+        members = node.part(Grants).holders(Reason.MEMBER) if self.is_on else set()
         mail, backups = self._mailbox.room.all(), self._service.others_backups.all()
         users_by_service: dict[str, set[bytes]] = {
             "relay": {
                 author for peer in relayed.peers if (author := node.peer_identities.of(peer))
             },
-            "mailbox": self._mailbox.users(),
+            "mailbox": self._mailbox.users() | members,
             "witness": set(node.own_witness.served()),
             "backup": {backup.device for backup in backups},
         }
@@ -112,7 +117,8 @@ class CommunityNodeFeature(NodeFeature):
                 "witness": WITNESS_CHAINS_MAX,
             },
             "disk_bytes": sum(message.size for message in mail)
-            + sum(backup.size for backup in backups),
+            + sum(backup.size for backup in backups)
+            + _held_photos.disk_bytes(Home(self._service.home).pictures_path),
             "relayed_bytes": relayed.bytes,
         }
 

@@ -60,7 +60,7 @@ class Admission:
 
     def is_open(self) -> bool:
         """Return whether anyone may join this node's community and get a mailbox."""
-        return self._uptime.is_community_node and self.availability() is not Availability.NEVER
+        return self._uptime.is_open and self.availability() is not Availability.NEVER
 
     def is_member(self, owner: bytes) -> bool:
         return self.is_open() and self.accepts(owner) and self._grants.has(Reason.MEMBER, owner)
@@ -74,16 +74,24 @@ class Admission:
         """Return a deposit with its class and its recipient's standing."""
         author, mail_class = put.author or ANONYMOUS, MailClass.STRANGER
         if put.author is not None:
-            # Senders sign mail about trades, whose entries may lie outside the stored tails.
-            self._grants.give(Reason.TRADE, filter(self._chains.head_seq, (author, put.owner)))
             mail_class = self._class_of(author, put.owner)
             if mail_class is MailClass.STRANGER:
                 await trio.sleep(_SYNC_WAIT_S)
                 mail_class = self._class_of(author, put.owner)
+            if mail_class is MailClass.STRANGER:
+                self._load_skipped_trade(author, put.owner)
         if mail_class is MailClass.STRANGER:
             author = ANONYMOUS
         now_ms, standing = self._node.clock(), self._standing_of(put.owner)
         return Deposit(put.owner, put.sealed, now_ms, author, mail_class, standing, hashes)
+
+    def _load_skipped_trade(self, author: bytes, owner: bytes) -> None:
+        """Extend the tails that may lack the proposal or offer which a signed deposit is about."""
+        if self._chains.skipped_to(author):
+            self._grants.give(Reason.BUYER, [author])
+        trades = islice(self._chains.trade_index.of_parties([author]), _TRADES_CHECKED)
+        if self._chains.skipped_to(owner) and any(len(trade.parties) == 1 for trade in trades):
+            self._grants.give(Reason.SELLER, [owner])
 
     def _class_of(self, author: bytes, owner: bytes) -> MailClass:
         if self._node.circle.has(author):

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from hashlib import blake2b
 
-from passby.node.network.interface import PeerId
+from passby.node.network.interface import Network, PeerId
+from passby.node.network.rpc import ask
 from passby.node.storage.chains import Chains
-from passby.protocol._hold_requests import unframed
+from passby.protocol._hold_requests import HOLD_PROTOCOL, Availability, unframed
 from passby.protocol._refusal_proof import refusal_proof
+from passby.protocol.codec import encode_uvarint
 from passby.protocol.direct_messages import Message, seal_message
 from passby.protocol.keys import SigningKey
 from passby.protocol.mailbox_requests import MailStatus, encode_named, encode_put, parse_answer
@@ -48,3 +50,9 @@ async def deposit(
         if status is not MailStatus.CROWDED:
             return status
     return await send(encode_named(message.to, sealed, key, holder))
+
+
+async def availability_of(network: Network, peer: PeerId) -> Availability:
+    """Ask a peer whether it holds messages. Raises `RemoteError`."""
+    response = await ask(network, peer, HOLD_PROTOCOL, encode_uvarint(0), 1)
+    return Availability(min(int.from_bytes(response), Availability.ALWAYS_ON))

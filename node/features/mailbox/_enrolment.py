@@ -8,6 +8,7 @@ from typing import Final
 
 import trio
 
+from passby.node.features.mailbox._deposit import availability_of
 from passby.node.features.mailbox._session import (
     announce,
     announcement,
@@ -19,6 +20,7 @@ from passby.node.network.backoff import Backoff
 from passby.node.network.interface import PeerId
 from passby.node.participant import Participant
 from passby.node.trust._join_hooks import Joined, JoinHooks
+from passby.protocol._hold_requests import Availability
 from passby.protocol.errors import Code, LocalError, RemoteError
 from passby.protocol.payloads import Posted, encode_payload
 
@@ -51,6 +53,8 @@ class Enrolment:
         if self._node.identity.trip:  # a mailbox would link it to its owner's community
             return
         peer = joined.peer
+        if not joined.is_community and not await self._is_always_on(peer):
+            return
         self._addresses[peer] = joined.addresses
         if joined.is_requested:
             self._is_requested.add(peer)
@@ -59,6 +63,12 @@ class Enrolment:
         if not joined.is_community:  # most inviters run no mailbox, so one attempt is enough
             self._due.pop(peer, None)
         self._wakeup.set()
+
+    async def _is_always_on(self, peer: PeerId) -> bool:
+        try:
+            return await availability_of(self._node.network, peer) is Availability.ALWAYS_ON
+        except RemoteError:
+            return False
 
     async def _left(self, peer: PeerId) -> None:
         """Give up the mailbox on a community node, and select one in another community."""

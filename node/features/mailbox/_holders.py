@@ -14,7 +14,12 @@ from typing import Final
 import msgspec
 import trio
 
-from passby.node.features.mailbox._deposit import deposit, envelope, verified_status
+from passby.node.features.mailbox._deposit import (
+    availability_of,
+    deposit,
+    envelope,
+    verified_status,
+)
 from passby.node.features.mailbox.server import MAIL_PROTOCOL
 from passby.node.home._persistent_maps import LazyMaps
 from passby.node.messages import _polling
@@ -34,8 +39,7 @@ from passby.protocol._hold_requests import (
     held_id,
 )
 from passby.protocol._refusal_proof import refusal_proof
-from passby.protocol.codec import encode_uvarint
-from passby.protocol.direct_messages import Message
+from passby.protocol.direct_messages import Message, parse
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.forwarded_messages import hash_receipt
 from passby.protocol.mailbox_requests import ANSWER_MAX, MailStatus, encode_back
@@ -43,13 +47,15 @@ from passby.protocol.mailbox_requests import ANSWER_MAX, MailStatus, encode_back
 COPIES: Final = 3
 """Number of neighbours that get a copy. Up to as many always-on nodes get one in any case."""
 _FRESH_MS: Final = 20 * 3_600_000
-"""Age at which a copy on an intermittent node stops counting, as that may never meet the recipient."""
+"""Age at which a copy stops counting if its holder is intermittent, and so may never deliver it."""
 _COPIES_MAX: Final = 12
 """Maximum number of copies of one message, apart from those on always-on nodes."""
 _QUERY_WITHIN_S: Final = 3
 """Seconds to wait for a peer's availability. The user may be about to close the laptop."""
 _QUERY_AGAIN_S: Final = 3600
-_SWEEP_DELAY_S: Final = 2
+_SWEEP_DELAY_S: Final = 0.5
+_RETRY_S: Final = 15
+"""Seconds before a peer is offered a message again that it did not store."""
 _MAILBOX: Final = ""
 """Stands for the recipient's mailbox among the holders of a message."""
 _RESULTS: Final = frozenset({MailStatus.TAKEN, MailStatus.REFUSED})
@@ -65,7 +71,9 @@ class _Copy(msgspec.Struct, frozen=True):
 
 
 class _Copies(msgspec.Struct, frozen=True):
-    to: bytes
+    """The holders of a signed message, which has to outlast its original until it is withdrawn."""
+
+    message: bytes
     about: bytes
     holders: dict[str, _Copy]
 
@@ -73,7 +81,7 @@ class _Copies(msgspec.Struct, frozen=True):
 @dataclass(slots=True)
 class _Peer:
     author: bytes
-    availability: int = Availability.NEVER
+    availability: Availability = Availability.NEVER
     query_at_s: float = float("-inf")
     offered_s: dict[bytes, float] = field(default_factory=dict)
     """When each undelivered message was last deposited there."""
@@ -106,18 +114,17 @@ class Holders:
 
     async def __call__(self, message: Message, errand: MailboxOperation) -> MailStatus:
         """Deposit, check on or withdraw a message. It is HELD while any node may have a copy."""
-        is_withdrawal = errand is MailboxOperation.TAKE_BACK
-        status = await self._mailbox(message, errand)
-        if status not in _RESULTS:
-            self._note(message, _MAILBOX, status, _Copy(self._node.clock()))
-            if is_withdrawal:
-                status = await self._withdraw(message)
-            else:
-                status = await self._spread(message, status)
+        status = at_mailbox = await self._mailbox(message, errand)
+        self._note(message, _MAILBOX, status, _Copy(self._node.clock()))
+        if errand is MailboxOperation.TAKE_BACK:
+            at_neighbours = await self._withdraw(message)
+            status = status if status in _RESULTS else at_neighbours
+        elif status not in _RESULTS:
+            status = await self._spread(message, status)
         await self._maps.try_save()
         if status in _RESULTS:
             return status
-        return MailStatus.HELD if self._holders_of(message) else MailStatus.UNKNOWN
+        return MailStatus.HELD if self._holders_of(message) else at_mailbox
 
     def _holders_of(self, message: Message) -> dict[str, _Copy]:
         copies = self._copies.get(message.id)
@@ -126,7 +133,7 @@ class Holders:
     def _note(self, message: Message, holder: PeerId, status: MailStatus, copy: _Copy) -> None:
         holders = self._holders_of(message)
         if status is MailStatus.HELD and holder not in holders:
-            copies = _Copies(message.to, message.about, holders | {holder: copy})
+            copies = _Copies(message.raw, message.about, holders | {holder: copy})
             self._copies.put(message.id, copies)
             self._wakeup.set()  # the message may have been withdrawn in the meantime
         elif status not in _MAY_REMAIN:
@@ -185,8 +192,7 @@ class Holders:
 
     async def _query(self, peer_id: PeerId, peer: _Peer) -> None:
         try:
-            response = await ask(self._node.network, peer_id, HOLD_PROTOCOL, encode_uvarint(0), 1)
-            peer.availability = min(int.from_bytes(response), Availability.ALWAYS_ON)
+            peer.availability = await availability_of(self._node.network, peer_id)
         except RemoteError as error:
             if error.code is not Code.VERSION:
                 return
@@ -201,8 +207,10 @@ class Holders:
             return verified_status(response, message)
 
         node, now_s, last_s = self._node, trio.current_time(), peer.offered_s.get(message.id)
-        if last_s is not None and not _polling.is_due(message, node.clock(), now_s - last_s):
-            return MailStatus.NOT_NOW
+        if last_s is not None:
+            is_retry = peer_id not in self._holders_of(message) and now_s - last_s >= _RETRY_S
+            if not is_retry and not _polling.is_due(message, node.clock(), now_s - last_s):
+                return MailStatus.NOT_NOW
         if (box_key := box_key_of(message.to, node.sealing, node.messenger.every())) is None:
             return MailStatus.NOT_NOW
         peer.offered_s[message.id] = now_s
@@ -224,22 +232,19 @@ class Holders:
     # --- withdrawing -----------------------------------------------------------------
 
     async def _withdraw(self, message: Message) -> MailStatus:
+        """Withdraw the copies on connected neighbours. Return any final result."""
+        result = MailStatus.UNKNOWN
         for holder, copy in self._holders_of(message).items():
+            if holder not in self._peers:
+                continue
             with suppress(RemoteError):
-                response = await self._take_back(message.id, message.to, holder, copy)
+                request = encode_back(message.to, copy.mail_id)
+                response = await ask(self._node.network, holder, MAIL_PROTOCOL, request, ANSWER_MAX)
+                if response and response[0] not in _MAY_REMAIN:
+                    self._forget(message.id, holder)
                 if (status := verified_status(response, message)) in _RESULTS:
-                    return status
-        return MailStatus.UNKNOWN
-
-    async def _take_back(self, message_id: bytes, to: bytes, holder: PeerId, copy: _Copy) -> bytes:
-        """Withdraw one copy and return the holder's response. Raises `RemoteError` without one."""
-        if holder not in self._peers:
-            raise RemoteError(Code.GONE, "the holder is not connected", penalty=0)
-        request = encode_back(to, copy.mail_id)
-        response = await ask(self._node.network, holder, MAIL_PROTOCOL, request, ANSWER_MAX)
-        if response and response[0] not in _MAY_REMAIN:
-            self._forget(message_id, holder)
-        return response
+                    result = status
+        return result
 
     async def run(self) -> None:
         """Withdraw the copies of delivered and replaced messages, until cancelled."""
@@ -248,18 +253,19 @@ class Holders:
             await trio.sleep(_SWEEP_DELAY_S)
             self._wakeup, oldest_ms = trio.Event(), self._node.clock() - MAIL_FOR_S * 1000
             for message_id, copies in list(self._copies.items()):
-                if self._is_needed(message_id, copies.about):
-                    continue
-                for holder, copy in copies.holders.items():
-                    if holder == _MAILBOX or copy.at_ms < oldest_ms:
-                        self._forget(message_id, holder)
-                    else:
-                        with suppress(RemoteError):
-                            await self._take_back(message_id, copies.to, holder, copy)
+                if all(copy.at_ms < oldest_ms for copy in copies.holders.values()):
+                    self._copies.drop(message_id)
+                elif not self._is_needed(message_id, copies.about):
+                    with suppress(RemoteError):  # the stored message is damaged
+                        if _MAILBOX in copies.holders:
+                            await self(parse(copies.message), MailboxOperation.TAKE_BACK)
+                        elif not self._peers.keys().isdisjoint(copies.holders):
+                            await self._withdraw(parse(copies.message))
             await self._maps.try_save()
 
     def _is_needed(self, message_id: bytes, about: bytes) -> bool:
-        for stored in self._node.messenger.about(about):
-            if stored.message.id == message_id:
-                return stored.state not in ("sent", "refused")
-        return self._requests.is_pending(about)
+        outgoing = (*self._node.messenger.about(about), *self._requests.probes.about(about))
+        return any(
+            stored.message.id == message_id and stored.state not in ("sent", "refused")
+            for stored in outgoing
+        )

@@ -21,7 +21,7 @@ MAIL_HELD_MAX: Final = 8192
 MAIL_AUTHOR_ALL_MAX: Final = 256
 """Maximum number of messages of one class from one sender for all devices (one megabyte)."""
 MAIL_CROWD_MAX: Final = 32
-"""Maximum number of messages for one device in each class that anyone can use."""
+"""Maximum number of messages for one device from all strangers together."""
 MAIL_CROWD_ALL_MAX: Final = 1024
 """Maximum number of messages for all devices in each class that anyone can use (four megabytes)."""
 MAIL_PEER_MAX: Final = 8
@@ -38,6 +38,13 @@ class MailClass(IntEnum):
     """The recipient has proposed or accepted an open trade, or the holder trusts the sender."""
 
 
+_PER_RECIPIENT_MAX: Final = {
+    MailClass.STRANGER: MAIL_CROWD_MAX,
+    MailClass.REQUEST: 3 * MAIL_CROWD_MAX,  # each buyer also sends a probe
+    MailClass.KNOWN: MAIL_BOX_MAX,
+}
+
+
 class Standing(IntEnum):
     """What the holder knows about the recipient."""
 
@@ -47,7 +54,7 @@ class Standing(IntEnum):
     """Trusted, served by name, or known for at least a day."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False)
 class Usage:
     """What the quotas count of one message. `sender` is a device key or a peer id."""
 
@@ -68,7 +75,7 @@ def make_room(stored: Collection[Usage], new: Usage) -> list[Usage] | None:
         _count(stored, new.owner) >= MAIL_BOX_MAX
         or _count(from_sender, new.owner) >= (MAIL_AUTHOR_MAX if is_known else MAIL_PEER_MAX)
         or len(from_sender) >= MAIL_AUTHOR_ALL_MAX
-        or (not is_known and _count(same_class, new.owner) >= MAIL_CROWD_MAX)
+        or _count(same_class, new.owner) >= _PER_RECIPIENT_MAX[new.mail_class]
     ):
         return None
     evicted: list[Usage] = []
@@ -76,10 +83,12 @@ def make_room(stored: Collection[Usage], new: Usage) -> list[Usage] | None:
         if (victim := _victim(same_class, new)) is None:
             return None
         evicted.append(victim)
-    while _overflows(remaining := [usage for usage in stored if usage not in evicted], new):
+    remaining = [usage for usage in stored if not evicted or usage is not evicted[0]]
+    while _overflows(remaining, new):
         if (victim := _victim(remaining, new)) is None:
             return None
         evicted.append(victim)
+        remaining.remove(victim)
     return evicted
 
 

@@ -90,7 +90,7 @@ class MailboxFeature(NodeFeature):
 
         Args:
             whom: `vouched` serves everyone in your web of trust. `nobody` stops serving, and also
-                stops holding messages for neighbours who have no mailbox.
+                stops holding messages for community members and other neighbours.
             author: The key or name of a person to serve in addition. `whom` is then ignored.
 
         Raises:

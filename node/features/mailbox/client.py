@@ -23,6 +23,7 @@ from passby.node.messages.delivery import MailboxOperation, NamedMailboxes
 from passby.node.messages.messenger import Messenger
 from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S, MAIL_BOX_MAX, TALK_WAITING_MAX
 from passby.node.messages.trade_encryption import TradeEncryption
+from passby.node.network.backoff import Backoffs
 from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.rpc import ask, read_framed
@@ -56,6 +57,7 @@ MAIL_DIAL_AGAIN_S: Final = 300
 The device's owner can put any address in its mailbox entry.
 """
 
+_REDIAL_FIRST_S: Final = 5
 WELCOME_MAX = _session.WELCOME_MAX
 log = logging.getLogger(__name__)
 
@@ -97,6 +99,10 @@ class MailboxClient(NamedMailboxes):
         self._fetching = trio.CancelScope()
         self._wakeup = trio.Event()
         self._last_query_s: dict[bytes, float] = {}
+        self._failures = Backoffs[tuple[bytes, bool]](
+            _REDIAL_FIRST_S, MAIL_ASK_AGAIN_S, 2 * TALK_WAITING_MAX
+        )
+        """The pause before dialling again to deposit (False) or withdraw (True) each message."""
         self._last_dial_s: dict[PeerId, float] = {}
         self.fetched = MailboxState()
         self._last_search_s = -float(MAIL_ASK_AGAIN_S)
@@ -274,6 +280,8 @@ class MailboxClient(NamedMailboxes):
         box_key = self._sealing.key_of(message.to)
         if mailbox is None or box_key is None or mailbox.peer == self._network.peer_id:
             return MailStatus.NOT_SERVED
+        own_mailbox = self.named_by(self._chains.author)
+        stays_connected = mailbox.peer in (*self._network.peers(), own_mailbox and own_mailbox.peer)
         if errand is MailboxOperation.ASK and message.id in self._last_query_s:
             since_query_s = trio.current_time() - self._last_query_s[message.id]
             connected_s = self._network.connected_since().get(mailbox.peer, float("-inf"))
@@ -282,8 +290,12 @@ class MailboxClient(NamedMailboxes):
                 message, self._chains.now_ms(), since_query_s
             ):
                 return MailStatus.HELD
-        own_mailbox = self.named_by(self._chains.author)
-        stays_connected = mailbox.peer in (*self._network.peers(), own_mailbox and own_mailbox.peer)
+        if not stays_connected:
+            # Each connection starts another delivery round, which must not dial again.
+            attempt = (message.id, errand is MailboxOperation.TAKE_BACK)
+            if not self._failures.is_over(attempt, trio.current_time()):
+                return MailStatus.NOT_NOW
+            self._failures.extend(attempt, trio.current_time())
         try:
             sealed = _deposit.envelope(message, box_key, self._key)
             if not await self._connect(mailbox):
@@ -318,6 +330,7 @@ class MailboxClient(NamedMailboxes):
             while len(self._last_query_s) >= TALK_WAITING_MAX:
                 del self._last_query_s[next(iter(self._last_query_s))]
             self._last_query_s[message.id] = trio.current_time()
+            self._failures.reset((message.id, False))
         return status
 
     async def _connect(self, mailbox: Posted) -> bool:

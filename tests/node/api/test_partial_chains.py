@@ -15,8 +15,9 @@ from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 pytestmark = pytest.mark.e2e
 
 
-def test_a_partial_chain_is_reported_everywhere_until_the_user_vouches(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("remedy", ["/person/{author}/trust", "/near/load"])
+def test_a_partial_chain_is_reported_everywhere_until_it_is_loaded(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], remedy: str
 ) -> None:
     now_ms = time.time_ns() // 1_000_000
     anna, bo = nodes = [
@@ -64,9 +65,13 @@ def test_a_partial_chain_is_reported_everywhere_until_the_user_vouches(
         assert "newest listings only" in browser.read("/people")
         assert "64 of 100 records" in browser.read(f"/person/{author}")
         assert "Chair" in browser.read(f"/thing/{newest}")
+        assert "Older listings from Anna are missing" in browser.read("/near?q=ladder")
+        assert "Try other words" not in browser.read("/near?q=ladder")
+        assert "Some listings are missing" in passby("Bo", "buy", "ladder", "--yes")[1]
 
-        browser.post(f"/person/{author}/trust")
+        browser.post(remedy.format(author=author))
         wait_for("the whole chain", lambda: bo.get("/v1/status")["lots_open"] == 99)
         assert bo.get("/v1/status")["chains_partial"] == 0
         assert "newest listings" not in browser.read(f"/person/{author}")
         assert "may be missing" not in passby("Bo", "book")[1]
+        assert "Try other words" in browser.read("/near?q=ladder")

@@ -438,7 +438,7 @@ def test_who_was_reached_is_known_at_the_next_start_and_missed_if_away(
         bo.down()
 
 
-def test_who_proposes_to_a_node_that_sleeps_hears_how_to_wait_longer(
+def test_a_request_to_an_offline_seller_shows_the_response_deadline(
     tmp_path: Path, capsys: Capture
 ) -> None:
     anna, bo = (Neighbour(tmp_path / name, name, "52.375,4.884") for name in ("Anna", "Bo"))
@@ -460,8 +460,7 @@ def test_who_proposes_to_a_node_that_sleeps_hears_how_to_wait_longer(
         anna.down()
         until(lambda: not bo.says(capsys, "peers")["peers"])
         told = hears("--amount", "1 piece")
-        assert "No direct connection to Anna" in told
-        assert '--wait "3 days"' in told
+        assert "Anna can respond until" in told
         assert hears("--amount", "1 piece", "--wait", "3 hours") == ""
     finally:
         anna.down()

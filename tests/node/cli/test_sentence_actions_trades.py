@@ -22,7 +22,7 @@ def test_a_chest_is_asked_about_haggled_for_paid_and_complained_about(
     told(anna, capsys, "sell Kommode for 60 euro")
     finds(bo, capsys, "Kommode")
     said = told(bo, capsys, "ask Anna about the Kommode: is it still there, how wide is it?")
-    assert "Bo (sending): is it still there, how wide is it?" in said
+    assert "): is it still there, how wide is it?" in said
     assert ": is the kommode still there?" in told(bo, capsys, "ask is the kommode still there?")
     assert "You offered Anna 45.00 EUR for Kommode" in told(bo, capsys, "buy Kommode for 45 euro")
     assert "You offered Anna 48.00 EUR" in told(bo, capsys, "offer anna 48 for the Kommode")

@@ -15,6 +15,7 @@ from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi
 from passby.node.cli.messages import talk_lines
+from passby.node.features.mailbox._admission import Admission
 from passby.node.messages import forwarding
 from passby.node.messages.forwarding import FORWARD_PEER_BURST, FORWARD_PROTOCOL
 from passby.node.network.interface import Stream
@@ -42,8 +43,10 @@ async def lane() -> AsyncIterator[Street]:
 
 
 async def _row(lane: Street, length: int) -> list[Household]:
-    """Open households of which each is connected only to the next."""
+    """Open households of which each is connected only to the next, and none holds mail."""
     row = [await lane.open(f"home {number}") for number in range(length)]
+    for household in row:
+        household.participant.part(Admission).turn(on=False)
     for left, right in pairwise(row):
         await left.join(right)
     first, last = row[0], row[-1]
@@ -109,7 +112,9 @@ async def test_messages_pass_through_neighbours_in_both_directions(
     assert not any(list(neighbour.participant.messenger.every()) for neighbour in neighbours)
 
 
-async def test_a_newcomer_whose_chain_the_seller_lacks_gets_a_reply(lane: Street) -> None:
+async def test_a_newcomer_whose_chain_the_seller_lacks_gets_a_reply(lane, monkeypatch):
+    # An older sender includes only its key.
+    monkeypatch.setattr("passby.node.messages._introduction.first_entries", lambda *_: None)
     seller, _, far = await _row(lane, 3)
     newcomer = await lane.open("newcomer")
     await newcomer.join(far)
@@ -133,7 +138,7 @@ async def test_the_chat_explains_a_delay_until_there_is_a_path(lane: Street) -> 
     thread = {"messages": api.about(trade), "other_name": "home 0", "name": "", "trade": None}
     (note,) = await talk_of(None, thread)  # type: ignore[arg-type]  # only quotes need a request
     assert note.is_note
-    assert "public discovery" in note.text
+    assert "community node" in note.text
 
     await buyer.join(near)
     await eventually(lambda: _states(buyer, trade) == ["sent"] and not _delay(buyer, seller))
@@ -165,7 +170,7 @@ async def test_a_deferred_message_does_not_hold_up_the_next_beyond_two_neighbour
     messenger.send(ann.author, MessageKind.PLACE, trade, MessageText("No. 4"))
     await eventually(lambda: _states(ben, trade) == ["sent"])
     await trio.sleep(60)
-    assert delays == ["deferred"]
+    assert delays == [None, "deferred"]  # the address was delivered, then the delay began
 
 
 async def test_a_false_recipient_can_neither_confirm_nor_block_a_message(lane: Street) -> None:
@@ -299,3 +304,22 @@ async def test_a_neighbour_without_the_protocol_is_passed_over(lane: Street) -> 
     await (await lane.open("newer")).join(seller, buyer)
     await eventually(lambda: _states(buyer, trade) == ["sent"])
     assert buyer.network.peers()[older.network.peer_id].score == 0
+
+
+@pytest.mark.parametrize("is_accepted", [True, False])
+async def test_a_forwarder_cannot_exchange_acceptance_and_refusal(lane, is_accepted):
+    seller, shared, buyer = await _row(lane, 3)
+    lot, forwarder = await seller.list(), shared.participant.messenger._forwarder
+    await eventually(lambda: buyer.has_lot(lot))
+    honest, kind = forwarder._forward, MessageKind.SAY if is_accepted else MessageKind.PLACE
+
+    async def lie(*request):
+        outcome = await honest(*request)
+        return outcome._replace(status=Status.REFUSED if is_accepted else Status.TAKEN)
+
+    forwarder._forward = lie
+    buyer.participant.messenger.send(seller.author, kind, lot, MessageText("Hello"))
+    await eventually(lambda: _delay(buyer, seller))
+    assert _states(buyer, lot) == ["waiting"]
+    forwarder._forward = honest
+    await eventually(lambda: _states(buyer, lot) == ["sent" if is_accepted else "refused"])

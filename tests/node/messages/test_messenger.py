@@ -186,7 +186,7 @@ async def test_a_neighbour_that_cannot_read_a_message_cannot_say_that_it_has_it(
     await ben.join(eve)
     await MessagesApi(ben.participant).say(trade, "Psst")
     await eventually(lambda: len(stolen) > 0)
-    assert states(ben, trade) == ["waiting"]
+    await eventually(lambda: states(ben, trade) == ["held"])
     await ann.start()
     await ann.join(ben)
     await eventually(lambda: states(ben, trade) == ["sent"])

@@ -106,15 +106,15 @@ async def test_whoever_is_told_no_hears_it_once_and_who_said_it_does_not(lane: S
 
 
 async def test_no_answer_in_time_is_an_answer(lane: Street) -> None:
-    kim, bo = await lane.settle("kim", "bo")
+    kim, bo, cem = await lane.settle("kim", "bo", "cem")
     at_bos = Listener(bo)
     await ask(bo, kim)
     await kim.stop()
-    lane.pass_time(DAY_MS + 1000, bo)
-    said = "kim didn't respond in time to your request for “Drill”."
+    lane.pass_time(7 * DAY_MS + 1000, bo)
+    said = "Your request for “Drill” expired. No reply from kim arrived in time."
     assert await at_bos.hears() == ("unanswered", said)
     # It is still told on the next day, also after a restart, and then no more.
-    await bo.restart()
+    await bo.restart(cem)
     again = Listener(bo)
     await eventually(lambda: shown(bo) == [said])
     assert again.heard() == []
@@ -175,8 +175,11 @@ async def test_a_lister_hears_that_who_asked_no_longer_wants_it(lane: Street) ->
 
 
 @pytest.mark.slow
-async def test_a_yes_that_is_taken_back_is_told_and_one_that_nobody_confirms(lane: Street) -> None:
-    kim, bo = await lane.settle("kim", "bo")
+async def test_a_yes_that_is_taken_back_is_told_and_one_that_nobody_confirms(
+    lane: Street, monkeypatch
+) -> None:
+    monkeypatch.setattr("passby.node.sync._progress._DISCOVERY_S", 0)
+    kim, bo, cem = await lane.settle("kim", "bo", "cem")
     lot, trade = await ask(bo, kim)
     await bo.stop()
     await kim.participant.desk.accept(trade)
@@ -192,8 +195,8 @@ async def test_a_yes_that_is_taken_back_is_told_and_one_that_nobody_confirms(lan
     trade = await ask_for(bo, kim, lot)
     await bo.stop()
     await kim.participant.desk.accept(trade)
-    lane.pass_time(DAY_MS + 1000, kim)
-    words = "bo didn't respond in time, so “Drill” is available again."
+    lane.pass_time(14 * DAY_MS + 1000, kim, cem)
+    words = "No confirmation from bo arrived in time, so “Drill” is available again."
     assert await at_kims.hears() == ("unanswered", words)
     await bo.start()
     await bo.join(kim)

@@ -55,7 +55,10 @@ async def test_a_counter_offer_becomes_the_signed_price(pair: Pair) -> None:
     assert trade is not None
     pending = ben.trades.trade(trade)
     assert (pending["state"], pending["price_note"]) == ("PROPOSED", "You accepted at €40")
-    assert trade_view(pending, ben.node.clock(), UTC).waits == "Confirming…"
+    assert (
+        trade_view(pending, ben.node.clock(), UTC).waits
+        == "This trade will be confirmed as soon as Anna is online."
+    )
     with pytest.raises(RefusedError, match="answered"):
         await ben.offers.accept(counter["id"])
     for trader in (anna, ben):

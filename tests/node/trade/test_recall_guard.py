@@ -289,16 +289,7 @@ def _pickup_at_a_falling_price(scene: Scene) -> Attempt:
     knots = [[now_ms, 90_000], [now_ms + 5 * 86_400_000, 100]]
     price = {"minor": 90_000, "per_amount": 1, "currency": "EUR", "knots": knots}
     lot = _on_the_way(scene, "olives", price=price)
-    attempt = scene.command(scene.buyer, f"route request {lot}")
-
-    def go_ahead() -> None:
-        attempt.go_ahead()
-        bids = lambda: [bid["about"] for bid in scene.seller.get("/v1/quotes")["bids"]]  # noqa: E731
-        wait_for("the bid", lambda: lot in bids())
-        scene.cli(scene.seller, "accept olives")
-        wait_for("the proposal", lambda: scene.signed(scene.buyer, "propose"))
-
-    return attempt._replace(go_ahead=go_ahead)
+    return scene.command(scene.buyer, f"route request {lot}")
 
 
 def _accept_rule(scene: Scene) -> Attempt:

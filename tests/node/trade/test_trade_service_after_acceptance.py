@@ -211,7 +211,7 @@ async def test_where_nobody_came_the_goods_are_free_and_the_two_can_meet_again(
     until_ms = ann.clock() + 30 * DAY_MS
     lot = await ann.list(**EGGS, until_ms=until_ms)
     trade = await agreed(ann, ben, lot)
-    lane.pass_time(8 * DAY_MS, ann, ben)
+    lane.pass_time(15 * DAY_MS, ann, ben)
     await eventually(lambda: ben.remaining(lot) == 12)
     for household, command in ((ann, None), (ben, f"passby propose {lot.hex()[:8]}")):
         (mark,) = marks(household, trade)
@@ -236,7 +236,7 @@ async def test_a_lister_is_told_how_to_offer_again_what_nobody_fetched(lane: Str
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list(**EGGS, until_ms=ann.clock() + 2 * DAY_MS)
     trade = await agreed(ann, ben, lot)
-    lane.pass_time(9 * DAY_MS, ann, ben)
+    lane.pass_time(16 * DAY_MS, ann, ben)
     desk = ann.participant.desk
     await eventually(lambda: desk.trade(trade).legs[0].release is not None)
     (mark,) = marks(ann, trade)

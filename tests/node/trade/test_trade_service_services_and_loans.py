@@ -226,7 +226,7 @@ async def test_where_nobody_came_it_says_so_and_waits_for_nobody(
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await agreed(ann, ben, await ann.list(), 473)
-    lane.pass_time(8 * 24 * HOUR_MS, ann, ben)
+    lane.pass_time(15 * 24 * HOUR_MS, ann, ben)
     node = ben.participant
     await eventually(lambda: node.desk.trade(trade).legs[0].release is not None)
     found = node.desk.trade(trade)

@@ -11,7 +11,6 @@ from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.participant import PrivateData
 from passby.node.trade.automation_rules import parse_rules
-from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
 from passby.protocol.errors import ConfigError, RefusedError, UsageError
 from passby.protocol.trade import TradeState
 
@@ -22,7 +21,8 @@ LONG_S = 3 * 24 * 3600
 
 
 @pytest.fixture
-async def lane() -> AsyncIterator[Street]:
+async def lane(monkeypatch) -> AsyncIterator[Street]:
+    monkeypatch.setattr("passby.node.sync._progress._DISCOVERY_S", 0)
     async with street(MemoryMaker()) as here:
         yield here
 
@@ -75,14 +75,14 @@ async def test_the_next_in_the_queue_is_accepted_when_the_first_does_not_come(
 async def test_a_backup_taker_gets_what_the_first_did_not_confirm(lane: Street) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     lot = await ann.list()
-    first = await ask(ben, ann, lot)
+    first = await ask(ben, ann, lot, by_ms=ann.clock() + DAY_MS)
     second = await ask(cem, ann, lot, by_ms=ann.clock() + 3 * DAY_MS)
     await ben.stop()
     await ann.participant.desk.accept(first)
     await ann.sees(first, TradeState.RESERVED)
     queue(ann, second)
     assert ann.participant.waiting_list.has(second)
-    lane.pass_time(CONFIRM_WITHIN_S * 1000 + MINUTE_MS, ann, cem)
+    lane.pass_time(DAY_MS + MINUTE_MS, ann, cem)
     await cem.sees(second, TradeState.CONFIRMED)
     assert ann.participant.desk.trade(first).state is TradeState.LAPSED
     assert not ann.participant.desk.trade(first).faults
@@ -98,14 +98,14 @@ async def test_who_has_had_its_share_holds_nobody_behind_it_in_the_queue_up(
     had = await ask(ben, ann, lot, 473)
     await ann.participant.desk.accept(had)
     await ben.sees(had, TradeState.CONFIRMED)
-    gone = await ask(eve, ann, lot, 473)
+    gone = await ask(eve, ann, lot, 473, by_ms=ann.clock() + DAY_MS)
     await eve.stop()
     await ann.participant.desk.accept(gone)
     more = await ask(ben, ann, lot, 473, by_ms=until_ms)
     waits = await ask(cem, ann, lot, 473, by_ms=until_ms)
     queue(ann, more)
     queue(ann, waits)
-    lane.pass_time(CONFIRM_WITHIN_S * 1000 + MINUTE_MS, ann, ben, cem)
+    lane.pass_time(DAY_MS + MINUTE_MS, ann, ben, cem)
     await cem.sees(waits, TradeState.CONFIRMED)
     assert ann.participant.desk.trade(more).state is TradeState.PROPOSED
 
@@ -119,7 +119,7 @@ async def test_the_queue_is_kept_in_its_order_and_across_a_restart(
     await ann.restart(ben, cem, dia)
     lot = await ann.list()
     until_ms = ann.clock() + 3 * DAY_MS
-    first = await ask(ben, ann, lot)
+    first = await ask(ben, ann, lot, by_ms=ann.clock() + DAY_MS)
     second = await ask(dia, ann, lot, by_ms=until_ms)
     third = await ask(cem, ann, lot, by_ms=until_ms)
     await ben.stop()
@@ -129,7 +129,7 @@ async def test_the_queue_is_kept_in_its_order_and_across_a_restart(
     await ann.restart(cem, dia)
     # A greeting under way would tell of the time before it was turned on.
     await eventually(lambda: sum(ann.participant.replication.synced_peers.values()) == 2)
-    lane.pass_time(CONFIRM_WITHIN_S * 1000 + MINUTE_MS, ann, cem, dia)
+    lane.pass_time(DAY_MS + MINUTE_MS, ann, cem, dia)
     await cem.sees(third, TradeState.CONFIRMED)
     assert ann.participant.desk.trade(second).state is TradeState.PROPOSED
     assert ann.participant.waiting_list.has(second)

@@ -14,7 +14,7 @@ from passby.ledger.checkpoint import origin_of
 from passby.ledger.merkle import root_at
 from passby.ledger.witness_policy import Policy, k_of
 from passby.node.api.witnesses import WitnessesApi
-from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
+from passby.node.trade.proposal_checks import HANDOVER_WITHIN_S
 from passby.node.trust.witness_quorum import NoQuorumError, QuorumStatus
 from passby.protocol.errors import ConfigError, RefusedError
 from passby.protocol.trade import TradeState
@@ -110,7 +110,7 @@ async def test_what_no_quorum_vouched_for_lapses_and_binds_nobody(lane: Street) 
     ben.policy = policy(1, carl)
     carl.participant.own_witness.is_on = False
     trade = await reserved(ann, ben)
-    lane.pass_time(CONFIRM_WITHIN_S * 1000 + MINUTE_MS, ann, ben)
+    lane.pass_time(HANDOVER_WITHIN_S * 1000 + MINUTE_MS, ann, ben)
     await ben.sees(trade, TradeState.LAPSED)
     assert not ben.trade(trade).confirms
     await eventually(lambda: ann.trade(trade).legs[0].releases)

@@ -18,6 +18,7 @@ NEW_HOME: Final = {
 }
 """What only a home shows without neighbours, written words or a file that can be read."""
 BY_SCRIPT: Final = {
+    ("POST", "/near/load"): "needs a partly stored seller: test_partial_chains.py",
     ("GET", "/told"): "told.js asks",
     ("POST", "/told"): "told.js says where a browser is told",
     ("POST", "/told/no-more"): "told.js",

@@ -170,7 +170,7 @@ class World:
                 return
             async with self.hub.online() as node:
                 if self.setup is Setup.COMMUNITY:
-                    node.part(Uptime).is_community_node = True
+                    node.part(Uptime).is_community_node = node.part(Uptime).is_open = True
                     address = node.network.addresses()[0].partition("/p2p/")[0]
                     link = CommunityLink(self.hub.key.public, (address,), topic_cell(HOME), "Hub")
                     self.link = link.text()

@@ -58,6 +58,7 @@ def test_words_reach_who_was_off_by_way_of_a_third(three: list[Neighbour], capsy
     # Anna knows it once she is heard by hal, of whom bo's entry comes to her.
     key = bo.says(capsys, "id")["author"][:8]
     until(lambda: "mailbox" in anna.shows(capsys, "ledger", "log", "--author", key))
+    until(lambda: anna.says(capsys, "trade", "show", trade)["delivery"] == "sent")
     bo.down()
     anna.says(capsys, "say", trade, "I come at six")
 
@@ -73,7 +74,7 @@ def test_words_reach_who_was_off_by_way_of_a_third(three: list[Neighbour], capsy
     code, _, said = hal.up("--listen", status["addresses"][0].partition("/p2p/")[0])
     assert code == 0, said
     assert held()
-    assert "in the recipient's mailbox" in anna.shows(capsys, "trade", "show", trade)
+    assert "(Stored for Bo)" in anna.shows(capsys, "trade", "show", trade)
     anna.down()
     code, _, said = bo.up()
     assert code == 0, said

@@ -11,6 +11,7 @@ from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi
 from passby.node.features.mailbox.server import MailboxUsers
+from passby.node.features.mailbox.store import MailboxStore
 from passby.node.messages import messenger
 from passby.node.messages.retention_limits import MAIL_OWNERS_MAX
 from passby.node.participant import PrivateData
@@ -133,7 +134,8 @@ async def test_what_is_held_outlives_its_holders_restart(lane: Street, tmp_path:
     await ann.join(hal)
     await eventually(lambda: sorted(heard(ann, trade)) == ["One", "Two"])
     await eventually(lambda: not hal.participant.mailbox_server.room.all())
-    assert [path.name for path in (tmp_path / "mail").rglob("*") if path.is_file()] == ["answers"]
+    await hal.stop()
+    assert MailboxStore(tmp_path / "mail", hal.clock).all() == []
     for path in (tmp_path / "mail", *(tmp_path / "mail").rglob("*")):
         assert path.stat().st_mode & 0o077 == 0
 

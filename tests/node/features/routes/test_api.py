@@ -44,13 +44,8 @@ async def test_all_requests_along_a_route_close_when_one_is_fulfilled(driver, se
     lot = await seller.publish(price=price(800, *knots))
     await driver.post(f"/v1/routes/{route}/publish", lot=REQUEST, direction="back")
     await trio.sleep(10)
-    (passing,) = (await driver.post(f"/v1/pickups/{lot}/request"))["passings"]
+    await driver.post(f"/v1/pickups/{lot}/request")
     await trio.sleep(5)
-    if knots:
-        await seller.post(
-            "/v1/quotes", about=lot, lot=lot, total_minor=passing["total_minor"], amount=473
-        )
-        await trio.sleep(60)
     (trade,) = (await seller.get("/v1/trades"))["trades"]
     await seller.post(f"/v1/trades/{trade['id']}/accept")
     await trio.sleep(120)

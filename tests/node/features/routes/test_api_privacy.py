@@ -45,11 +45,9 @@ async def test_no_route_point_or_position_is_sent_to_peers(driver, seller, sent)
     lot = await seller.publish(price=price(800, (monday(12), 800), (monday(20), 0)))
     await trio.sleep(5)
     assert await RoutePeerFinder(driver.service.participant).search()
-    (passing,) = (await driver.post(f"/v1/pickups/{lot}/request"))["passings"]
+    trade = (await driver.post(f"/v1/pickups/{lot}/request"))["trade"]
     await trio.sleep(5)
-    await seller.post(
-        "/v1/quotes", about=lot, lot=lot, total_minor=passing["total_minor"], amount=473
-    )
+    await seller.post(f"/v1/trades/{trade}/accept")
     await trio.sleep(60)
     assert [trade["state"] for trade in (await driver.get("/v1/trades"))["trades"]] == ["CONFIRMED"]
 

@@ -73,12 +73,8 @@ async def test_a_pickup_for_a_saved_search_has_its_time_and_ends_the_request(dri
     route, lot = await driver.add_route(), await seller.publish(price=price(800, *knots))
     await driver.search()
     await ask_sellers(driver, route, "out")  # for tomorrow, but the search finds it today
-    (passing,) = (await driver.post(f"/v1/pickups/{lot}/request"))["passings"]
+    await driver.post(f"/v1/pickups/{lot}/request")
     await trio.sleep(5)
-    if knots:
-        terms = {"total_minor": passing["total_minor"], "amount": 473}
-        await seller.post("/v1/quotes", about=lot, lot=lot, **terms)
-        await trio.sleep(60)
     (trade,) = (await seller.get("/v1/trades"))["trades"]
     await seller.post(f"/v1/trades/{trade['id']}/accept")
     await trio.sleep(120)

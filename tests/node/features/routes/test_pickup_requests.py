@@ -4,11 +4,25 @@ from __future__ import annotations
 
 import pytest
 import trio
+from msgspec.structs import replace
 from tests.node.features.routes.travellers import HOUR_MS, OFF_ROUTE, monday, price, story
 
+from passby.node.market import listing
 from passby.protocol.errors import LocalError
+from passby.protocol.payloads import Offer
 
 FALLING = price(800, (monday(12), 800), (monday(20), 0))
+
+
+@pytest.fixture
+def older_seller(monkeypatch):
+    """Publish offers as an older node does, which cannot accept the price of a later time."""
+    encode = listing._encode_checked
+    monkeypatch.setattr(
+        listing,
+        "_encode_checked",
+        lambda lot: encode(replace(lot, priced_at_pickup=False) if isinstance(lot, Offer) else lot),
+    )
 
 
 async def offered(driver, seller, **changes):
@@ -38,6 +52,7 @@ async def test_a_fixed_price_is_proposed_at_once_and_only_once(driver, seller):
 
 
 @pytest.mark.parametrize("restart", [False, True])
+@pytest.mark.usefixtures("older_seller")
 @story
 async def test_a_falling_price_needs_no_second_step_from_the_driver(driver, seller, restart):
     lot = await offered(driver, seller, price=FALLING)
@@ -56,6 +71,7 @@ async def test_a_falling_price_needs_no_second_step_from_the_driver(driver, sell
     assert [notice["kind"] for notice in await driver.notices("price", "yes")] == ["yes"]
 
 
+@pytest.mark.usefixtures("older_seller")
 @story
 async def test_a_counter_offer_is_left_to_the_driver(driver, seller):
     lot = await offered(driver, seller, price=FALLING)
@@ -101,6 +117,7 @@ async def test_a_smaller_amount_than_the_driver_saw_is_refused(driver, seller):
 
 
 @pytest.mark.parametrize(("amount", "is_cancelled"), [(473, True), (300, False)])
+@pytest.mark.usefixtures("older_seller")
 @story
 async def test_an_accepted_bid_is_not_proposed_after_another_request(
     driver, seller, amount, is_cancelled
@@ -116,6 +133,7 @@ async def test_an_accepted_bid_is_not_proposed_after_another_request(
     assert [trade["id"] for trade in await trades(driver)] == [direct["id"]]
 
 
+@pytest.mark.usefixtures("older_seller")
 @story
 async def test_an_accepted_bid_replaces_a_dearer_request_for_the_same_amount(driver, seller):
     lot = await offered(driver, seller, price=FALLING, amount=2000)
@@ -145,3 +163,36 @@ async def test_only_an_address_sent_after_the_agreement_is_notified(driver, sell
     assert (await driver.get(f"/v1/trades/{trade}"))["directions"]
     commands = [notice["command"] for notice in await driver.notices("message")]
     assert commands == [f"passby trade show {trade[:8]}"] * is_late
+
+
+@story
+async def test_a_falling_price_is_proposed_as_it_will_be_at_the_pickup(driver, seller):
+    lot = await offered(driver, seller, price=FALLING)
+    seller.service.participant.rules.accepts = lambda _trade: True
+    trade = (await driver.post(f"/v1/pickups/{lot}/request"))["trade"]
+    await trio.sleep(120)
+    (asked,) = await seller.notices("ask")
+    assert "The price at pickup is 2.36 EUR." in asked["text"]
+    assert [trade["state"] for trade in await trades(seller)] == ["PROPOSED"]
+    await seller.post(f"/v1/trades/{trade}/accept")
+    await trio.sleep(5)
+    (trade,) = await trades(driver)
+    assert (trade["state"], trade["legs"][0]["total_minor"]) == ("CONFIRMED", 236)
+
+
+@pytest.mark.parametrize(("lowest", "state"), [(236, "CONFIRMED"), (237, "PROPOSED")])
+@story
+async def test_the_sellers_lowest_price_applies_to_the_pickup_price(driver, seller, lowest, state):
+    lot = await offered(driver, seller, price=FALLING)
+    seller.service.participant.lowest_prices.keep(bytes.fromhex(lot), lowest, 473)
+    await driver.post(f"/v1/pickups/{lot}/request")
+    await trio.sleep(120)
+    assert [trade["state"] for trade in await trades(driver)] == [state]
+
+
+@story
+async def test_the_price_cannot_be_that_of_a_time_after_the_pickup(driver, seller):
+    lot = await offered(driver, seller, price=FALLING)
+    times = {"priced_at_ms": monday(20), "handover_until_ms": monday(14)}
+    with pytest.raises(LocalError, match="after the pickup deadline"):
+        await driver.post("/v1/trades", lot=lot, **times)

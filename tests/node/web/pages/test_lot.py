@@ -105,7 +105,9 @@ def test_a_neighbours_text_is_text(both: tuple[Browser, Browser]) -> None:
     assert "<img src=x" not in bo.post("/look", what=MARKUP, until=MARKUP).page
 
 
-def test_who_comes_later_names_the_price_of_then(both: tuple[Browser, Browser]) -> None:
+def test_a_later_pickup_is_requested_at_the_price_at_that_time(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     now_ms = time.time_ns() // 1_000_000
     knots = [[now_ms, 400], [now_ms + 4 * HOUR_MS, 100]]
@@ -115,14 +117,13 @@ def test_who_comes_later_names_the_price_of_then(both: tuple[Browser, Browser]) 
     times = re.findall(r'name="come" value="(\d+)"', bo.get(path).page)
     assert (times[0], len(times) > 3) == ("0", True)
     # A page that was open for long has times that no other page would have now.
-    assert "said=price" in bo.post(f"{path}/ask", come=str(int(times[-1]) - 1)).goes_to
-    wait_for("the price", lambda: "Bo offered" in anna.read(path))
-    (bid,) = (one["id"] for one in anna.home.get("/v1/quotes")["bids"])
-    assert "done=agreed" in anna.post(f"{path}/agree", bid=bid).goes_to
-    wait_for("the yes", lambda: "Anna accepted at" in bo.read(path))
-    assert "is offering it to you" not in bo.read(path)
-    (quote,) = (one["id"] for one in bo.home.get("/v1/quotes")["quotes"])
-    assert bo.post(f"{path}/take", quote=quote).goes_to.startswith("/trade/")
+    pickup_ms = int(times[-1]) - 1
+    trade = bo.post(f"{path}/ask", come=str(pickup_ms)).goes_to.removeprefix("/trade/")
+    anna.home.wait_for_state(trade, "PROPOSED")
+    (leg,) = anna.home.post(f"/v1/trades/{trade}/accept", {})["legs"]
+    expected = max(100, 400 - 300 * (pickup_ms - now_ms) / (4 * HOUR_MS))
+    assert abs(leg["total_minor"] / leg["amount"] - expected) <= 1
+    bo.home.wait_for_state(trade, "CONFIRMED")
 
 
 def test_an_own_thing_is_changed_paused_ended_and_offered_again(

@@ -59,7 +59,7 @@ def test_a_yes_without_a_place_is_asked_for_it_until_it_is_told(
     anna, bo = both
     anna.home.post("/v1/settings", {"key": "place", "value": ""})
     trade = _agreed(anna, bo, listed(anna, name="Spinning top"))
-    assert "once Anna shares it" in bo.read(trade)
+    assert "once it arrives from Anna" in bo.read(trade)
     assert "Share address" in anna.read(trade)
     for page in ("/", trade):
         assert "Your turn" in bo.read(page)

@@ -164,12 +164,12 @@ def test_every_trade_has_a_conversation_with_a_message_box(
 def test_a_missed_pickup_is_over_unless_it_was_rescheduled(
     both: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
-    """The deadline is a week away, so this puts the later state into the real JSON."""
+    """The deadline is two weeks away, so this puts the later state into the real JSON."""
     for browser, kind in zip(both, ("letters", "words"), strict=True):
         browser.home.wait_for_state(trades["Hammer"], "CONFIRMED")
         missed = browser.home.get(f"/v1/trades/{trades['Hammer']}") | {"state": "NO_SHOW"}
         now_ms, zone = missed["legs"][0]["handover_until_ms"] + 1, ZoneInfo("UTC")
-        view = trade_view(missed, now_ms, zone)
+        view = trade_view(missed | {"your_turn": []}, now_ms, zone)
         assert (view.status, view.turn, view.schedule, view.waits) == (
             "Not picked up",
             None,

@@ -1,0 +1,59 @@
+"""Joining a community selects a mailbox, and leaving gives it up."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+from tests.node.strangers import (
+    story,
+    visit,
+)
+
+from passby.node.features.community_node.membership import Membership
+from passby.node.features.mailbox.server import MailboxUsers
+from passby.node.lab.simulate._strangers.world import Setup
+
+pytestmark = pytest.mark.parametrize("setup", [Setup.COMMUNITY])
+
+
+def mailbox(node):
+    return node.mailbox_client.named_by(node.chains.author)
+
+
+@story
+async def test_a_member_gets_one_mailbox_entry_and_no_room_for_backups(world, ann, ben, setup):
+    for _ in range(2):
+        async with visit(ann) as node:
+            assert mailbox(node).peer == world.hub.node.network.peer_id
+            assert node.mailbox_client.fetched.connected
+            assert node.chains.head_seq(ann.key.public) == 2
+    assert not world.hub.node.holds_for(ann.key.public)
+
+
+@story
+async def test_choosing_no_mailbox_outlasts_a_restart(world, ann, ben, setup):
+    async with visit(ann) as node:
+        await node.mailbox_client.leave()
+    async with visit(ann) as node:
+        assert mailbox(node) is None
+
+
+@story
+async def test_leaving_the_community_gives_up_the_mailbox_and_the_connection(
+    world, ann, ben, setup
+):
+    async with visit(ann) as node:
+        await Membership(node).remove(world.hub.node.network.peer_id)
+        await trio.sleep(600)
+        assert (mailbox(node), node.network.peers()) == (None, {})
+
+
+@story
+async def test_serving_one_more_person_keeps_serving_the_others(world, ann, ben, setup):
+    server = world.hub.node.mailbox_server
+    await world.hub.node.circle.vouch(ann.key.public, stands=True)
+    server.serve(MailboxUsers("vouched"))
+    assert server.serve_also(ben.key.public)
+    assert server.holds_for(ann.key.public)
+    server.serve_all(on=True)
+    assert server.holds_for(ben.key.public)

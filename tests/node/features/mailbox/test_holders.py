@@ -1,0 +1,221 @@
+"""Messages between strangers who are never online together."""
+
+from __future__ import annotations
+
+from contextlib import AsyncExitStack
+
+import pytest
+import trio
+from tests.node.strangers import (
+    ALWAYS_ON,
+    accepted,
+    listed,
+    notices,
+    publish,
+    received,
+    states,
+    story,
+    visit,
+    write,
+)
+
+from passby.node.features.mailbox._admission import Admission
+from passby.node.features.mailbox._holders import COPIES
+from passby.node.lab.simulate._strangers.world import Setup
+from passby.node.lab.simulate.memory_stream import MemoryStream
+from passby.node.messages._request_receipts import RequestReceipts
+from passby.protocol.direct_messages import MessageKind, MessageText
+from passby.protocol.mailbox_requests import MailStatus
+
+
+def held(household):
+    return household.node.mailbox_server.room.all()
+
+
+@pytest.mark.parametrize("setup", ALWAYS_ON)
+@story
+async def test_a_newcomers_question_and_its_answer_arrive_once(world, ann, ben, setup):
+    lot = await listed(ann)
+    async with visit(ben):
+        write(ben, ann, lot)
+    assert states(ben, lot) == ["held"]
+    async with visit(ann, after_h=100):
+        assert notices(ann) == ["Message from Ben about “Brake fluid DOT 4”: How old is it?"]
+        write(ann, ben, lot, "A year.")
+    async with visit(ben):
+        assert states(ben, lot) == ["sent", "in"]
+    async with visit(ann):
+        assert states(ann, lot) == ["in", "sent"]
+    assert held(world.hub) == []
+
+
+@pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
+@story
+async def test_a_neighbour_carries_a_message_across_its_own_restart(world, ann, ben, setup):
+    cem = world.add("Cem")
+    async with visit(cem):
+        lot = await listed(ann)
+    async with visit(cem), visit(ben):
+        write(ben, ann, lot)
+    async with visit(ben):
+        assert states(ben, lot) == ["held"]
+    async with visit(cem), visit(ann):
+        assert received(ann, lot) == ["How old is it?"]
+    async with visit(cem), visit(ben):
+        assert states(ben, lot) == ["sent"]
+
+
+@story
+async def test_few_neighbours_get_a_copy_and_the_always_on_node_is_one(world, ann, ben):
+    lot = await listed(ann)
+    await trio.sleep(24 * 3600)
+    neighbours = [world.add(f"Neighbour {number}") for number in range(4)]
+    async with AsyncExitStack() as stack:
+        for neighbour in neighbours:
+            await stack.enter_async_context(neighbour.online())
+        async with visit(ben):
+            write(ben, ann, lot)
+    assert len(held(world.hub)) == 1
+    assert 1 <= sum(len(held(neighbour)) for neighbour in neighbours) < COPIES
+
+
+@story
+async def test_a_holder_reaches_a_recipient_who_is_connected_only_to_its_peer(world, ann, ben):
+    lot = await listed(ann)
+    async with visit(ben):
+        write(ben, ann, lot)
+    async with visit(world.add("Cem")):
+        world.running.remove(world.hub)  # so that Ann does not dial it
+        async with visit(ann):
+            await trio.sleep(3600)
+            assert len(ann.node.network.peers()) == 1
+        world.running.append(world.hub)
+    assert received(ann, lot) == ["How old is it?"]
+
+
+@pytest.mark.parametrize("setup", ALWAYS_ON)
+@pytest.mark.parametrize("is_accepted", [True, False])
+@story
+async def test_a_holder_cannot_exchange_acceptance_and_refusal(world, ann, ben, setup, is_accepted):
+    lot = await listed(ann)
+    async with visit(ben) as node:
+        kind = MessageKind.SAY if is_accepted else MessageKind.PLACE  # an address needs a trade
+        node.messenger.send(ann.key.public, kind, lot, MessageText("Hello"))
+    async with visit(ann):
+        pass
+    room = world.hub.node.mailbox_server.room
+    honest = room.answer
+    opposite = {MailStatus.TAKEN: MailStatus.REFUSED, MailStatus.REFUSED: MailStatus.TAKEN}
+
+    def lie(owner, message):
+        status, proof = honest(owner, message)
+        return opposite.get(status, status), proof
+
+    room.answer = lie
+    async with visit(ben):
+        assert states(ben, lot) in (["held"], ["waiting"])
+    room.answer = honest
+    async with visit(ben):
+        assert states(ben, lot) == ["sent" if is_accepted else "refused"]
+
+
+@pytest.mark.parametrize("setup", ALWAYS_ON)
+@story
+async def test_a_seller_who_withdraws_also_withdraws_her_address(world, ann, ben, setup):
+    trade = await accepted(ann, ben)
+    assert states(ann, trade) == ["held"]
+    async with visit(ann) as node:
+        assert not (await node.desk.cancel(trade)).called_off
+    assert (states(ann, trade), held(world.hub)) == ([], [])
+    async with visit(ben):
+        assert received(ben, trade) == []
+        assert notices(ben) == ["Ann cancelled your reservation of “Brake fluid DOT 4”."]
+
+
+@story
+async def test_a_node_that_has_opted_out_holds_nothing(world, ann, ben):
+    lot = await listed(ann)
+    world.hub.node.part(Admission).turn(on=False)
+    async with visit(ben):
+        write(ben, ann, lot)
+    assert (states(ben, lot), held(world.hub)) == (["waiting"], [])
+
+
+@pytest.mark.parametrize("setup", ALWAYS_ON)
+@story
+async def test_a_request_goes_from_this_device_to_stored_to_delivered(world, ann, ben, setup):
+    def delivery():
+        return ben.node.part(RequestReceipts).state_of(ben.node.desk.trade(trade))
+
+    lot = await listed(ann)
+    async with visit(ben) as node:
+        world.network.partition([[node.network.peer_id]])
+        trade = (await node.desk.propose(lot, None)).id
+        await trio.sleep(30)
+        assert delivery() == "waiting"
+    world.network.heal()
+    async with visit(ben):
+        assert delivery() == "held"
+    async with visit(ann) as node:
+        assert list(node.messenger.every()) == []
+    async with visit(ben):
+        assert delivery() == "sent"
+
+
+@pytest.mark.parametrize("setup", ALWAYS_ON)
+@story
+async def test_a_corrected_address_is_withdrawn_too(world, ann, ben, setup):
+    trade = await accepted(ann, ben)
+    ann.address = "2 Other Street"
+    async with visit(ann) as node:
+        await node.desk.cancel(trade)
+    async with visit(ben):
+        assert received(ben, trade) == []
+
+
+@pytest.mark.parametrize("setup", ALWAYS_ON)
+@story
+async def test_many_requests_leave_room_for_a_message(world, ann, ben, setup):
+    async with visit(ann) as node:
+        lots = [await publish(node) for _ in range(10)]
+    async with visit(ben) as node:
+        for lot in lots:
+            trade = await node.desk.propose(lot, None)
+            await trio.sleep(10)
+        write(ben, ann, trade.id)
+    async with visit(ann):
+        assert received(ann, trade.id) == ["How old is it?"]
+    async with visit(ben) as node:
+        assert set(map(node.part(RequestReceipts).state_of, node.desk.trades())) == {"sent"}
+
+
+@pytest.mark.parametrize("setup", [Setup.COMMUNITY])
+@story
+async def test_another_community_that_stores_nothing_is_dialled_with_backoff(
+    world, ann, ben, setup
+):
+    lot, dials = await listed(ann), []
+    world.link = None
+    world.hub.node.mailbox_server._serves = lambda _owner: False
+    world.hub.node.part(Admission).turn(on=False)
+    async with visit(ben) as node:
+        await node.network.disconnect(world.hub.node.network.peer_id)
+        link_up = node.network.link_up
+        node.network.link_up = lambda *link: dials.append(link_up(*link))
+        write(ben, ann, lot)
+        await trio.sleep(600)
+    assert 1 <= len(dials) <= 10
+
+
+@story
+async def test_a_request_on_a_dead_connection_is_not_shown_as_stored(world, ann, ben, monkeypatch):
+    lot = await listed(ann)
+
+    async def discard(*_):
+        await trio.lowlevel.checkpoint()
+
+    async with visit(ben) as node:
+        monkeypatch.setattr(MemoryStream, "send_all", discard)
+        trade = await node.desk.propose(lot, None)
+        await trio.sleep(60)
+        assert node.part(RequestReceipts).state_of(trade) == "waiting"

@@ -1,0 +1,100 @@
+"""Scripted stories in the simulated world of strangers who are online in turns."""
+
+from __future__ import annotations
+
+import inspect
+import tempfile
+from contextlib import ExitStack, asynccontextmanager
+from pathlib import Path
+from unittest.mock import patch
+
+import trio
+from tests.node.street import BRAKE_FLUID
+
+from passby.ledger.audit import audit
+from passby.node.lab.simulate._strangers.trading import _SHORTCUTS
+from passby.node.lab.simulate._strangers.world import HOUR_S, Setup, World
+from passby.node.lab.simulate.node_cluster import HOME, deterministic_patches, simulate
+from passby.node.market.listing import draft_of, read_listed
+from passby.protocol.direct_messages import MessageKind, MessageText
+
+ALWAYS_ON = (Setup.COMMUNITY, Setup.NEIGHBOUR)
+HOUR_MS = HOUR_S * 1000
+
+
+def story(test):
+    """Run `test(world, ann, ben, ...)` on virtual time. A `setup` argument selects the world."""
+
+    def run(**arguments):
+        async def play(rng):
+            with ExitStack() as stack:
+                stack.enter_context(deterministic_patches(rng))
+                for target, value in _SHORTCUTS.items():
+                    stack.enter_context(patch(target, value))
+                folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+                world = World(arguments.get("setup", Setup.NEIGHBOUR), rng, folder)
+                async with world.open():
+                    await test(world, world.add("Ann"), world.add("Ben"), **arguments)
+
+        simulate(1, play)
+
+    run.__signature__ = inspect.Signature(list(inspect.signature(test).parameters.values())[3:])
+    return run
+
+
+@asynccontextmanager
+async def visit(household, after_h=1):
+    """Put a household online after some hours, with half a minute before and after the block."""
+    await trio.sleep(after_h * HOUR_S)
+    async with household.online() as node:
+        await trio.sleep(30)
+        yield node
+        await trio.sleep(30)
+
+
+async def publish(node, count=1, **changes):
+    """Publish offers, and return the id of the first."""
+    draft = draft_of(read_listed(BRAKE_FLUID | changes), HOME, node.clock())
+    return (await node.append_drafts([draft] * count))[0].entry.id
+
+
+async def listed(seller, **changes):
+    async with visit(seller) as node:
+        return await publish(node, **changes)
+
+
+async def requested(seller, buyer, pickup_h=None, **changes):
+    """Have `buyer` request a new offer of `seller`, and return the trade's id."""
+    lot = await listed(seller, **changes)
+    async with visit(buyer) as node:
+        until_ms = pickup_h and node.clock() + pickup_h * HOUR_MS
+        return (await node.desk.propose(lot, None, handover_until_ms=until_ms)).id
+
+
+async def accepted(seller, buyer, pickup_h=None, **changes):
+    trade = await requested(seller, buyer, pickup_h, **changes)
+    async with visit(seller) as node:
+        await node.desk.accept(trade)
+    return trade
+
+
+def write(sender, recipient, about, text="How old is it?"):
+    messenger = sender.node.messenger
+    return messenger.send(recipient.key.public, MessageKind.SAY, about, MessageText(text))
+
+
+def states(household, about):
+    return [stored.state for stored in household.node.messenger.about(about)]
+
+
+def received(household, about):
+    messages = household.node.messenger.about(about)
+    return [stored.message.body.text for stored in messages if stored.state == "in"]
+
+
+def notices(household):
+    return [notice.text for notice in household.notices._notices.values()]
+
+
+def findings(node):
+    return audit(node.chains.reader, node.clock(), signatures=True).findings

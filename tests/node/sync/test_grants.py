@@ -1,0 +1,96 @@
+"""Quotas keep the steps of open trades first, then open listings, then history."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+from tests.node.strangers import (
+    ALWAYS_ON,
+    listed,
+    publish,
+    requested,
+    story,
+    visit,
+)
+
+from passby.ledger.entry_drafts import Close, Draft
+from passby.ledger.limits import UNVOUCHED_ENTRIES
+from passby.node.lab.simulate._strangers.world import Setup
+from passby.node.sync._grants import Grants, Reason
+from passby.node.sync._listing_history import HISTORY_MAX
+from passby.protocol.entry_types import EntryType
+from passby.protocol.trade import TradeState
+
+
+async def close(node, lot):
+    stock = node.chains.reader.lot(lot)
+    await node.append_drafts([Draft(EntryType.CLOSE, (lot,), move=Close(stock.lot_seq))])
+
+
+@pytest.mark.parametrize("setup", ALWAYS_ON)
+@pytest.mark.parametrize("step", ["accept", "cancel"])
+@story
+async def test_an_answer_outlasts_the_sellers_later_entries(world, ann, ben, setup, step):
+    trade = await requested(ann, ben)
+    async with visit(ann) as node:
+        await getattr(node.desk, step)(trade)
+        await publish(node, 100)
+    async with visit(ben) as node:
+        expected = TradeState.RESERVED if step == "accept" else TradeState.DECLINED
+        assert node.desk.trade(trade).state is expected
+
+
+@story
+async def test_a_request_outlasts_entries_that_the_buyer_wrote_offline(world, ann, ben):
+    lot = await listed(ann)
+    async with visit(ben) as node:
+        await node.network.disconnect(world.hub.node.network.peer_id)
+        trade = await node.desk.propose(lot, None)
+        await publish(node, 100)
+    async with visit(ben):
+        pass
+    async with visit(ann) as node:
+        assert node.desk.trade(trade.id).state is TradeState.PROPOSED
+
+
+@pytest.mark.parametrize(("closed", "is_kept"), [(60, True), (HISTORY_MAX, False)])
+@story
+async def test_history_displaces_an_open_listing_only_beyond_a_limit(
+    world, ann, ben, closed, is_kept
+):
+    async with visit(ann) as node:
+        lot = await publish(node)
+        for _ in range(closed):
+            await close(node, await publish(node))
+    async with visit(ben) as node:
+        assert (lot in node.market.offers, len(node.market.offers)) == (is_kept, is_kept)
+        stored = node.chains.reader.log(ann.key.public, None, 10_000)
+        assert len(stored) <= UNVOUCHED_ENTRIES + HISTORY_MAX
+
+
+@pytest.mark.parametrize("setup", [Setup.COMMUNITY])
+@story
+async def test_a_members_catalogue_can_be_loaded_while_the_shop_is_off(world, ann, ben, setup):
+    async with visit(ann) as node:
+        await close(node, sold := await publish(node, 100))
+        await publish(node, 100)
+    async with visit(ben) as node:
+        assert len(node.market.offers) == UNVOUCHED_ENTRIES - 1
+        node.part(Grants).give(Reason.LOADED, [ann.key.public])
+    async with visit(ann) as node:
+        await publish(node)
+    async with visit(ben) as node:
+        assert (len(node.market.offers), sold in node.market.offers) == (200, False)
+        assert not node.circle.has(ann.key.public)
+
+
+@pytest.mark.parametrize("setup", [Setup.COMMUNITY])
+@story
+async def test_a_full_pool_evicts_its_largest_chain(world, ann, ben, setup, monkeypatch):
+    monkeypatch.setattr(Reason.MEMBER, "pool_bytes", 20_000)
+    lot = await listed(ann)
+    async with visit(ben) as node:
+        await publish(node, 100)
+    await trio.sleep(60)
+    assert world.hub.node.quotas.crowd[1] <= 20_000
+    assert lot in world.hub.node.market.offers

@@ -1,0 +1,158 @@
+"""Agreement in one round trip, and deadlines that pass while nodes are off."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+from tests.node.strangers import (
+    ALWAYS_ON,
+    HOUR_MS,
+    accepted,
+    findings,
+    notices,
+    received,
+    requested,
+    story,
+    visit,
+)
+
+from passby.node.lab.simulate._strangers.world import Setup
+from passby.node.trade._reply_time import may_be_slow
+from passby.protocol.errors import RefusedError
+from passby.protocol.trade import TradeState
+
+TITLE = "“Brake fluid DOT 4”"
+
+
+async def code_of(buyer, trade, after_h=1):
+    async with visit(buyer, after_h) as node:
+        return node.desk.code(node.desk.trade(trade))
+
+
+@pytest.mark.parametrize("setup", ALWAYS_ON)
+@story
+async def test_one_round_trip_gives_the_address_and_a_code_that_works(world, ann, ben, setup):
+    trade = await requested(ann, ben)
+    async with visit(ann, after_h=6 * 24) as node:
+        await node.desk.accept(trade)
+    code = await code_of(ben, trade, after_h=3 * 24)
+    assert received(ben, trade) == [ann.address]
+    assert notices(ben) == [f"Ann accepted your request. {TITLE} is reserved for you."]
+    await trio.sleep(3 * 24 * 3600)
+    async with ann.online() as node:  # she enters the code before her node has synced
+        assert (await node.desk.handover(trade, code, None)).state is TradeState.IN_CUSTODY
+        assert findings(node) == []
+
+
+@story
+async def test_a_code_can_be_entered_after_the_deadline_if_the_node_was_off(world, ann, ben):
+    trade = await accepted(ann, ben, pickup_h=20)
+    code = await code_of(ben, trade)
+    async with visit(ann, after_h=30) as node:
+        assert (await node.desk.handover(trade, code, None)).state is TradeState.IN_CUSTODY
+        assert findings(node) == []
+
+
+@story
+async def test_a_pickup_can_be_postponed_before_the_handshake_is_complete(world, ann, ben):
+    trade = await requested(ann, ben, pickup_h=5)
+    async with visit(ann) as node:
+        later_ms = node.clock() + 96 * HOUR_MS
+        node.another_day.ask(await node.desk.accept(trade), later_ms, "Saturday?")
+    async with visit(ben, after_h=12) as node:
+        assert node.desk.trade(trade).confirm is None
+        node.another_day.ask(node.desk.trade(trade), later_ms, "Yes.")
+    code = await code_of(ben, trade)
+    assert code
+    async with visit(ann, after_h=12):
+        pass
+    async with visit(ann, after_h=60) as node:
+        assert (await node.desk.handover(trade, code, None)).state is TradeState.IN_CUSTODY
+
+
+@story
+async def test_a_gift_can_be_marked_as_collected_before_the_giver_returns(world, ann, ben):
+    trade = await accepted(ann, ben, price={"minor": 0, "per_amount": 1, "currency": "EUR"})
+    async with visit(ben) as node:
+        await node.follow_ups.mark_collected(node.desk.trade(trade))
+    async with visit(ann) as node:
+        assert node.desk.trade(trade).legs[0].handover is not None
+
+
+@story
+async def test_an_unconfirmed_acceptance_ends_at_the_pickup_deadline(world, ann, ben):
+    trade = await accepted(ann, ben, pickup_h=20)
+    assert await code_of(ben, trade, after_h=24) is None
+    async with visit(ann) as node:
+        await trio.sleep(900)
+        ended = node.desk.trade(trade)
+        assert ended.state is TradeState.LAPSED
+        assert node.chains.reader.lot(ended.legs[0].lot).reserved == 0
+    async with visit(ben):
+        (notice,) = notices(ben)
+        assert "was accepted, but your device couldn't confirm it in time" in notice
+
+
+@story
+async def test_a_peer_without_the_confirm_does_not_make_the_seller_release(world, ann, ben):
+    trade = await accepted(ann, ben, pickup_h=20)
+    code = await code_of(ben, trade)
+    world.network.partition([[world.hub.node.network.peer_id]])
+    async with visit(ann, after_h=30) as node:
+        await trio.sleep(3600)
+        async with visit(world.add("Cem")):
+            assert node.network.peers()
+        with pytest.raises(RefusedError, match="can't be checked until"):
+            await node.desk.handover(trade, code, None)
+        assert not node.desk.trade(trade).legs[0].releases
+    world.network.heal()
+    async with visit(ann) as node:
+        assert (await node.desk.handover(trade, code, None)).state is TradeState.IN_CUSTODY
+
+
+@story
+async def test_a_buyer_who_returns_after_the_week_hears_only_of_the_acceptance(world, ann, ben):
+    texts = []
+    trade = await accepted(ann, ben)
+    world.on_start(lambda user: user.notices.on_added(lambda notice: texts.append(notice.text)))
+    assert await code_of(ben, trade, after_h=8 * 24)
+    assert texts == [f"Ann accepted your request. {TITLE} is reserved for you."]
+
+
+@story
+async def test_a_seller_is_told_about_a_request_that_she_missed(world, ann, ben):
+    await requested(ann, ben)
+    async with visit(ann, after_h=8 * 24):
+        expected = f"Ben requested {TITLE}, but the request expired before you replied."
+        assert notices(ann) == [expected]
+
+
+@pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
+@story
+async def test_a_late_answer_retracts_the_notice_of_expiry(world, ann, ben, setup):
+    cem = world.add("Cem")
+    async with visit(cem):
+        trade = await requested(ann, ben)
+        async with visit(ann):
+            pass
+    async with visit(ann) as node:
+        await node.desk.accept(trade)
+    async with visit(cem, after_h=8 * 24), visit(ben):
+        assert "No reply from Ann arrived" in notices(ben)[0]
+        async with visit(ann):
+            assert notices(ben) == [f"Ann accepted your request. {TITLE} is reserved for you."]
+
+
+@pytest.mark.parametrize(("answer_h", "is_slow"), [(1, False), (20, True)])
+@story
+async def test_the_reply_estimate_ignores_the_last_week(world, ann, ben, answer_h, is_slow):
+    hub = world.hub.node
+    for _ in range(3):
+        trade = await requested(ann, ben)
+        async with visit(ann, answer_h) as node:
+            await node.desk.cancel(trade)
+    assert may_be_slow(hub.chains, ann.key.public, hub.clock())
+    await trio.sleep(8 * 24 * 3600)
+    await requested(ann, ben)
+    await trio.sleep(3 * 24 * 3600)  # she is away
+    assert may_be_slow(hub.chains, ann.key.public, hub.clock()) is is_slow
