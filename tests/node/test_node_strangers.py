@@ -60,6 +60,8 @@ def test_the_founding_story_with_a_falling_price_a_photo_and_a_question(tmp_path
             price = f"--price '60EUR falling to 0 by {expiry}'"
             sam(f"sell 'brake fluid' {price} --photo {tmp_path}/bottle.png --yes")
             (lot,) = sam.node.get("/v1/book", own=1)["lots"]
+            (stored_photo,) = sam.node.home.pictures_path.rglob("*.large*")
+            original = stored_photo.read_bytes()[32:].decode(errors="replace")  # after the hash
             held = hub.node.home.pictures_path
             wait_for("both sizes of the photo", lambda: len(list(held.glob("held-*/*"))) == 2)
 
@@ -72,7 +74,7 @@ def test_the_founding_story_with_a_falling_price_a_photo_and_a_question(tmp_path
             page = browser.get(f"/thing/{lot['id']}").page
             assert "A reply may take a day or more." in page
             photo = re.search(r"/pictures/\w+\.jpg", page)[0]
-            wait_for("the photo", lambda: "JFIF" in browser.get(photo).page[:16])
+            wait_for("the photo", lambda: browser.get(photo).page == original)
             dana(f"message ask {lot['id']} 'Is it still sealed?'")
             dana("route request brake fluid --yes")
             (request,) = dana.node.get("/v1/trades")["trades"]
