@@ -7,6 +7,7 @@ until they have the proposal, and then refuse it with its receipt, without showi
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from hashlib import blake2b
 from typing import Final, Literal
@@ -24,6 +25,8 @@ from passby.protocol.trade import Trade, TradeState
 RequestDelivery = Literal["waiting", "held", "sent"]
 
 _PROBE: Final = Bid(amount=1, total_minor=0, currency="XXX")
+_PER_SELLER_MAX: Final = 3
+"""Probes share a holder's quota with the user's messages, so further requests wait their turn."""
 _DELAY_S: Final = 1
 """Seconds before a probe is sent. A request that is accepted automatically needs none."""
 
@@ -96,21 +99,18 @@ class RequestReceipts:
             await self._maps.try_save()
 
     def _update(self) -> None:
-        """Probe only the newest request to each seller, who receives a chain in order."""
-        delivered: set[bytes] = set()
-        probed: set[bytes] = set()
-        for trade in sorted(self._pending.values(), key=lambda trade: -trade.propose.seq):
+        """Record the results, and probe the oldest requests to each seller that have none yet."""
+        probed = Counter[bytes]()
+        for trade in sorted(self._pending.values(), key=lambda trade: trade.propose.seq):
             state, sellers = self.last_state(trade), _silent_sellers(trade)
-            if state == "sent" or delivered.issuperset(sellers):
-                delivered.update(filter(None, sellers))
+            if state == "sent":
                 self._record(trade, is_delivered=True)
                 self._forget(trade.id)
                 continue
             if state == "held":
                 self._record(trade, is_delivered=False)
-            if probed.issuperset(sellers):
-                self.probes.drop(self.probes.about(trade.id))
-            elif not self.probes.about(trade.id):
+            has_room = all(probed[seller] < _PER_SELLER_MAX for seller in sellers)
+            if has_room and not self.probes.about(trade.id):
                 for seller in filter(None, sellers):
                     self.probes.keep(self._probe(trade, seller), "waiting")
                 for callback in self.on_queued:

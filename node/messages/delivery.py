@@ -311,6 +311,8 @@ class Delivery:
         )
         async with limiter:
             peers = list(self._network.peers())
+            # A stalled peer costs a timeout, so likely recipients go first.
+            peers.sort(key=lambda peer: not self._is_recipient(peer, recipient))
             peers.sort(key=lambda peer: peer != self._last_peer_of.get(recipient))
             for message in [pending for pending in self._undelivered() if pending.to == recipient]:
                 if not await self._store.try_save():

@@ -291,7 +291,11 @@ class MessageStore:
         evicted = self._evict_records()
         ordinary: dict[bytes, list[StoredMessage]] = {}
         sizes: Counter[bytes] = Counter()
-        for stored in sorted(self._messages.values(), key=lambda stored: stored.message.at_ms):
+        # Evicting an undelivered message withdraws it, so those go last.
+        for stored in sorted(
+            self._messages.values(),
+            key=lambda stored: (stored.state in ("waiting", "held"), stored.message.at_ms),
+        ):
             if not is_trade_record(stored.message):
                 ordinary.setdefault(stored.message.author, []).append(stored)
                 sizes[stored.message.author] += len(stored.message.raw)

@@ -28,6 +28,15 @@ _DISCOVERY_S: Final = 600
 """Seconds online after which a node has probably met every running peer that it will meet."""
 _MAILBOX_WAIT_S: Final = 6 * 3600
 """Seconds online after which a node stops waiting for its mailbox node, which may be gone."""
+_DAY_MS: Final = 24 * 3_600_000
+_MAILBOX_OVERDUE_MS: Final = 2 * _DAY_MS
+"""Time past a deadline after which the mailbox is not awaited. Sessions may all be short."""
+_OVERDUE_MAX_MS: Final = 7 * _DAY_MS
+"""Time past a deadline after which a sync with any peer is enough."""
+_HEAD_START_S: Final = 0.2
+"""Seconds that a peer has to respond before the next one is asked as well."""
+_WRITE_MAX_S: Final = 5
+_WRITE_POLL_S: Final = 0.01
 _PING: Final = encode_forward(ForwardRequest(0, bytes(32), bytes(KEY_ID_BYTES)))
 """A message for nobody, which a peer answers at once and without charging a rate limit."""
 _DOWNLOAD_MAX_S: Final = 60
@@ -49,6 +58,7 @@ class SyncProgress:
         self._network = network
         self._chains = chains
         self._synced_ms = 0
+        self._is_idle = False
         self._awaited: set[bytes] = set()
         self._wakeup = trio.Event()
 
@@ -63,11 +73,11 @@ class SyncProgress:
         self._wakeup.set()
         return False
 
-    def is_well_informed(self, parties: Collection[bytes]) -> bool:
+    def is_well_informed(self, parties: Collection[bytes], overdue_ms: int) -> bool:
         """Return whether a missing entry of these parties is unlikely to be with another peer.
 
-        Any peer will do for a notification, which can be retracted. Ending a handshake cannot be
-        undone. If the result is False, `on_synced` is called when it may have changed.
+        Ending a handshake cannot be undone, so a sync with just any peer is not enough at first.
+        If the result is False, `on_synced` is called when it may have changed.
         """
         mailbox = self.mailbox()
         informants = [
@@ -75,13 +85,18 @@ class SyncProgress:
             for link in self.sessions.values()
             if link.author in parties or (mailbox is not None and link.peer == mailbox.peer)
         ]
-        if any(not self._is_ahead(link, parties) for link in informants):
+        if overdue_ms > _OVERDUE_MAX_MS or any(
+            not self._is_ahead(link, parties) for link in informants
+        ):
             return True
-        wait_s = _DISCOVERY_S if mailbox is None else _MAILBOX_WAIT_S
+        awaits_mailbox = mailbox is not None and overdue_ms <= _MAILBOX_OVERDUE_MS
+        wait_s = _MAILBOX_WAIT_S if awaits_mailbox else _DISCOVERY_S
         since_s = min(self._network.connected_since().values(), default=float("inf"))
         if trio.current_time() - since_s >= wait_s:
             return True
-        self._awaited.update(parties)  # no wakeup: the next peer or retry repeats the check
+        self._awaited.update(parties)
+        if self._is_idle:  # otherwise the next peer or retry repeats the check
+            self._wakeup.set()
         return False
 
     async def is_replicated(self, seq: int) -> bool:
@@ -92,7 +107,9 @@ class SyncProgress:
             for link in self.sessions.values()
             if link.session.named_seq(me) >= seq or link.session.is_sending(me)
         ]
-        return await self._first_to_respond(subscribers) is not None
+        with trio.move_on_after(_WRITE_MAX_S):
+            return await self._first_to_respond(subscribers, seq) is not None
+        return False
 
     def introduced(self, _peer: PeerId, _author: bytes | None) -> None:
         self._wakeup.set()
@@ -101,12 +118,12 @@ class SyncProgress:
         """Perform the checks that `has_synced` asks for, until cancelled."""
         while True:
             self._wakeup = trio.Event()
-            started_ms, was_awaited = self._chains.now_ms(), bool(self._awaited)
-            if was_awaited and await self._catch_up():
+            started_ms, self._is_idle = self._chains.now_ms(), not self._awaited
+            if self._awaited and await self._catch_up():
                 self._synced_ms, self._awaited = started_ms, set()
                 for callback in self.on_synced:
                     callback()
-            with trio.move_on_after(_RETRY_S if was_awaited else _IDLE_S):
+            with trio.move_on_after(_IDLE_S if self._is_idle else _RETRY_S):
                 await self._wakeup.wait()
 
     async def _catch_up(self) -> bool:
@@ -124,15 +141,32 @@ class SyncProgress:
                 await trio.sleep(_POLL_S)
         return link.has_named_all and self.sessions.get(link.peer) is link
 
-    async def _first_to_respond(self, links: list[SyncNeighbour]) -> SyncNeighbour | None:
-        for link in links:
+    async def _first_to_respond(
+        self, links: list[SyncNeighbour], after_seq: int = 0
+    ) -> SyncNeighbour | None:
+        """Return a peer that responds after this device's entry `after_seq` was written to it."""
+        responder = None
+
+        async def ping(link: SyncNeighbour) -> None:
+            nonlocal responder
+            while after_seq and not self._was_sent(link, after_seq):  # noqa: ASYNC110 - no event
+                await trio.sleep(_WRITE_POLL_S)
             try:
                 await ask(self._network, link.peer, FORWARD_PROTOCOL, _PING, 1)
             except RemoteError as error:
                 if error.code is not Code.VERSION:  # an older peer's refusal is a response too
-                    continue
-            return link
-        return None
+                    return
+            responder = responder or link
+            nursery.cancel_scope.cancel()
+
+        async with trio.open_nursery() as nursery:
+            for link in links:
+                nursery.start_soon(ping, link)
+                await trio.sleep(_HEAD_START_S)
+        return responder
+
+    def _was_sent(self, link: SyncNeighbour, seq: int) -> bool:
+        return link.session.named_seq(self._chains.author) >= seq and not link.is_writing
 
     def _is_downloading(self) -> bool:
         return any(self._is_ahead(link, self._awaited) for link in self.sessions.values())

@@ -239,6 +239,8 @@ class SyncNeighbour:
         """The trio time at which a proof was sent to the peer, by accused author."""
         self.on_progress: Callable[[], None] = lambda: None
         """Called when new entries from the peer have been stored, or will be."""
+        self.is_writing = False
+        """Whether frames that the session counts as sent are still being written to the stream."""
         self.on_first_served: Callable[[bytes, int], None] | None = None
         """Called once, with the author and first seq of the first run sent in this session."""
         if (byte_limit := byte_limit_of(stream)) is not None:
@@ -309,7 +311,9 @@ async def write_all(link: SyncNeighbour, chains: Chains, gaps: GapFiller) -> byt
         if ids := session.next_owed():
             session.send_copies(gaps.copies(ids))
         if data := session.data_to_send():
+            link.is_writing = True
             await link.stream.send_all(data)
+            link.is_writing = False
         elif not session.is_over:
             await link.wakeup.wait()
         else:

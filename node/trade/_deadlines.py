@@ -22,7 +22,7 @@ class SyncState(Protocol):
 
     def has_synced(self, since_ms: int, authors: Iterable[bytes]) -> bool: ...
 
-    def is_well_informed(self, parties: Collection[bytes]) -> bool: ...
+    def is_well_informed(self, parties: Collection[bytes], overdue_ms: int) -> bool: ...
 
 
 def commit_grace_ms(chains: Chains, trade: Trade) -> int:
@@ -53,4 +53,4 @@ def awaits_sync(
     if not sync.has_synced(max(passed_ms), trade.parties()):
         return True
     is_mid_handshake = trade.commit_by_ms is not None and not all(leg.commit for leg in trade.legs)
-    return is_mid_handshake and not sync.is_well_informed(trade.parties())
+    return is_mid_handshake and not sync.is_well_informed(trade.parties(), now_ms - min(passed_ms))

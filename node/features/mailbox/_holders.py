@@ -54,6 +54,7 @@ _QUERY_WITHIN_S: Final = 3
 """Seconds to wait for a peer's availability. The user may be about to close the laptop."""
 _QUERY_AGAIN_S: Final = 3600
 _SWEEP_DELAY_S: Final = 0.5
+_SWEEP_AGAIN_S: Final = 300
 _RETRY_S: Final = 15
 """Seconds before a peer is offered a message again that it did not store."""
 _MAILBOX: Final = ""
@@ -117,6 +118,8 @@ class Holders:
         status = at_mailbox = await self._mailbox(message, errand)
         self._note(message, _MAILBOX, status, _Copy(self._node.clock()))
         if errand is MailboxOperation.TAKE_BACK:
+            if (holders := self._holders_of(message)) and _MAILBOX not in holders:
+                at_mailbox = MailStatus.UNKNOWN  # it has no copy, so it need not be reachable
             at_neighbours = await self._withdraw(message)
             status = status if status in _RESULTS else at_neighbours
         elif status not in _RESULTS:
@@ -249,7 +252,8 @@ class Holders:
     async def run(self) -> None:
         """Withdraw the copies of delivered and replaced messages, until cancelled."""
         while True:
-            await self._wakeup.wait()
+            with trio.move_on_after(_SWEEP_AGAIN_S if self._copies else float("inf")):
+                await self._wakeup.wait()
             await trio.sleep(_SWEEP_DELAY_S)
             self._wakeup, oldest_ms = trio.Event(), self._node.clock() - MAIL_FOR_S * 1000
             for message_id, copies in list(self._copies.items()):

@@ -290,16 +290,16 @@ class MailboxClient(NamedMailboxes):
                 message, self._chains.now_ms(), since_query_s
             ):
                 return MailStatus.HELD
-        if not stays_connected:
-            # Each connection starts another delivery round, which must not dial again.
-            attempt = (message.id, errand is MailboxOperation.TAKE_BACK)
-            if not self._failures.is_over(attempt, trio.current_time()):
-                return MailStatus.NOT_NOW
-            self._failures.extend(attempt, trio.current_time())
+        # Each connection starts another delivery round, which must not dial again.
+        attempt = (message.id, errand is MailboxOperation.TAKE_BACK)
+        if not stays_connected and not self._failures.is_over(attempt, trio.current_time()):
+            return MailStatus.NOT_NOW
         try:
             sealed = _deposit.envelope(message, box_key, self._key)
             if not await self._connect(mailbox):
                 return MailStatus.NOT_NOW
+            if not stays_connected:
+                self._failures.extend(attempt, trio.current_time())
             try:
                 return await self._run_errand(errand, mailbox.peer, message, sealed)
             finally:

@@ -156,3 +156,15 @@ async def test_the_reply_estimate_ignores_the_last_week(world, ann, ben, answer_
     await requested(ann, ben)
     await trio.sleep(3 * 24 * 3600)  # she is away
     assert may_be_slow(hub.chains, ann.key.public, hub.clock()) is is_slow
+
+
+@pytest.mark.parametrize("setup", [Setup.COMMUNITY])
+@story
+async def test_stock_is_released_in_short_sessions_if_the_mailbox_is_gone(world, ann, ben, setup):
+    trade = await accepted(ann, ben, pickup_h=24)
+    world.link, cem = None, world.add("Cem")
+    world.network.partition([[world.hub.node.network.peer_id]])
+    for after_h, is_released in ((24, False), (48, True)):
+        async with visit(cem, after_h), visit(ann) as node:
+            await trio.sleep(20 * 60)
+            assert bool(node.desk.trade(trade).legs[0].releases) is is_released

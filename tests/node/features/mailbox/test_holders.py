@@ -24,6 +24,8 @@ from passby.node.features.mailbox._holders import COPIES
 from passby.node.lab.simulate._strangers.world import Setup
 from passby.node.lab.simulate.memory_stream import MemoryStream
 from passby.node.messages._request_receipts import RequestReceipts
+from passby.node.messages.messenger import TALK_PROTOCOL
+from passby.node.sync._progress import SyncProgress
 from passby.protocol.direct_messages import MessageKind, MessageText
 from passby.protocol.mailbox_requests import MailStatus
 
@@ -186,7 +188,10 @@ async def test_many_requests_leave_room_for_a_message(world, ann, ben, setup):
     async with visit(ann):
         assert received(ann, trade.id) == ["How old is it?"]
     async with visit(ben) as node:
-        assert set(map(node.part(RequestReceipts).state_of, node.desk.trades())) == {"sent"}
+        delivery = node.part(RequestReceipts).state_of
+        assert sorted(map(delivery, node.desk.trades())) == ["held"] * 7 + ["sent"] * 3
+        async with visit(ann):
+            assert set(map(delivery, node.desk.trades())) == {"sent"}
 
 
 @pytest.mark.parametrize("setup", [Setup.COMMUNITY])
@@ -219,3 +224,27 @@ async def test_a_request_on_a_dead_connection_is_not_shown_as_stored(world, ann,
         trade = await node.desk.propose(lot, None)
         await trio.sleep(60)
         assert node.part(RequestReceipts).state_of(trade) == "waiting"
+
+
+@story
+async def test_a_request_behind_a_sync_backlog_is_not_replicated(world, ann, ben, monkeypatch):
+    async with visit(ben) as node:
+        is_replicated = node.part(SyncProgress).is_replicated
+        await publish(node)
+        assert await is_replicated(node.chains.head_seq(ben.key.public))
+        monkeypatch.setattr("passby.ledger.sync_serve.Serving.next_wanted", lambda *_: None)
+        await publish(node)
+        assert not await is_replicated(node.chains.head_seq(ben.key.public))
+
+
+@story
+async def test_a_stalled_neighbour_does_not_delay_a_connected_recipient(world, ann, ben):
+    async def stall(_stream):
+        await trio.sleep_forever()
+
+    lot = await listed(ann)
+    async with visit(ben), visit(ann):
+        world.hub.node.network.handle(TALK_PROTOCOL, stall)
+        write(ben, ann, lot)
+        await trio.sleep(2)
+        assert received(ann, lot) == ["How old is it?"]
