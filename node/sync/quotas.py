@@ -239,7 +239,7 @@ class Quotas:
         self._history: dict[bytes, int] = {}
         """The number of entries that do not count, for each chain that is near its allowance."""
         if _grants is not None:
-            _grants.on_changed(self._on_trust_changed)
+            _grants.on_changed(self._on_grants_changed)
         self._chains = chains
         self._web_of_trust = circle
         self._crowd = StrangerPools(cells)
@@ -417,6 +417,12 @@ class Quotas:
                 used_up.append(author)
                 self._used_up.add(author)
         self._notify_wants(used_up)
+
+    def _on_grants_changed(self, authors: Sequence[bytes]) -> None:
+        # At start-up, an author may not have been recognised as the user's own device yet.
+        for author in filter(self._chains.head_seq, authors):
+            self._web_of_trust.meet(author)
+        self._on_trust_changed(authors)
 
     def _on_trust_changed(self, authors: Sequence[bytes]) -> None:
         for author in authors:

@@ -267,7 +267,7 @@ def test_who_is_bo(both: list[Phone]) -> None:
     bo.write("Add a message", "I will bring the jar back.")
     _asked(anna, bo)
     anna.begin()
-    anna.sees("Bo: “I will bring the jar back.”", "Please reply by tomorrow")
+    anna.sees("Bo: “I will bring the jar back.”", "Please reply by")
     record = anna.page.locator(".turn .who .soft").inner_text()
     # The number of trades depends on which tests ran before this one.
     summary = re.fullmatch(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
+from tests.node.networks import MemoryMaker, eventually
 from tests.node.strangers import (
     ALWAYS_ON,
     listed,
@@ -12,12 +13,14 @@ from tests.node.strangers import (
     story,
     visit,
 )
+from tests.node.street import street
 
 from passby.ledger.entry_drafts import Close, Draft
 from passby.ledger.limits import UNVOUCHED_ENTRIES
 from passby.node.lab.simulate._strangers.world import Setup
 from passby.node.sync._grants import Grants, Reason
 from passby.node.sync._listing_history import HISTORY_MAX
+from passby.node.sync.quotas import Quotas
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TradeState
 
@@ -94,3 +97,22 @@ async def test_a_full_pool_evicts_its_largest_chain(world, ann, ben, setup, monk
     await trio.sleep(60)
     assert world.hub.node.quotas.crowd[1] <= 20_000
     assert lot in world.hub.node.market.offers
+
+
+async def test_a_grant_at_start_up_does_not_hide_the_users_other_device(monkeypatch):
+    async with street(MemoryMaker()) as lane:
+        laptop = await lane.open("laptop")
+        phone = await lane.open("phone", of=laptop)
+        await phone.join(laptop)
+        await eventually(lambda: laptop.author in phone.participant.circle.own)
+        await laptop.stop()
+        run = Quotas.run
+
+        async def run_after_a_grant(quotas):
+            for callback in quotas._grants.on_changed:
+                callback([laptop.author])
+            await run(quotas)
+
+        monkeypatch.setattr(Quotas, "run", run_after_a_grant)
+        await phone.restart()
+        await eventually(lambda: laptop.author in phone.participant.circle.own)
