@@ -74,6 +74,7 @@ def saved(page: Page) -> dict[str, str]:
 
 def wait_until_saved(page: Page, trade: str) -> None:
     wait_for("the saved trade", lambda: ADDRESS in saved(page).get(trade, ""))
+    wait_for("the saved code", lambda: "code-words" in saved(page).get(trade, ""))
 
 
 def chat(home: LocalNode, trade: str) -> list[str]:
@@ -123,7 +124,6 @@ def collect_offline(
 ) -> None:
     """Complete a handover from the saved page of a trade that the browser has never opened."""
     wait_until_saved(page, trade)
-    wait_for("the saved code", lambda: "code-words" in saved(page)[trade])
     network.set_signal("none")
     go(page, "/near")
     expect(page.get_by_role("heading", name="You're offline")).to_be_visible()
