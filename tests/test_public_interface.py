@@ -54,9 +54,15 @@ def is_lost(entry: Entry, current: set[Entry]) -> bool:
 def problems(current: set[Entry], promised: set[Entry], reviewed: set[Entry]) -> dict[str, str]:
     """Map the advice for each broken rule to the entries that break it."""
     re_exports = {entry for entry in current if entry.kind == "re-export"}
+    # A name that the module has already promised may be defined privately, after a review.
+    moved = {
+        entry
+        for entry in re_exports & reviewed
+        if Entry("name", entry.owner, entry.item.rpartition(".")[2]) in promised
+    }
     violations = {
         ADDED: current - promised - reviewed - re_exports,
-        RE_EXPORTED: re_exports,
+        RE_EXPORTED: re_exports - moved,
         REMOVED: {entry for entry in promised - current if is_lost(entry, current)},
         STALE: reviewed - (current - promised),
     }

@@ -541,7 +541,8 @@ class TradesApi(ApiComponent):
             trade_id = self._find_entry_id(id)
             async with _delivery_wait.trade_step(self._node, trade_id):
                 updated = await self._steps[step](trade_id, body)
-            return shown_trade(self._node, await self._confirmations.agreed(updated))
+                updated = await self._confirmations.agreed(updated)
+            return shown_trade(self._node, updated)
         if step in self._side_steps:
             trade_id = self._find_entry_id(id)
             async with _delivery_wait.trade_step(self._node, trade_id):

@@ -304,7 +304,7 @@ async def test_what_a_full_disk_refuses_is_written_once_there_is_room(
         raise OSError(28, "No space left on device")
 
     kept.keep(second, "sent")
-    kept.keep(third, "in")
+    kept.keep(third, "in")  # evicts the delivered message, although it is not the oldest
     with monkeypatch.context() as broken:
         broken.setattr(os, "fsync", full)
         for _ in range(2):
@@ -312,7 +312,10 @@ async def test_what_a_full_disk_refuses_is_written_once_there_is_room(
                 await kept.save()
     await kept.save()
     for one in (kept, message_store.MessageStore(tmp_path / "talk.json")):
-        assert {each.message.id: each.state for each in one} == {second.id: "sent", third.id: "in"}
+        assert {each.message.id: each.state for each in one} == {
+            first.id: "waiting",
+            third.id: "in",
+        }
 
 
 async def test_the_node_moves_on_while_its_messages_are_written_and_none_leaves_before(

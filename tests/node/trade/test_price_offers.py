@@ -38,7 +38,8 @@ async def _replacement(pair: Pair, request: str, price: str) -> str:
     return live
 
 
-async def test_a_counter_offer_becomes_the_signed_price(pair: Pair) -> None:
+async def test_a_counter_offer_becomes_the_signed_price(pair: Pair, monkeypatch) -> None:
+    monkeypatch.setattr("passby.node.api._delivery_wait._WAIT_S", 0)  # return before Anna answers
     anna, ben, __ = pair
     lot = await pair.listed(4500, amount=2)
     with pytest.raises(UsageError, match="less than"):
