@@ -42,6 +42,7 @@ from passby.node.parsing.json_value import SchemaOf
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import folded_trades, offer_of
+from passby.node.trade import _unsent_steps
 from passby.node.trade.accept_lowered_price import LoweredPriceError
 from passby.node.trade.deposits import DepositEvent
 from passby.node.trade.directions import directions_links
@@ -537,17 +538,21 @@ class TradesApi(ApiComponent):
         # `pay` only sends a message, so it need not be signed by the device that is a party.
         if step != "pay" and await forward_trade_step(self._node, id, step, body, body.code):
             return self.trade(id)
-        if step in self._steps:
+        if step in self._steps or step in self._side_steps:
             trade_id = self._find_entry_id(id)
             async with _delivery_wait.trade_step(self._node, trade_id):
-                updated = await self._steps[step](trade_id, body)
-                updated = await self._confirmations.agreed(updated)
-            return shown_trade(self._node, updated)
-        if step in self._side_steps:
-            trade_id = self._find_entry_id(id)
-            async with _delivery_wait.trade_step(self._node, trade_id):
-                await self._side_steps[step](trade_id, body)
-            return self.trade(id)
+                if step in self._steps:
+                    updated = await self._steps[step](trade_id, body)
+                    shown = shown_trade(self._node, await self._confirmations.agreed(updated))
+                else:
+                    await self._side_steps[step](trade_id, body)
+                    shown = self.trade(id)
+            # The response shows the result of the step. Only its delivery is more recent.
+            if trade_id in self._node.part(_unsent_steps.UnsentSteps):
+                shown["delivery"] = "waiting"
+            if "talk" in shown:
+                shown["talk"] = self._messages_api.about(trade_id)
+            return shown
         step_names = ", ".join((*self._steps, *self._side_steps))
         raise UsageError(
             _("“{step}” is not a valid trade step.", step=step),
