@@ -10,7 +10,7 @@ import click
 
 from passby.node.api import market_endpoints as api
 from passby.node.api.terms_snapshot import seen_in_lot
-from passby.node.cli import formatting
+from passby.node.cli import _lookups, formatting
 from passby.node.cli.deposit import deposit_argument, deposit_of, money_option
 from passby.node.cli.framework import Session, agree, clean, command, run_instead
 from passby.node.cli.option_parsers import (
@@ -240,9 +240,7 @@ def _is_title(session: Session, words: tuple[str, ...]) -> bool:
     """Return whether all of `words` are in an offer's title, as in "weekly planner"."""
     from passby.node.api.fuzzy_name_matching import telling_words
 
-    if not can_be_done(session, "take", words):
-        return False
-    offers = api.resolve_name(session, for_="take", words=" ".join(words))["found"]
+    offers = _lookups.available(session, "take", words)
     typed = set(telling_words(" ".join(words)))
     return any(typed <= set(telling_words(offer["name"])) for offer in offers)
 

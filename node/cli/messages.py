@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from passby.node.api import market_endpoints as api
-from passby.node.cli import formatting
+from passby.node.cli import _lookups, formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.option_parsers import price_in
 from passby.node.cli.quotes import offer_price
@@ -114,11 +114,11 @@ def say_about_listing(session: Session, words: tuple[str, ...], about: str | Non
         text = " ".join(rest if is_addressed else words)
     else:
         text = " ".join(rest)
-        if not text or not can_be_done(session, "ask", ()):
+        if not text:
             return False
         listings = [
             Candidate(lot["id"], "listing", lot["name"])
-            for lot in api.resolve_name(session, for_="ask", words="")["found"]
+            for lot in _lookups.available(session, "ask")
             if folded(lot["who"]) == person
             # The last word of a name says what the item is: "grill" in "raclette grill".
             and mentioned(text, [Candidate("", "", " ".join(telling_words(lot["name"])[-1:]))])

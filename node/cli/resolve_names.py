@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import click
 
 from passby.node.api import market_endpoints as api
+from passby.node.cli import _lookups
 from passby.node.cli.framework import TYPED, Session, clean
 from passby.node.home.shell_quoting import shell_line, shell_text
 from passby.node.nlu.phrase_commands import is_question
@@ -120,13 +121,7 @@ def can_be_done(session: Session, purpose: str, typed: Sequence[str]) -> bool:
     """
     if len(typed) == 1 and is_id(typed[0]):
         return True
-    try:
-        response = api.resolve_name(session, for_=purpose, words=" ".join(typed))
-    except LocalError as error:
-        if error.exit_code != Exit.REFUSED:
-            raise
-        return False
-    return bool(response["now"])
+    return bool(_lookups.available(session, purpose, typed))
 
 
 def which_person(session: Session, typed: Sequence[str] | str) -> str:

@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair
+from tests.node.cli.neighbours import Capture, Pair, joined
 from tests.polling import until
+
+from passby.node.api import market_endpoints
+from passby.node.api.client import Client
+from passby.node.home.data_directory import Home
 
 pytestmark = pytest.mark.e2e
 
@@ -44,3 +48,24 @@ def test_a_price_can_be_sent_in_a_trade_that_has_no_messages(pair: Pair, capsys:
     bo.says(capsys, "propose", ladder)
     sent = bo.says(capsys, "say", "anna", "8", "euro")
     assert (sent["last"]["kind"], sent["last"]["text"]) == ("say", "8 euro")
+
+
+def test_a_message_is_sent_if_the_last_listing_disappears_meanwhile(tmp_path, capsys, monkeypatch):
+    with joined(tmp_path, "Anna", "Bo") as (anna, bo):
+        ladder = anna.says(capsys, *LADDER)["id"]
+        until(lambda: bo.says(capsys, "book")["lots"])
+        trade = bo.says(capsys, "propose", ladder)["id"]
+        until(lambda: anna.says(capsys, "trade", "list")["trades"])
+        seller, buyer = (Client(Home(person.path), "") for person in (anna, bo))
+        resolve = market_endpoints.resolve_name
+
+        def resolve_then_sell_out(*args, **query):
+            response = resolve(*args, **query)
+            seller.call("POST", f"/v1/trades/{trade}/accept", body={})
+            until(lambda: not buyer.call("GET", "/v1/book")["lots"])
+            return response
+
+        monkeypatch.setattr(market_endpoints, "resolve_name", resolve_then_sell_out)
+        sent = bo.says(capsys, "say", trade, "On", "my", "way")
+        assert "On my way" in [message.get("text") for message in sent["talk"]]
+        assert sent["state"] != "PROPOSED"
