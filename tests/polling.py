@@ -17,3 +17,14 @@ def until(check, timeout_s=60):
         assert waited_s < timeout_s, f"the condition was not met within {timeout_s} s"
         time.sleep(min(_PAUSE_MIN_S + waited_s / 2, _PAUSE_MAX_S))
     return result
+
+
+def wait_for_chain(author, reader):
+    """Wait until the `LocalNode` `reader` has every entry that `author` has written so far."""
+    key, seq = author.get("/v1/id")["author"], author.get("/v1/status")["head"]["seq"]
+    until(
+        lambda: any(
+            head["author"] == key and head["seq"] >= seq
+            for head in reader.get("/v1/ledger/heads")["heads"]
+        )
+    )

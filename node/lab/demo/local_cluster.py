@@ -19,7 +19,7 @@ from typing import Any, Final, TypeVar
 from passby.node.api.client import Client
 from passby.node.home.config import Config
 from passby.node.home.initialize import create_home
-from passby.protocol.errors import LocalError
+from passby.protocol.errors import Exit, LocalError
 
 T = TypeVar("T")
 
@@ -132,10 +132,16 @@ class LocalNode:
 
     def wait_for_state(self, trade: str, state: str) -> None:
         """Wait until this node reports that the trade is in `state`."""
-        wait_for(
-            f"{state} at {self.name}'s node",
-            lambda: self.get(f"/v1/trades/{trade}")["state"] == state,
-        )
+
+        def has_state() -> bool:
+            try:
+                return bool(self.get(f"/v1/trades/{trade}")["state"] == state)
+            except LocalError as error:
+                if error.exit_code != Exit.REFUSED:
+                    raise
+                return False  # the proposal has not arrived yet
+
+        wait_for(f"{state} at {self.name}'s node", has_state)
 
     def kill(self) -> None:
         """Kill the daemon with SIGKILL, to simulate a crash."""

@@ -18,6 +18,7 @@ from tests.node.api.page import EVENTS
 from tests.node.api.schema_check import ResponseChecker, operations
 from tests.node.api.served_and_learned import learn_from_all, serve_and_flag
 from tests.node.web.asking import entered
+from tests.polling import wait_for_chain
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.home.config import with_value
@@ -371,6 +372,7 @@ def of_changes(anna: Caller, bo: Caller) -> None:
     assert anna("GET /v1/away")["away"]
     anna("POST /v1/away/back")
     assert anna("POST /v1/lots/{id}/repeat", lot, every_s=7 * 24 * 3600)["repeats_every_s"]
+    wait_for_chain(anna.node, bo.node)
     offered = wait_for("it", lambda: [x for x in bo("GET /v1/book")["lots"] if x["id"] == lot])
     assert offered[0]["name"] == "Green paint"
     trade = bo("POST /v1/trades", lot=lot, request="")["id"]

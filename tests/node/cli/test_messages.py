@@ -44,7 +44,7 @@ def test_a_question_is_asked_and_answered_by_names_and_words(pair: Pair, capsys:
 def test_a_price_can_be_sent_in_a_trade_that_has_no_messages(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     ladder = anna.says(capsys, *LADDER)["id"]
-    until(lambda: bo.says(capsys, "book")["lots"])
+    until(lambda: ladder in [lot["id"] for lot in bo.says(capsys, "book")["lots"]])
     bo.says(capsys, "propose", ladder)
     sent = bo.says(capsys, "say", "anna", "8", "euro")
     assert (sent["last"]["kind"], sent["last"]["text"]) == ("say", "8 euro")
