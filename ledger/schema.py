@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sqlite_utils import Database, Migrations
 
+from passby.ledger._sqlite import sqlite3
 from passby.protocol.entry import entry_id
 from passby.protocol.errors import ConfigError, DamagedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
@@ -60,15 +61,8 @@ def _with_suffix(path: Path, suffix: str) -> Path:
 
 
 if TYPE_CHECKING:
-    import sqlite3
     from types import TracebackType
-else:
-    # The system's SQLite may have the WAL-reset bug (3.7.0 to 3.51.2), which can lose data.
-    # pysqlite3 bundles a later version. sqlite-utils makes the same choice.
-    try:
-        from pysqlite3 import dbapi2 as sqlite3
-    except ImportError:
-        import sqlite3
+
 # Without a registered adapter, binding a value of these types triggers a futile search for one.
 # Each search takes a microsecond, and an entry with stock binds a dozen such values.
 sqlite3.register_adapter(bytes, bytes)

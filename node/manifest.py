@@ -209,7 +209,7 @@ class Manifest(NamedTuple):
         static: a folder in the package whose files are served under `/static/`.
         look_access: what read-only ("look") browser sessions may use. "door" sessions may too.
         door_access: what "door" sessions, which can complete a handover, may use in addition.
-        backup_files: its files in the data directory that backups must include.
+        backup_files: its plain files that backups must include. Collections need no entry.
         on_restore: adjusts a backup before a data directory is created from it.
         companion_process: creates a process that the daemon runs beside the node.
         parse_rule: parses (sentence, currency) as an automation rule, or raises `UsageError`.

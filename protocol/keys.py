@@ -28,6 +28,7 @@ from nacl.bindings import (
 )
 from nacl.exceptions import BadSignatureError, CryptoError
 
+from passby.protocol import _recovery_phrase
 from passby.protocol.codec import decode, encode
 from passby.protocol.errors import Code, RemoteError, UsageError
 from passby.protocol.limits import POINTS_REMEMBERED
@@ -94,12 +95,14 @@ def root_words(entropy: bytes) -> str:
 
 
 def root_from_words(words: str) -> SigningKey:
-    """Derive the user's root key from the recovery phrase, ignoring case and extra whitespace.
+    """Derive the user's root key from the recovery phrase, ignoring case and numbering.
 
     Raises:
         UsageError: `words` is not a valid BIP-39 phrase.
     """
     phrase = " ".join(words.split()).lower()
+    if not _MNEMONIC.check(phrase):
+        phrase = _recovery_phrase.normalise(words)
     if not _MNEMONIC.check(phrase):
         raise UsageError(
             "This recovery phrase is invalid.",

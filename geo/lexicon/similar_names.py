@@ -39,7 +39,14 @@ class _Features(NamedTuple):
 class SimilarNames:
     """A set of names that can be searched by meaning, according to `lexicon`."""
 
-    def __init__(self, lexicon: Lexicon) -> None:
+    def __init__(
+        self,
+        lexicon: Lexicon,
+        *,
+        _memo: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] | None = None,
+    ) -> None:
+        self._memo = {} if _memo is None else _memo
+        """The features of names under this lexicon, which the caller may supply and store."""
         self.lexicon = lexicon
         self._features: dict[str, _Features] = {}
         self._by_key = InvertedIndex[str]()
@@ -48,12 +55,15 @@ class SimilarNames:
     def add(self, name: str) -> None:
         """Classify and add `name`, unless it is present."""
         if name not in self._features:
-            features = self._features[name] = self._features_of(name)
+            known = self._memo.get(name)
+            features = self._features_of(name) if known is None else _Features(*known)
+            self._features[name] = self._memo[name] = features
             self._by_key.add(name, features.keys)
             self._by_spelling.add(name, features.spellings)
 
     def discard(self, name: str) -> None:
         """Remove `name` if it is present."""
+        self._memo.pop(name, None)
         if (features := self._features.pop(name, None)) is not None:
             self._by_key.remove(name, features.keys)
             self._by_spelling.remove(name, features.spellings)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import unicodedata
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Annotated, Final
 
 import trio
@@ -31,6 +31,7 @@ from passby.node.api.context import RunningApiComponent, RunningNode
 from passby.node.api.route_registration import ApiComponent
 from passby.node.api.trade_json import shown_trade
 from passby.node.feature import route
+from passby.node.home._state import transactions as _transactions
 from passby.node.home.browser_sessions import BrowserSession, Scope
 from passby.node.home.config import KEYS, shown_value, typed_value
 from passby.node.home.data_directory import Home
@@ -38,8 +39,11 @@ from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
 from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
 from passby.node.market.lost_device_listings import OrphanedListing, left_behind, list_again
 from passby.node.participant import Participant
+from passby.node.storage import _intents
 from passby.node.storage.chains import CALL
 from passby.node.sync.rollback_check import ReadOnlyMode
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import PLACED_TYPES
 from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import Certificate
@@ -268,6 +272,9 @@ class LostDeviceApi(ApiComponent):
         """Callbacks that receive a mapping from old to new listing IDs during a takeover."""
         self._reading_only = reading_only
         self._takeover_lock = trio.Lock()
+        intents = participant.part(_intents.Intents)
+        self._takeover = intents.action("take over", self._take_over)
+        self._relisting = intents.follow_up("relist", PLACED_TYPES, self._carry_over_settings)
 
     @route("POST /v1/unlock")
     async def unlock(self, certificate: str) -> UnlockedDevice:
@@ -329,7 +336,22 @@ class LostDeviceApi(ApiComponent):
         """
         CALL.set("")  # no idempotency key needed: the ledger shows which are relisted
         async with self._takeover_lock:
-            return await self._take_over(id)
+            return await self._takeover(id)
+
+    async def _carry_over_settings(self, relisted: Sequence[Record], paused: set[bytes]) -> None:
+        """Apply the minimum prices and pauses of a lost device's offers to their new versions."""
+        node, pauses = self._node, dict[bytes, int]()
+        with _transactions.atomic():
+            for record in relisted:
+                if (payload := said_in(record)) is None or payload.replaces is None:
+                    continue
+                new = record.entry.id
+                node.lowest_prices.follow(payload.replaces, new)
+                until_ms = node.own_offers.paused_until(node.own_offers.first(new)) or 0
+                if payload.replaces in paused and not 0 < until_ms <= node.clock():
+                    pauses[new] = until_ms
+        if pauses:
+            await node.own_offers.pause_all(pauses)
 
     async def _take_over(self, device: str) -> Takeover:
         node, key = self._node, self._other(device)
@@ -346,17 +368,11 @@ class LostDeviceApi(ApiComponent):
                 key=lambda lot: (not lot.before & reserved.keys(), -lot.record.entry.seq)
             )
             del orphaned_lots[max(self._offers_max - node.market.own_count(), 0) :]
-        relisted = await list_again(node, orphaned_lots, reserved)
+        paused = {lot.record.entry.id for lot in orphaned_lots if lot.is_paused}
+        async with self._relisting.after(paused):
+            relisted = await list_again(node, orphaned_lots, reserved)
         for callback in self.on_listed_again:
             await callback({old: record.entry.id for old, record in relisted.items()})
-        for lot in orphaned_lots:
-            if (record := relisted.get(lot.record.entry.id)) is None:
-                continue
-            node.lowest_prices.follow(lot.record.entry.id, record.entry.id)
-            if lot.is_paused:
-                until_ms = node.own_offers.paused().get(node.own_offers.first(record.entry.id), 0)
-                if not 0 < until_ms <= node.clock():
-                    await node.own_offers.pause(record.entry.id, until_ms)
         failure_reasons: dict[bytes, str | None] = {}
         for trade in trades:
             try:

@@ -62,6 +62,7 @@ from passby.node.api.listing_types import (
 from passby.node.api.paused_offers import resting_offers
 from passby.node.api.route_registration import ApiComponent, whole_body
 from passby.node.feature import route
+from passby.node.home._state import transactions as _transactions
 from passby.node.idle_scheduling import collect_in_slices, collect_when_idle, run_when_idle
 from passby.node.market.ended_listings import ended
 from passby.node.market.find_lots import is_swapped_only, share_of
@@ -85,9 +86,11 @@ from passby.node.participant import Participant
 from passby.node.pictures.peer_transfer import Pictures
 from passby.node.pictures.refusals import too_many_bytes
 from passby.node.pictures.sandbox import PHOTO_MAX
+from passby.node.storage import _intents
 from passby.node.trade import _reply_time
 from passby.node.trade.swaps import each_swaps, nearest_swaps
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
@@ -157,6 +160,9 @@ class LotsApi(ApiComponent):
     ) -> None:
         super().__init__(participant)
         self._on_search = on_look
+        intents = participant.part(_intents.Intents)
+        self._publication = intents.follow_up("publish", PLACED_TYPES, self._keep_minimum_prices)
+        self._closure = intents.follow_up("close request", [EntryType.WITHDRAW], self._close_copies)
         self.keep: Callable[[str, LotsBody], Awaitable[PublishResults]] | None = None
         """Hook that syncs listings with the rows of a source file. Set by the imports feature."""
         self.currency: str | None = None
@@ -232,12 +238,25 @@ class LotsApi(ApiComponent):
             return NoteChanges(run=run, steps=steps if run else ())
 
         drafts = [draft for draft, _, _ in pending]
-        records = await self._node.append_drafts(drafts, note) if drafts else []
-        for record, (__, lot_result, lowest) in zip(records, pending, strict=True):
+        minimums = [lowest for _, _, lowest in pending]
+        async with self._publication.after(minimums, is_needed=any(minimums)):
+            records = await self._node.append_drafts(drafts, note) if drafts else []
+        for record, (_draft, lot_result, _lowest) in zip(records, pending, strict=True):
             lot_result.update({"id": record.entry.id.hex(), "seq": record.entry.seq})
-            if lowest is not None:
-                self._node.lowest_prices.keep(record.entry.id, lowest.minor, lowest.per_amount)
         return {"results": results}
+
+    async def _keep_minimum_prices(
+        self, listings: Sequence[Record], minimums: list[ListingPrice | None]
+    ) -> None:
+        with _transactions.atomic():
+            for record, lowest in zip(listings, minimums, strict=True):
+                if lowest is not None:
+                    self._node.lowest_prices.keep(record.entry.id, lowest.minor, lowest.per_amount)
+
+    async def _close_copies(self, _withdrawals: Sequence[Record], copies: list[bytes]) -> None:
+        for copy in filter(None, map(self._node.chains.reader.record, copies)):
+            with suppress(RefusedError):  # already closed, but not yet in the order book
+                await close(self._node.chains, copy)
 
     def check_count(self, more: int) -> None:
         """Check that this device may publish `more` additional listings.
@@ -315,10 +334,8 @@ class LotsApi(ApiComponent):
         record, requests = find_lot(self._node, id), self._node.market.requests
         request = requests.get(record.entry.id)
         copies = other_copies(requests, request) if request else []
-        closing = await close(self._node.chains, record)
-        for copy in filter(None, (self._node.chains.reader.record(lot.id) for lot in copies)):
-            with suppress(RefusedError):  # already closed, but not yet in the order book
-                await close(self._node.chains, copy)
+        async with self._closure.after([lot.id for lot in copies], is_needed=bool(copies)):
+            closing = await close(self._node.chains, record)
         first_id = self._node.own_offers.first(record.entry.id)
         payload = said_in(record)
         return {

@@ -17,6 +17,7 @@ from passby.geo.book_lots import BookLot, Side
 from passby.geo.inverted_index import InvertedIndex
 from passby.geo.order_book import Book
 from passby.ledger.open_lots import said_in
+from passby.node.api import _stored_meanings
 from passby.node.api.fuzzy_name_matching import (
     ID_PREFIX_MIN,
     Candidate,
@@ -31,6 +32,8 @@ from passby.node.nlu.clause_analysis import Clause
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject
 from passby.node.nlu.known_names import KnownNames
 from passby.node.participant import Participant
+from passby.node.storage import _derived
+from passby.protocol.entry import Entry
 from passby.protocol.payloads import Offer
 from passby.protocol.units import Unit
 
@@ -57,6 +60,10 @@ def brief_candidate(node: Participant, lot: BookLot) -> Candidate:
 def lot_subject(kind: Literal["own", "offer", "request"], lot: Candidate) -> Subject:
     """Return a listing as a subject that a sentence can refer to."""
     return Subject(kind, lot.id, lot.name, lot.who, STEPS_OF_LOTS[kind])
+
+
+async def _ignore_bulk(_affected: object) -> None:
+    pass
 
 
 class OwnListing(NamedTuple):
@@ -87,23 +94,35 @@ class OwnListingIndex:
         self._ids_with_versions: set[str] = set()
         self._listings: dict[str, OwnListing] = {}
         self._oldest_first: list[OwnListing] = []
-        self._names = ListingNameIndex()
+        self._meanings = _stored_meanings.StoredMeanings(node.private.names_path)
+        self._names = ListingNameIndex(_memo=self._meanings.by_name)
         self._by_name = InvertedIndex[str]()
         self._by_keyword = InvertedIndex[str]()
         self._by_id_start = InvertedIndex[str]()
         node.market.on_added(self._on_added)
         node.market.on_removed(self._on_removed)
-        # A paused offer may be in no order book, and then the market does not report its erasure.
-        node.chains.on_erased(lambda entry: self._on_removed(entry.id))
+        # The market reports additions. It cannot report the loss of a paused offer that is in no
+        # order book.
+        node.chains.maintain(
+            _derived.Index(
+                add=lambda _records: None,
+                add_bulk=_ignore_bulk,
+                remove=self._on_entries_removed,
+                invalidate=self._invalidate,
+            )
+        )
 
     async def run(self) -> None:
         """Index changed listings ahead of the next query, until cancelled."""
+        await self.refresh()
         while True:
             self._wakeup = trio.Event()
             await trio.sleep(_QUIET_S)
             if not self._wakeup.is_set():
                 await self.refresh()
                 await self.refresh_meanings()
+                if self._node.market.is_whole:
+                    await self._meanings.save(self._by_name.keys())
                 await self._wakeup.wait()
 
     # --- Queries -----------------------------------------------------------------------------
@@ -154,6 +173,7 @@ class OwnListingIndex:
         market = self._node.market
         if self._listings:
             await market.know_names()
+            await self._meanings.load(market.meanings.version)
             await collect_in_slices(self._names.classify_pending(market.meanings.names))
 
     def updates(self) -> Iterator[None]:
@@ -173,6 +193,15 @@ class OwnListingIndex:
     def _on_removed(self, lot_id: bytes) -> None:
         if lot_id in self._versions:
             self._queue(lot_id)
+
+    def _on_entries_removed(self, entries: Sequence[Entry]) -> None:
+        for entry in entries:
+            self._on_removed(entry.id)
+
+    def _invalidate(self, authors: Sequence[bytes]) -> None:
+        if not self._node.circle.own.isdisjoint(authors):
+            for lot_id in self._versions:
+                self._queue(lot_id)
 
     def _queue(self, lot_id: bytes) -> None:
         self._pending[lot_id] = None

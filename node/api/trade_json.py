@@ -45,7 +45,7 @@ from passby.node.storage.trade_queries import (
     receipts_for,
     terms_in,
 )
-from passby.node.trade import _unsent_steps
+from passby.node.trade import _completeness, _unsent_steps
 from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.failed_trade_detection import warnings_of
 from passby.node.trade.issues import Issue
@@ -203,6 +203,12 @@ def shown_trade(node: Participant, trade: Trade, *, entries: bool = False) -> Tr
     """
     builder = _TradeJsonBuilder(node, trade)
     shown = builder.whole()
+    if _completeness.lacks_entries(node.chains.reader, trade.id, node.circle.own):
+        # The stored entries show an earlier state, so any advice that follows from it is wrong.
+        shown["incomplete"], shown["status_note"] = True, _("Incomplete")
+        shown["your_turn"], shown["waiting_for"], shown["debts"] = [], [], []
+        shown["may_leave"] = shown["can_ask_later"] = shown["can_negotiate"] = False
+        shown["delivery"] = None
     if entries:
         shown["entries"] = builder.entries()
     return shown
@@ -259,6 +265,7 @@ class _TradeJsonBuilder:
         return {
             "id": trade.id.hex(),
             "state": str(trade.state),
+            "incomplete": False,
             "fulfilled": is_fulfilled(trade),
             "role": self._role(),
             "other_device": self._other_device.hex() if self._other_device else None,

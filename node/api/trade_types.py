@@ -409,6 +409,8 @@ class TradeJson(NegotiatedTerms):
         code: Your secret handover code. Tell it to the other party once you have the goods.
         return_code: The secret code to tell the other party once you have your goods back, for
             example after a loan.
+        incomplete: True if this node lacks some of the trade's entries, for example after restoring
+            an older backup. `state` may then be an earlier one, until a peer supplies the entries.
         may_leave: True if you can back out now with the `cancel` step.
         delivery: For your unanswered request, `waiting` if it is only on this device, `held` if
             another node has it, or `sent` once the seller's node has acknowledged it. Also
@@ -457,6 +459,7 @@ class TradeJson(NegotiatedTerms):
     keep: ReceivedGoods | None
     code: str | None
     return_code: str | None
+    incomplete: bool
     may_leave: bool
     delivery: Literal["waiting", "held", "sent"] | None
     witnesses: TradeWitnesses | None

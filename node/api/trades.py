@@ -41,6 +41,7 @@ from passby.node.parsing.display_formatting import named_day, show_money
 from passby.node.parsing.json_value import SchemaOf
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
+from passby.node.storage import _intents
 from passby.node.storage.trade_queries import folded_trades, offer_of
 from passby.node.trade import _unsent_steps
 from passby.node.trade.accept_lowered_price import LoweredPriceError
@@ -64,6 +65,8 @@ from passby.node.trust.reputation import ratings_of
 from passby.protocol import _single_seller
 from passby.protocol.customary_units import fit_to_stock
 from passby.protocol.direct_messages import Quote
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import (
     ChangedError,
     Exit,
@@ -221,6 +224,9 @@ class TradesApi(ApiComponent):
     ) -> None:
         super().__init__(participant)
         self._messages_api = talking
+        intents = participant.part(_intents.Intents)
+        self._proposal = intents.follow_up("propose", [EntryType.PROPOSE], self._finish_proposal)
+        self._cancel_for_reason = intents.action("cancel trade", self._cancel)
         trade_service, follow_ups = participant.desk, participant.follow_ups
         self._confirmations = ConfirmationWaiter(participant)
         self._open_elsewhere: set[bytes] = set()
@@ -244,7 +250,9 @@ class TradesApi(ApiComponent):
             "receive": self._receive,
             "paid": self._paid,
             "check": lambda trade, _: witnesses.check(trade),
-            "cancel": self._cancel,
+            "cancel": lambda trade, body: (
+                self._cancel_for_reason if body.reason else self._cancel
+            )(trade, body),
         }
         # Steps that do not advance the trade directly. Their response includes the trade's
         # messages.
@@ -310,30 +318,40 @@ class TradesApi(ApiComponent):
             node = self._node
             quote = node.messenger.find(body.quote)
             until_ms = bid_pickup_ms(node.chains, node.messenger, quote, node.clock())
-        trade = await self._node.desk.propose(
-            wanted.lot,
-            wanted.amount,
-            handover_until_ms=until_ms,
-            respond_within_s=within_s,
-            text=body.text,
-            more=[*wanted.more, *more],
-            carriers=carriers,
-            given=given,
-            is_even=body.even,
-            quoted_minor=wanted.quoted_minor,
-            backup=body.backup,
-            check=as_seen(seen, given=len(given)),
-            acknowledged=body.acknowledged_recalls,
-            shown_deposits=shown_deposits(seen),
-            priced_at_ms=body.priced_at_ms,
-        )
-        if wanted.request is not None:
-            self._node.fulfilled_requests.note(wanted.request, trade.id, 1 + len(wanted.more))
-        if replaced is not None:
-            with suppress(RefusedError):
-                await self._node.desk.cancel(replaced.id, check=_check_unanswered)
+        async with self._proposal.after(
+            wanted.request,
+            1 + len(wanted.more),
+            None if replaced is None else replaced.id,
+            is_needed=wanted.request is not None or replaced is not None,
+        ):
+            trade = await self._node.desk.propose(
+                wanted.lot,
+                wanted.amount,
+                handover_until_ms=until_ms,
+                respond_within_s=within_s,
+                text=body.text,
+                more=[*wanted.more, *more],
+                carriers=carriers,
+                given=given,
+                is_even=body.even,
+                quoted_minor=wanted.quoted_minor,
+                backup=body.backup,
+                check=as_seen(seen, given=len(given)),
+                acknowledged=body.acknowledged_recalls,
+                shown_deposits=shown_deposits(seen),
+                priced_at_ms=body.priced_at_ms,
+            )
         await _delivery_wait.request_sent(self._node, trade)
         return trade
+
+    async def _finish_proposal(
+        self, proposals: Sequence[Record], request: bytes | None, lots: int, replaced: bytes | None
+    ) -> None:
+        if request is not None:
+            self._node.fulfilled_requests.note(request, proposals[0].entry.id, lots)
+        if replaced is not None:
+            with suppress(RefusedError):
+                await self._node.desk.cancel(replaced, check=_check_unanswered)
 
     async def _resolve_lots(self, body: ProposeBody) -> _ProposedLots:
         """Determine a proposal's offers, amounts and request, filling in omitted values."""

@@ -182,6 +182,12 @@ def trade_lines(session: Session, trade: TradeJson) -> list[str]:
     is_swap = any(_is_swap_leg(trade, leg) for leg in trade["legs"])
     # The protocol's name for the state is English, and is misleading for a replaced request.
     is_state_shown = current_language() == ENGLISH and not trade.get("replaced_by")
+    state = clean(trade["state"]) if is_state_shown else ""
+    if trade.get("incomplete"):
+        state = _(
+            "Some records of this trade are missing. They return when a neighbour"
+            " who has them connects."
+        )
     return [
         _title(trade),
         *trade_recall_lines(session, trade),
@@ -196,7 +202,7 @@ def trade_lines(session: Session, trade: TradeJson) -> list[str]:
                         trade.get("delivery"), formatting.who(*seen(trade)[1])
                     ),
                 ),
-                ("state", clean(trade["state"]) if is_state_shown else ""),
+                ("state", state),
                 *(("cancelled", mark) for mark in called_off(trade)),
                 *terms_facts(session, trade),
                 *mark_facts(session, trade),

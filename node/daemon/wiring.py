@@ -22,6 +22,8 @@ from passby.node.clock import Clock, machine_clock
 from passby.node.daemon import _photo_wiring
 from passby.node.events import person_told
 from passby.node.feature import features
+from passby.node.home._backup import advice as _backup_advice
+from passby.node.home._backup import parts as _backup_parts
 from passby.node.home.backup import Backup
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config
@@ -65,6 +67,7 @@ from passby.node.trust.witness_key import WitnessGuard
 from passby.node.version import own_version
 from passby.protocol.direct_messages import Payment
 from passby.protocol.errors import LocalError
+from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import Certificate, SigningKey
 
 
@@ -183,7 +186,9 @@ def make_service(
             node.replication.own_head,
             node.identity.genesis,
         ),
-        daily_backup=make_daily_backup(home, node),
+        daily_backup=make_daily_backup(
+            home, node, _is_read_only=lambda: storage.refusal is not None
+        ),
         notices=notices,
         teller=Notifier(notices, home.path, home.config),
         passes=BrowserSessions(home.passes_path, node.clock),
@@ -204,18 +209,28 @@ def keep_backups(home: Home, node: Participant) -> BackupKeeper:
     return BackupKeeper(node.network, node.chains, store, node.holds_for, root_key)
 
 
-def make_daily_backup(home: Home, node: Participant) -> DailyBackup:
+def make_daily_backup(
+    home: Home, node: Participant, *, _is_read_only: Callable[[], bool] = bool
+) -> DailyBackup:
     """Build the component that uploads an encrypted backup of this node to peers every day."""
 
-    def full_backup(peers: Sequence[str], now_ms: int) -> Backup:
+    def fit(
+        peers: Sequence[str], now_ms: int, bytes_max: int | None
+    ) -> tuple[bytes, tuple[str, ...]]:
         # This runs in a thread while the node modifies its peer list, so read the list from disk.
-        return Backup.of(home, [*peers, *bootstrap_addresses_for_backup(home)], now_ms)
+        addresses = [*peers, *bootstrap_addresses_for_backup(home)]
+        backup = Backup.of(home, addresses, now_ms, _bytes_max=bytes_max)
+        notes = _backup_parts.notes_in(backup.files)
+        return backup.seal(), notes.left_out if notes else ()
 
     def sealed_backup(peers: Sequence[str], now_ms: int) -> bytes:
-        return full_backup(peers, now_ms).seal()
+        is_guest = home.path.parent.name == "guests"
+        return fit(peers, now_ms, _backup_parts.GUEST_BYTES_MAX if is_guest else None)[0]
 
-    def small_backup(peers: Sequence[str], now_ms: int) -> bytes:
-        return full_backup(peers, now_ms).without_things().seal()
+    def obstacle() -> str:
+        if _is_read_only() or node.chains.author in node.chains.gaps:
+            return _("Backups are paused, because some of your own entries may be missing.")
+        return _backup_advice.paused_by_damage(home)
 
     return DailyBackup(
         node.network,
@@ -227,7 +242,8 @@ def make_daily_backup(home: Home, node: Participant) -> DailyBackup:
         node.identity.key,
         sealed_backup,
         home.kept_path,
-        small_backup,
+        _fit=fit,
+        _obstacle=obstacle,
     )
 
 

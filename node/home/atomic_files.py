@@ -1,7 +1,7 @@
 """Private files, which only their owner can read, and crash-safe ways to write them.
 
     write_private, replace_private    write bytes durably, the latter also atomically
-    PrivateFile                       one value, stored as JSON
+    PrivateFile                       one value, stored as JSON in a file or in `state.db`
     PrivateLog                        an append-only file with one JSON record per line
     PrivateList                       a bounded list of records with IDs, edited by the user
     check_private                     rejects a file that other users can access
@@ -194,6 +194,8 @@ def check_private(path: Path) -> None:
 class PrivateFile(Generic[T]):
     """One value, cached in memory and stored as JSON in a private file.
 
+    If `path` names a declared collection in a directory with `state.db`, the value is stored there.
+
     If the file is corrupt, a running node sets it aside and starts with `empty`. Other processes
     get a `ConfigError`.
 
@@ -208,7 +210,14 @@ class PrivateFile(Generic[T]):
         self._kind = kind
         self._value = empty
         if path is not None:
-            self._value = read_or_begin(path, lambda: self._load(path))
+            from passby.node.home._state import database, loading
+
+            if database.stores(path):
+                self._value = loading.load(path, kind, replace_private).get(
+                    database.ONLY_KEY, empty
+                )
+            else:
+                self._value = read_or_begin(path, lambda: self._load(path))
 
     def read(self) -> T:
         return self._value
@@ -221,7 +230,16 @@ class PrivateFile(Generic[T]):
         """
         import msgspec
 
-        if self._path is not None:
+        from passby.node.home._state import database, transactions
+
+        if self._path is not None and database.stores(self._path):
+            previous = self._value
+
+            def undo() -> None:
+                self._value = previous
+
+            transactions.write(self._path, {database.ONLY_KEY: msgspec.json.encode(value)}, undo)
+        elif self._path is not None:
             data = msgspec.json.format(msgspec.json.encode(value)) + b"\n"
             try:
                 replace_private(self._path, data)
@@ -232,6 +250,8 @@ class PrivateFile(Generic[T]):
 
     def _load(self, path: Path) -> T:
         import msgspec
+
+        from passby.node.home._state import documents
 
         try:
             with path.open("rb") as file:
@@ -244,10 +264,8 @@ class PrivateFile(Generic[T]):
             if len(data) > PRIVATE_FILE_MAX:
                 raise msgspec.DecodeError(f"over {PRIVATE_FILE_MAX} bytes")
             data = in_utf_8(data)  # the user may have repaired it in an editor that writes UTF-16
-            if self._has_unknown_format(data):
-                raise msgspec.ValidationError("None of its fields are recognised")
-            return msgspec.json.decode(data, type=self._kind)
-        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+            return documents.decode(data, self._kind)
+        except documents.INVALID as error:
             raise ConfigError(
                 _("{path} has invalid contents: {error}.", path=path, error=error),
                 _(
@@ -255,22 +273,6 @@ class PrivateFile(Generic[T]):
                     path=shell_path(path),
                 ),
             ) from error
-
-    def _has_unknown_format(self, data: bytes) -> bool:
-        """Return whether `data` is a non-empty JSON object with none of the expected fields.
-
-        Such a file has a different format, presumably from a later version. Additional fields next
-        to known ones are simply ignored.
-        """
-        import msgspec
-
-        if not (isinstance(self._kind, type) and issubclass(self._kind, msgspec.Struct)):
-            return False
-        decoded = msgspec.json.decode(data)
-        field_names = {field.encode_name for field in msgspec.structs.fields(self._kind)}
-        return (
-            isinstance(decoded, dict) and bool(decoded) and decoded.keys().isdisjoint(field_names)
-        )
 
 
 class PrivateLog(Generic[T]):
@@ -529,7 +531,7 @@ def atomic_output(path: Path, mode: int = 0o666) -> Iterator[IO[bytes]]:
 
 # --- files -------------------------------------------------------------------------------
 PRIVATE_FILE_MAX: Final = 4 * 2**20
-"""Maximum size in bytes of a state file such as followed.json, which is loaded into memory."""
+"""Maximum size in bytes of a state file that is loaded into memory. `state.db` has no limit."""
 RULES_FILE_MAX: Final = 65_536
 """Maximum size in bytes of rules.toml. Enough for `RULES_MAX` rules of each kind."""
 

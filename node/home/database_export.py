@@ -45,16 +45,13 @@ def write_things(path: Path, data: bytes) -> None:
         store.write(histories)
 
 
-_EXPORTED_MAKER_DATA: Final = ("minted", "muted")
-"""The parts of the makers database that are exported: serial number lists and muted senders.
-
-Everything else is either synced again from peers or specific to the device.
-"""
+_DEVICE_ONLY_MAKER_DATA: Final = ("ways", "mail")
+"""The parts of the makers database that are not exported: routes to peers, and queued mail."""
 _Rows = list[tuple[str, bytes, bytes]]
 
 
 def copied_makers(path: Path) -> bytes:
-    """Export a maker's serial numbers and muted senders, or b"" if there are none.
+    """Export maker notices, answers and serial numbers, or b"" if there are none.
 
     Safe while a node is using the database.
     """
@@ -62,7 +59,10 @@ def copied_makers(path: Path) -> bytes:
         return b""
     with closing(ValueStore(path, is_read=True)) as store:
         rows = [
-            (name, key, value) for name in _EXPORTED_MAKER_DATA for key, value in store.under(name)
+            (name, key, value)
+            for name, values in store.every().items()
+            if name not in _DEVICE_ONLY_MAKER_DATA
+            for key, value in values.items()
         ]
     return msgspec.msgpack.encode(rows) if rows else b""
 
@@ -79,7 +79,7 @@ def write_makers(path: Path, data: bytes) -> None:
         raise RemoteError(Code.MALFORMED, f"invalid backup of serial numbers: {error}") from None
     with closing(ValueStore(path)) as store:
         store.write(
-            {(name, key): value for name, key, value in rows if name in _EXPORTED_MAKER_DATA}
+            {(name, key): value for name, key, value in rows if name not in _DEVICE_ONLY_MAKER_DATA}
         )
 
 

@@ -63,7 +63,7 @@ def prepare(home: Home, backup: Backup, root: SigningKey, now_ms: int, unwritten
         shutil.rmtree(work_dir, ignore_errors=True)
         work_dir.mkdir(mode=0o700)
         staged, _ = backup.restore(work_dir / "half", root, now_ms, unwritten)
-        if is_same_person:  # backups omit photos, which the relisted offers will need
+        if is_same_person:  # offers made since the backup are relisted too
             staged.pictures_path.mkdir(mode=0o700, exist_ok=True)
             for photo in home.pictures_path.glob("*.own"):
                 with suppress(FileNotFoundError):  # the photo has just expired

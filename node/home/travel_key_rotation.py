@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Final
 
 from passby.ledger.reader_sqlite import SqliteReader
+from passby.node.home import _state_files
 from passby.node.home.atomic_files import (
     sync_folder,
     unwritable,
@@ -35,10 +36,7 @@ from passby.protocol.keys import SigningKey
 from passby.protocol.limits import CREDIT_MAX
 from passby.protocol.trade import OPEN_STATES, fold
 
-_FILES_COPIED_ON_RENEWAL: Final = (
-    "wishes.json", "names.json", "garage.json", "places.json", "rules.toml", "policy.txt",
-    "blocked.json",
-)  # fmt: skip
+_FILES_COPIED_ON_RENEWAL: Final = ("garage.json", "rules.toml", "policy.txt")
 
 
 def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
@@ -80,6 +78,11 @@ def renew(home: Home, now_ms: int, root: SigningKey | None = None) -> Path:
             for name in _FILES_COPIED_ON_RENEWAL:
                 if (path / name).exists():
                     write_private(staging / name, (path / name).read_bytes())
+            state = _state_files.export(path).items()
+            _state_files.fill(
+                staging,
+                {collection: data for collection, data in state if collection.survives_rotation},
+            )
             # Skip items whose history is known to peers, because they would identify the user.
             if items := copied_things(home.things_path, is_untold=True):
                 write_things(Home(staging).things_path, items)

@@ -95,6 +95,7 @@ _REQUIRED_FILES: Final = {
             "mesh",
             "pages",
             "photos",
+            "restart",
             "routes",
             "sensors",
             "small",
@@ -170,7 +171,7 @@ _REQUIRED_FILES: Final = {
     type=click.IntRange(1),
     default=3,
     show_default=True,
-    help="For `growth` and `import`: how often to time each action.",
+    help="For `growth`, `import` and `restart`: how often to time each action.",
 )
 @click.option(
     "--only",
@@ -182,7 +183,7 @@ _REQUIRED_FILES: Final = {
     "--keep",
     type=click.Path(path_type=Path, file_okay=False),
     metavar="FOLDER",
-    help="For `growth`: keep the prepared data in this folder, and reuse it next time.",
+    help="For `growth` and `restart`: keep the prepared data in this folder for the next run.",
 )
 @click.option("--churn", is_flag=True, help="For `mesh`: stop and freeze nodes, for five minutes.")
 @with_cleanup
@@ -211,6 +212,7 @@ def bench_command(
             _("The folder must contain {files}.", files=_(_REQUIRED_FILES[what])),
         )
     from passby.node.lab.bench import (
+        _restart,
         api_latency,
         growth,
         guest_hosting,
@@ -237,6 +239,7 @@ def bench_command(
         "growth": partial(growth.run, runs=runs, only=only, keep=keep, other_python=other_python),
         "guests": partial(guest_hosting.run, count=guest_count),
         "ledger": ledger.run,
+        "restart": partial(_restart.run, runs=runs, keep=keep),
         "sync": sync.run,
         "market": partial(matching_speed_and_quality.run, data=data),
         "pages": web_latency.run,

@@ -10,9 +10,8 @@ continuous offer under its original ID (the "first ID").
   with no available stock.
 - A pause sets the available quantity to 0, in an entry that records the quantity withheld.
 
-Crash safety: all quantities are in the ledger, each step is a single append, and the private state
-file only lists the offers that need attention. After a crash between the two writes, `tidy`
-continues where it stopped, and no stock is offered twice.
+All quantities are in the ledger, so no stock is ever offered twice. The private state lists the
+offers that need attention, and `tidy` brings the ledger into line with it.
 """
 
 from __future__ import annotations
@@ -30,6 +29,7 @@ from passby.geo.cells import cell_text, parent_at, resolution_of
 from passby.ledger.entry_drafts import Change, Draft
 from passby.ledger.open_lots import said_in
 from passby.node.callbacks import Callbacks
+from passby.node.home._state import transactions as _transactions
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
 from passby.node.idle_scheduling import collect_in_slices
@@ -53,6 +53,7 @@ from passby.node.market.listing_edit_entries import (
 )
 from passby.node.parsing.compatibility import compatible_models
 from passby.node.parsing.json_value import Json
+from passby.node.storage import _intents
 from passby.node.storage.trade_queries import pending_proposals
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import PLACED_TYPES, EntryType
@@ -65,12 +66,9 @@ from passby.protocol.units import Unit
 PAUSE_CHECK_S: Final = 60
 """Maximum seconds between checks for due pauses, because clocks can jump and machines sleep."""
 PAUSED_MAX: Final = 1000
-"""Maximum number of offers paused at the same time, which is enough for a shop on holiday."""
+"""Deprecated and unused."""
 REPLACED_MAX: Final = 1000
-"""Maximum number of replaced offers that are tracked because they still have open trades.
-
-Each is forgotten when its trades end.
-"""
+"""Deprecated and unused."""
 
 _OLD_AND_NEWEST: Final = 2
 """Number of stocks involved in accepting a proposal for an edited offer: the old and the newest."""
@@ -87,6 +85,14 @@ class _PauseUpdate(NamedTuple):
     is_over: bool = False
 
 
+class _Edit(NamedTuple):
+    """A replaced listing, and the (name, category) that the user has corrected with it, if any."""
+
+    old: bytes
+    has_trades: bool
+    correction: tuple[str, str] | None
+
+
 @contextmanager
 def _skip_refused(lot: bytes) -> Iterator[None]:
     """Log and suppress an error that concerns only `lot`, so that it does not block the others."""
@@ -101,7 +107,12 @@ def _skip_refused(lot: bytes) -> Iterator[None]:
 class OwnOffers:
     """Edits, pauses and relocates this device's offers and requests."""
 
-    def __init__(self, path: Path | None, lister: Lister) -> None:
+    def __init__(
+        self, path: Path | None, lister: Lister, *, _runner: _intents.Intents | None = None
+    ) -> None:
+        intents = _runner or _intents.Intents()
+        self._edit = intents.follow_up("edit listing", PLACED_TYPES, self._finish_edit)
+        self._resume = intents.action("resume offers", self._resume_all)
         self._file = PrivateFile[OwnOfferNotes](path, OwnOfferNotes, OwnOfferNotes())
         self._node = lister
         self._chains = lister.chains
@@ -194,9 +205,8 @@ class OwnOffers:
                 "A listing can't run past its pickup window or best-before date.",
                 "Change --window or --best-before as well.",
             )
-        new_id = await self.replace(record, stock, replacing(draft, record))
-        if category := changes.get("category"):
-            self._node.market.correct(fields["name"], category)
+        correction = (fields["name"], changes["category"]) if changes.get("category") else None
+        new_id = await self._replace(record, stock, replacing(draft, record), correction)
         if is_paused:
             await self._tidy()
         return new_id
@@ -206,17 +216,29 @@ class OwnOffers:
 
         Returns the new ID. The caller must hold the lock `Chains.moving_stock`.
         """
+        return await self._replace(record, stock, new, None)
+
+    async def _replace(
+        self, record: Record, stock: LotStock | None, new: Draft, correction: tuple[str, str] | None
+    ) -> bytes:
         old = record.entry
         has_proposals = self._has_proposals(old.id)
-        records = await self._node.append_drafts(
-            [*taken_off(old, stock, is_asked=has_proposals), new]
-        )
-        new_id = records[-1].entry.id
-        if stock is not None and (stock.reserved or has_proposals):
-            self._remember(replaced={old.id.hex(): new_id.hex()})
-        for callback in self.on_changed:
-            callback(old.id, new_id)
-        return new_id
+        has_trades = stock is not None and bool(stock.reserved or has_proposals)
+        async with self._edit.after(_Edit(old.id, has_trades, correction)):
+            records = await self._node.append_drafts(
+                [*taken_off(old, stock, is_asked=has_proposals), new]
+            )
+        return records[-1].entry.id
+
+    async def _finish_edit(self, listings: Sequence[Record], edit: _Edit) -> None:
+        new_id = listings[-1].entry.id
+        with _transactions.atomic():
+            if edit.has_trades:
+                self._remember(replaced={edit.old.hex(): new_id.hex()})
+            for callback in self.on_changed:
+                callback(edit.old, new_id)
+        if edit.correction is not None:
+            self._node.market.correct(*edit.correction)
 
     async def _set_amount(self, stock: LotStock, amount: int, *, is_paused: bool) -> None:
         if is_paused:
@@ -245,8 +267,7 @@ class OwnOffers:
         unchanged.
 
         Raises:
-            RefusedError: the listing is not an offer of this device, or `PAUSED_MAX` offers are
-                already paused.
+            RefusedError: the listing is not an offer of this device.
             UsageError: `until_ms` is in the past.
         """
         async with self._chains.moving_stock:
@@ -256,7 +277,7 @@ class OwnOffers:
         return first
 
     async def pause_all(self, until_ms: Mapping[bytes, int], from_ms: int = 0) -> list[bytes]:
-        """Pause each offer in `until_ms` as `pause` does, with a single write of the state file.
+        """Pause each offer in `until_ms` as `pause` does, in a single transaction.
 
         Skips the offers that `pause` would refuse, and returns the original IDs of the others.
         """
@@ -297,18 +318,11 @@ class OwnOffers:
         key, now_ms = first.hex(), self._node.clock()
         if until_ms and until_ms <= now_ms:
             raise UsageError("The pause would end in the past.", "Enter a time in the future.")
-        if key not in notes.paused and len(notes.paused) >= PAUSED_MAX:
-            raise RefusedError(
-                _("You can pause at most {paused_max} listings at a time.", paused_max=PAUSED_MAX),
-                "Resume or close some of them first.",
-            )
         current_until_ms = notes.paused.get(key, -1)
         if current_until_ms == 0 and from_ms:
             return  # already paused indefinitely
         if from_ms > max(now_ms, current_until_ms):
             notes.ahead[key] = from_ms, until_ms
-            if len(notes.ahead) > PAUSED_MAX:
-                del notes.ahead[next(iter(notes.ahead))]
             return
         if not 0 < until_ms < notes.ahead.get(key, (0, 0))[0]:
             notes.ahead.pop(key, None)
@@ -341,6 +355,9 @@ class OwnOffers:
 
     async def resume_all(self, firsts: Collection[bytes]) -> list[bytes]:
         """Resume the offers with these original IDs, and return those that had a pause."""
+        return await self._resume(list(firsts))
+
+    async def _resume_all(self, firsts: list[bytes]) -> list[bytes]:
         async with self._chains.moving_stock:
             scheduled, paused = self.paused_ahead(), self.paused()
             if cancelled := {first for first in firsts if scheduled.pop(first, None)}:
@@ -371,7 +388,7 @@ class OwnOffers:
         return {bytes.fromhex(lot): (start, end) for lot, (start, end) in scheduled.items()}
 
     def _save_scheduled_pauses(self, scheduled: dict[bytes, tuple[int, int]]) -> None:
-        latest = {lot.hex(): times for lot, times in list(scheduled.items())[-PAUSED_MAX:]}
+        latest = {lot.hex(): times for lot, times in scheduled.items()}
         self._file.write(msgspec.structs.replace(self._file.read(), ahead=latest))
 
     def _begin_pauses(self) -> None:
@@ -481,11 +498,7 @@ class OwnOffers:
         *,
         skips_refused: bool = False,
     ) -> None:
-        """Apply the update that `plan` returns for each paused offer, a batch at a time.
-
-        The ended pauses are forgotten last. After a crash before that, those offers are still
-        listed as paused, and `tidy` withholds their stock again or ends the pause as planned.
-        """
+        """Apply the update that `plan` returns for each paused offer, a batch at a time."""
         ended: list[bytes] = []
 
         async def apply(batch: Sequence[bytes]) -> None:
@@ -731,8 +744,6 @@ class OwnOffers:
     ) -> None:
         notes = self._file.read()
         all_replaced = {**notes.replaced, **(replaced or {})}
-        while len(all_replaced) > REPLACED_MAX:
-            all_replaced.pop(next(iter(all_replaced)))
         all_paused = {**notes.paused, **(paused or {})}
         self._file.write(msgspec.structs.replace(notes, replaced=all_replaced, paused=all_paused))
 

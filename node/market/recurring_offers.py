@@ -29,10 +29,9 @@ from passby.node.parsing.month_arithmetic import months_in, months_later
 from passby.node.parsing.times import from_ms, local_zone, to_ms
 from passby.node.storage.chains import Chains
 from passby.protocol.errors import LocalError, RefusedError, UsageError
-from passby.protocol.i18n import gettext as _
 
 REPEATS_MAX: Final = 256
-"""Maximum number of recurring offers, which is enough for a farm's box scheme."""
+"""Deprecated and unused."""
 REPEAT_MIN_S: Final = 3600
 """Minimum interval of a recurring offer, because each occurrence is an entry that peers store."""
 REPEAT_CHECK_S: Final = 3600
@@ -84,8 +83,7 @@ class RecurringOffers:
 
         Raises:
             UsageError: the interval is shorter than `REPEAT_MIN_S` or longer than a year.
-            RefusedError: the listing is not an offer of this device, is closed, or `REPEATS_MAX`
-                offers already recur.
+            RefusedError: the listing is not an offer of this device, or is closed.
         """
         if not REPEAT_MIN_S <= every_s <= _EVERY_MAX_S:
             raise UsageError(
@@ -101,11 +99,6 @@ class RecurringOffers:
         if stock.closed:
             raise RefusedError("This offer is closed.", "Relist it first.")
         schedules, first = self._file.read(), self._offers.first(lot)
-        if first.hex() not in schedules and len(schedules) >= REPEATS_MAX:
-            raise RefusedError(
-                _("You can have at most {repeats_max} recurring offers.", repeats_max=REPEATS_MAX),
-                "Stop repeating one of them first.",
-            )
         quantity = stock.remaining + stock.reserved
         day = from_ms(cell_until(record)[1], local_zone()).day
         self._file.write({**schedules, first.hex(): Repeat(every_s, max(quantity, 1), day)})

@@ -24,7 +24,7 @@ from passby.protocol.trade import Trade, TradeState
 
 RequestDelivery = Literal["waiting", "held", "sent"]
 
-_PROBE: Final = Bid(amount=1, total_minor=0, currency="XXX")
+_PROBE: Final = Bid(amount=1, total_minor=0, currency="XXX")  # ISO 4217 for "no currency"
 _PER_SELLER_MAX: Final = 3
 """Probes share a holder's quota with the user's messages, so further requests wait their turn."""
 _DELAY_S: Final = 1

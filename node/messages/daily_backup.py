@@ -15,6 +15,7 @@ import logging
 import secrets
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import cache, partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -82,6 +83,22 @@ class BackupPlace(msgspec.Struct, frozen=True):
     made_at_ms: int
     own: bool
     """Whether the backup is stored on another of the user's own devices."""
+    left_out: tuple[str, ...] = ()
+    """The names of the parts for which that device had no room."""
+
+
+class _TooLargeForRelayError(RemoteError):
+    def __init__(self, bytes_max: int) -> None:
+        super().__init__(Code.GONE, "the backup is too large for the relay", penalty=0)
+        self.bytes_max = bytes_max
+
+
+_Fitted = tuple[bytes, tuple[str, ...]]
+"""An encrypted backup, and the names of the parts that it lacks."""
+_SHRUNK_BYTES_MIN: Final = 2**20
+"""Size below which a backup is not shrunk for a full peer, because it would lack too much."""
+_ATTEMPTS_MAX: Final = 3
+"""Maximum number of ever smaller backups that are offered to a peer in a row."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,7 +141,13 @@ class DailyBackup:
         make: MakeBackup,
         path: Path | None,
         make_small: MakeBackup | None = None,
+        *,
+        _fit: Callable[[Sequence[str], int, int], _Fitted] | None = None,
+        _obstacle: Callable[[], str] = str,
     ) -> None:
+        self._fit = _fit or self._full_or_small
+        self._obstacle = _obstacle
+        """Returns why a new backup would be worse than the last one, or ""."""
         self._network = network
         self._chains = chains
         self._identities = who
@@ -177,28 +200,25 @@ class DailyBackup:
         if not keepers or self._chains.is_closed(self._chains.author):
             return
         now_ms = self._chains.now_ms()
+        fit = cache(partial(self._fit, self._outbound_addresses(), now_ms))
+        sign = partial(KeepBackup.sign, certificate, self._key, now_ms)
+        has_neighbour = False
         try:
-            data = await trio.to_thread.run_sync(self._make, self._outbound_addresses(), now_ms)
-            self.lacks_things = len(data) > KEPT_BACKUP_MAX
-            if self.lacks_things:
-                data = await trio.to_thread.run_sync(
-                    self._build_small, self._outbound_addresses(), now_ms
-                )
+            self.fault = self._obstacle()
+            for keeper in () if self.fault else keepers:
+                if keeper.own or not has_neighbour:
+                    is_stored = await self._upload_what_fits(keeper, fit, sign)
+                    has_neighbour |= is_stored and not keeper.own
         except LocalError as error:
             self._postpone(keepers, str(error))
-            return
-        if len(data) > KEPT_BACKUP_MAX:
-            self._postpone(
-                keepers, f"It is too large for others to keep, {len(data) / 2**20:.0f} MiB."
-            )
-            return
-        self.fault = ""
-        header = KeepBackup.sign(certificate, self._key, now_ms, data)
-        has_neighbour = False
-        for keeper in keepers:
-            if keeper.own or not has_neighbour:
-                is_stored = await self._upload(keeper, header, data)
-                has_neighbour |= is_stored and not keeper.own
+
+    def _full_or_small(self, peers: Sequence[str], now_ms: int, bytes_max: int) -> _Fitted:
+        data = self._make(peers, now_ms)
+        return (
+            (data, ())
+            if len(data) <= bytes_max
+            else (self._build_small(peers, now_ms), ("things",))
+        )
 
     def _postpone(self, keepers: Sequence[_Keeper], reason: str) -> None:
         log.warning("could not store an off-site backup: %s", reason)
@@ -206,19 +226,43 @@ class DailyBackup:
         for keeper in keepers:
             self._attempted_at_s[keeper.author, keeper.is_mailbox] = trio.current_time()
 
-    async def _upload(self, keeper: _Keeper, header: KeepBackup, data: bytes) -> bool:
+    async def _upload_what_fits(
+        self, keeper: _Keeper, fit: Callable[[int], _Fitted], sign: Callable[[bytes], KeepBackup]
+    ) -> bool:
+        """Upload the largest backup that a peer accepts, and return whether it has stored one."""
         self._attempted_at_s[keeper.author, keeper.is_mailbox] = trio.current_time()
-        try:
-            status = await leave_backup(self._network, keeper.peer, header, data)
-        except RemoteError as error:
-            log.debug("%s keeps no backup: %s", keeper.peer, error)
-            if error.penalty:
-                self._network.penalise(keeper.peer, error.penalty)
-            return False
-        if status is not KeepStatus.KEPT:
+        bytes_max, refused = KEPT_BACKUP_MAX, None
+        for _attempt in range(_ATTEMPTS_MAX):
+            data, left_out = await trio.to_thread.run_sync(fit, bytes_max)
+            if len(data) > KEPT_BACKUP_MAX:
+                size = f"{len(data) / 2**20:.0f}"
+                raise LocalError(_("It is too large for others to keep, {size} MiB.", size=size))
+            if len(data) == refused:
+                break
+            header, refused = sign(data), len(data)
+            try:
+                status = await leave_backup(self._network, keeper.peer, header, data)
+            except _TooLargeForRelayError as error:
+                bytes_max = error.bytes_max
+                continue
+            except RemoteError as error:
+                log.debug("%s keeps no backup: %s", keeper.peer, error)
+                if error.penalty:
+                    self._network.penalise(keeper.peer, error.penalty)
+                break
+            if status is KeepStatus.KEPT:
+                self._record(keeper, header.made_at_ms, left_out)
+                return True
             log.debug("%s keeps no backup: %s", keeper.peer, status.name)
-            return False
-        place = BackupPlace(keeper.author.hex(), header.made_at_ms, keeper.own)
+            # NOT_NOW may mean that the peer is full. If it is only busy, it refuses again.
+            if status is KeepStatus.NOT_SERVED or len(data) <= _SHRUNK_BYTES_MIN:
+                break
+            bytes_max = max(len(data) // 4, _SHRUNK_BYTES_MIN)
+        return False
+
+    def _record(self, keeper: _Keeper, made_at_ms: int, left_out: tuple[str, ...]) -> None:
+        self.lacks_things = "things" in left_out
+        place = BackupPlace(keeper.author.hex(), made_at_ms, keeper.own, left_out)
         others = [other for other in self.places() if other.author != place.author]
         try:
             self._file.write((place, *others)[:BACKUP_PLACES_MAX])
@@ -226,7 +270,6 @@ class DailyBackup:
             log.warning("stored an off-site backup, but could not record that: %s", error)
         else:
             del self._attempted_at_s[keeper.author, keeper.is_mailbox]
-        return True
 
     def _due_keepers(self) -> Iterator[_Keeper]:
         """Yield the connected peers that are due to receive our backup, in order of preference."""
@@ -309,7 +352,7 @@ async def leave_backup(
         try:
             byte_limit = byte_limit_of(stream)
             if byte_limit is not None and len(data) > _BACKUP_CIRCUITS_MAX * byte_limit:
-                raise RemoteError(Code.GONE, "the backup is too large for the relay", penalty=0)
+                raise _TooLargeForRelayError(_BACKUP_CIRCUITS_MAX * byte_limit)
             await _send_framed(stream, label.encode())
             status = _parse_status(await read_framed(stream, 1))
             if status is not KeepStatus.SEND:

@@ -19,21 +19,19 @@ import msgspec
 import trio
 
 from passby.node.callbacks import Callbacks
-from passby.node.home.atomic_files import PrivateLog, in_thread, lines_of, unwritable
+from passby.node.home import _state_table
+from passby.node.home.atomic_files import in_thread
 from passby.protocol.direct_messages import Message, MessageKind, MessageText, Quote, parse
 from passby.protocol.errors import LocalError, RemoteError
-from passby.protocol.i18n import gettext as _
+from passby.protocol.limits import TALK_MAX
 
 TALK_HELD_MAX: Final = 2000
 """Maximum number of stored messages, sent and received together.
 
-Beyond this, old messages are evicted. Enough for a busy household's year.
+Each is verified at start-up and stays in memory. Beyond this, old messages are evicted.
 """
-TALK_BYTES_MAX: Final = 2 * 2**20
-"""Maximum total size in bytes of the stored messages.
-
-Encoded as base64 in JSON, they still fit into `PRIVATE_FILE_MAX`.
-"""
+TALK_BYTES_MAX: Final = TALK_HELD_MAX * TALK_MAX
+"""Maximum total size in bytes of the stored messages, which follows from their number."""
 
 TRANSIENT_KINDS: Final = frozenset({MessageKind.SEEK, MessageKind.FLOORS})
 """The transient message kinds: queue bids and their responses.
@@ -66,7 +64,7 @@ log = logging.getLogger(__name__)
 
 
 class MessageLine(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One line of the append-only message file. The last line about a message wins.
+    """A stored message. Only the append-only file of earlier formats has deleted ones.
 
     Attributes:
         raw: the encoded message, or only its id if the message was deleted.
@@ -120,7 +118,7 @@ def is_trade_record(message: Message) -> bool:
 
 
 class MessageStore:
-    """The sent and received messages of this device, indexed in memory and logged to a file.
+    """The sent and received messages of this device, indexed in memory.
 
     Args:
         path: the private file for the messages, or None to store them in memory only.
@@ -129,8 +127,7 @@ class MessageStore:
     def __init__(self, path: Path | None) -> None:
         self.is_open_trade: Callable[[bytes], bool] = lambda _subject: False
         """Returns whether the subject of a message is an unfinished trade of this device."""
-        self._path = path
-        self._log = None if path is None else PrivateLog[MessageLine](path, MessageLine)
+        self._table = None if path is None else _state_table.Table(path, "talk", MessageLine)
         self._write_lock = trio.Lock()
         self._messages: dict[bytes, StoredMessage] = {}
         self._slots: dict[_MessageSlot, bytes] = {}
@@ -138,19 +135,10 @@ class MessageStore:
         self._by_kind: defaultdict[MessageKind, dict[bytes, StoredMessage]] = defaultdict(dict)
         self.on_changed = Callbacks[Callable[[Message], None]]()
         """Called with a message that was stored, has changed its state or was deleted."""
-        self._bytes_by_author: Counter[bytes] = Counter()
-        """Total size in bytes of the stored messages, by author."""
-        self._unsaved: dict[bytes, MessageLine] = {}
-        """The lines that have yet to be appended to the file, by message id."""
-        self._needs_rewrite = False
-        """Whether the next save must rewrite the whole file.
-
-        Set after a failed write, or when too many changes are pending.
-        """
-        for line in [] if self._log is None else self._log.read():
-            if line.state == "gone":
-                self._remove(line.raw)
-                continue
+        self._unsaved: dict[bytes, MessageLine | None] = {}
+        """The changes that have yet to be written, by message id. None is a deletion."""
+        for line in () if self._table is None else self._table.records.values():
+            assert line.state != "gone"
             try:
                 message = parse(line.raw)
             except RemoteError as error:
@@ -231,26 +219,21 @@ class MessageStore:
             LocalError: the write failed. The changes stay in memory and are written by the next
                 save.
         """
-        if self._log is None:
+        if self._table is None:
             return
         async with self._write_lock:
-            unsaved, needs_rewrite = self._unsaved, self._needs_rewrite
-            if not unsaved and not needs_rewrite:
-                return
-            self._unsaved, self._needs_rewrite = {}, False
-            data = lines_of(unsaved.values())
+            unsaved, self._unsaved = self._unsaved, {}
             try:
-                if needs_rewrite or not self._log.has_room(data):
-                    await in_thread(self._log.renew, self._every())
-                else:
-                    await in_thread(self._log.add, data)
-            except OSError as error:
-                self._unsaved, self._needs_rewrite = {}, True
-                assert self._path is not None  # `_log` is only set if there is a path
-                hint = _(
-                    "Free up some disk space. Until then, no messages can be sent or received."
-                )
-                raise unwritable(self._path, error, hint) from error
+                if unsaved:
+                    await in_thread(self._table.write, unsaved)
+            except LocalError:
+                # A message that came and went needs no write, which bounds the backlog.
+                self._unsaved = {
+                    message_id: line
+                    for message_id, line in (unsaved | self._unsaved).items()
+                    if line is not None or message_id in self._table.records
+                }
+                raise
 
     async def try_save(self) -> bool:
         """Call `save` and return whether it succeeded. A failure is logged instead of raised."""
@@ -261,32 +244,23 @@ class MessageStore:
             return False
         return True
 
-    def _every(self) -> list[MessageLine]:
-        return [
-            MessageLine(stored.message.raw, stored.state, stored.unread, stored.begun_at)
-            for stored in self._messages.values()
-            if stored.message.kind not in TRANSIENT_KINDS
-        ]
-
     def _mark_dirty(self, message: Message) -> None:
-        """Queue a line with the message's current state for the next save."""
-        if message.kind in TRANSIENT_KINDS or self._log is None or self._needs_rewrite:
+        """Queue the message's current state for the next save."""
+        if message.kind in TRANSIENT_KINDS or self._table is None:
             return
         stored = self._messages.get(message.id)
         self._unsaved[message.id] = (
-            MessageLine(message.id, "gone")
+            None
             if stored is None
             else MessageLine(message.raw, stored.state, stored.unread, stored.begun_at)
         )
-        if len(self._unsaved) > TALK_HELD_MAX:
-            self._unsaved, self._needs_rewrite = {}, True
 
     def _evict_excess(self) -> list[StoredMessage]:
         """Evict messages if a limit is exceeded, and return them.
 
         More are evicted than strictly necessary, so that eviction is rare.
         """
-        if not self._exceeds(TALK_HELD_MAX, TALK_BYTES_MAX):
+        if len(self._messages) <= TALK_HELD_MAX:
             return []
         evicted = self._evict_records()
         ordinary: dict[bytes, list[StoredMessage]] = {}
@@ -299,19 +273,13 @@ class MessageStore:
             if not is_trade_record(stored.message):
                 ordinary.setdefault(stored.message.author, []).append(stored)
                 sizes[stored.message.author] += len(stored.message.raw)
-        while self._exceeds(
-            TALK_HELD_MAX - TALK_HELD_MAX // _EVICTION_DIVISOR,
-            TALK_BYTES_MAX - TALK_BYTES_MAX // _EVICTION_DIVISOR,
-        ):
+        while len(self._messages) > TALK_HELD_MAX - TALK_HELD_MAX // _EVICTION_DIVISOR:
             top_author = max(sizes, key=lambda author: (sizes[author], author))
             oldest = ordinary[top_author].pop(0)
             sizes[top_author] -= len(oldest.message.raw)
             self._remove(oldest.message.id)
             evicted.append(oldest)
         return evicted
-
-    def _exceeds(self, max_count: int, max_bytes: int) -> bool:
-        return len(self._messages) > max_count or self._bytes_by_author.total() > max_bytes
 
     def _evict_records(self) -> list[StoredMessage]:
         """Evict trade records until they are within their share of the limits, and return them.
@@ -321,9 +289,7 @@ class MessageStore:
         """
         records = [stored for stored in self._messages.values() if is_trade_record(stored.message)]
         excess_count = len(records) - TALK_HELD_MAX // _RECORDS_DIVISOR
-        excess_bytes = sum(len(stored.message.raw) for stored in records)
-        excess_bytes -= TALK_BYTES_MAX // _RECORDS_DIVISOR
-        if excess_count <= 0 and excess_bytes <= 0:
+        if excess_count <= 0:
             return []
         by_subject: dict[bytes, list[StoredMessage]] = {}
         bytes_by_peer: Counter[bytes] = Counter()
@@ -338,19 +304,16 @@ class MessageStore:
 
         evicted: list[StoredMessage] = []
         for subject in sorted(by_subject, key=rank):  # ties stay in order of arrival
-            if excess_count <= 0 and excess_bytes <= 0:
+            if excess_count <= 0:
                 break
             for stored in by_subject[subject]:
                 excess_count -= 1
-                excess_bytes -= len(stored.message.raw)
                 self._remove(stored.message.id)
                 evicted.append(stored)
         return evicted
 
     def _add(self, stored: StoredMessage) -> None:
         message = stored.message
-        if message.id not in self._messages:
-            self._bytes_by_author[message.author] += len(message.raw)
         self._messages[message.id] = stored
         self._by_subject.setdefault(message.about, {})[message.id] = stored
         self._by_kind[message.kind][message.id] = stored
@@ -365,9 +328,6 @@ class MessageStore:
         if stored is None:
             return
         message = stored.message
-        self._bytes_by_author[message.author] -= len(message.raw)
-        if self._bytes_by_author[message.author] == 0:
-            del self._bytes_by_author[message.author]
         slot = _slot(message)
         if slot is not None and self._slots.get(slot) == message.id:
             del self._slots[slot]

@@ -30,6 +30,7 @@ from passby.ledger.frame_ingest import AffectedRecords
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.repair_sqlite import ChainRepair
 from passby.node.callbacks import Callbacks
+from passby.node.storage import _derived
 from passby.node.storage.trade_index import TradeIndex
 from passby.protocol.entry import Entry, Record, encode_record
 from passby.protocol.limits import RUN_MAX
@@ -84,16 +85,29 @@ class ChainCallbacks:
         """Called with an author whose chain needs to be checked, or None for the whole ledger."""
         self.on_repaired = Callbacks[Callable[[ChainRepair], None]]()
         """Called after a repair, which may have changed any stored data of that chain."""
+        self._on_shortened = Callbacks[Callable[[bytes], None]]()
+        """Called with an author whose chain was pruned or truncated."""
         self.trade_index = index = TradeIndex(lambda: self.reader)
         """The stored trades by party and listing. It subscribes first, so callbacks can use it."""
-        self.on_records(index.note_records)
-        self.on_bulk(index.note_bulk)
-        self.on_dropped(index.note_removed)
-        self.on_erased(lambda entry: index.note_removed([entry]))
-        self.on_forgotten(lambda gone: index.note_authors(gone.authors))
-        self.on_frozen(lambda author: index.note_authors([author]))
-        self.on_freed(lambda author: index.note_authors([author]))
-        self.on_repaired(lambda repair: index.note_repaired(repair.author))
+
+        def reindex_trades(authors: Sequence[bytes]) -> None:
+            for author in authors:
+                index.note_repaired(author)
+
+        self.maintain(
+            _derived.Index(index.note_records, index.note_bulk, index.note_removed, reindex_trades)
+        )
+
+    def maintain(self, index: _derived.Index) -> None:
+        """Report every change of the ledger to an index."""
+        self.on_records(index.add)
+        self.on_bulk(index.add_bulk)
+        self.on_dropped(index.remove)
+        self.on_erased(lambda entry: index.remove([entry]))
+        self.on_forgotten(lambda gone: index.invalidate(gone.authors))
+        self.on_repaired(lambda repair: index.invalidate([repair.author]))
+        for on_author in (self.on_frozen, self.on_revoked, self.on_freed, self._on_shortened):
+            on_author(lambda author: index.invalidate([author]))
 
     @property
     def reader(self) -> SqliteReader:

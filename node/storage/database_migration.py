@@ -8,6 +8,8 @@ A migration works on copies, and uses these paths in the data directory:
     before/            the originals afterwards, until the new databases have proved sound
     since              this device's entries to re-import after a downgrade (see `go_back`)
 
+The JSON files of earlier formats move into `state.db` in the same steps (`_state_migration`).
+
 A crash before `ready` exists leaves the original databases unchanged, and the next start begins
 again. After a later crash, the next start completes the remaining steps. A step that fails changes
 nothing.
@@ -31,11 +33,21 @@ from passby.ledger import item_events_sqlite, schema, sensor_series_sqlite, side
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.side_databases import put_into_one_file, rows_held, version_of
 from passby.ledger.store_sqlite import SqliteStore
+from passby.node.home import _state_files, _state_recovery
+from passby.node.home._state import database as _state_database
 from passby.node.home.atomic_files import sync_folder, write_private
 from passby.node.home.backup import runs_of, split_runs, take_in
 from passby.node.home.corrupt_files import set_aside
+from passby.node.storage import _state_migration
 from passby.protocol.codec import encode_uvarint
-from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError, RemoteError
+from passby.protocol.errors import (
+    ConfigError,
+    DamagedError,
+    Exit,
+    LocalError,
+    RefusedError,
+    RemoteError,
+)
 from passby.protocol.i18n import gettext as _
 from passby.protocol.os_errors import os_reason
 
@@ -101,11 +113,18 @@ class Upgrade:
         """
         self._finish()
         outdated = [name for name in _SCHEMAS if self._is_outdated(name)]
-        if outdated:
-            log.info("migrating the data directory to this version: %s", ", ".join(outdated))
-            self._replace(outdated, self._home, still_here, _migrate)
+        _state_recovery.recover(self._home)
+        has_files = not _state_database.is_in(self._home)
+        if has_files and not (self._home / _LEDGER).exists():  # a first start has nothing to undo
+            _state_files.install(self._home / _state_database.NAME, {})
+            has_files = False
+        if migrated := outdated + [_state_database.NAME] * has_files:
+            log.info("migrating the data directory to this version: %s", ", ".join(migrated))
+            stage = _state_migration.stage if has_files else None
+            self._replace(outdated, self._home, still_here, _migrate, stage)
+        _state_files.absorb(self._home)
         self._import_saved_entries()
-        return bool(outdated)
+        return bool(migrated)
 
     def go_back(self, own: bytes) -> None:
         """Restore the pre-upgrade databases, so that the previous version can run again.
@@ -134,17 +153,26 @@ class Upgrade:
             write_private(self._work_dir / "since", runs)
 
         names = sorted(path.name for path in self.before.iterdir() if path.name in _SCHEMAS)
-        self._replace(names, self.before, lambda: None, save_own_entries)
+        had_files = (self.before / _state_migration.ORIGINALS).exists()
+        stage = _state_migration.stage_undo if had_files else None
+        self._replace(names, self.before, lambda: None, save_own_entries, stage)
 
     # --- steps -------------------------------------------------------------------------
 
     def newer_databases(self) -> list[str]:
         """Return the databases that a later version has migrated. Needs no lock."""
-        return [
+        newer = [
             name
             for name, (version, _open) in _SCHEMAS.items()
             if (self._home / name).exists() and version_of(self._home / name) > version
         ]
+        try:
+            _state_database.StateDatabase(self._home / _state_database.NAME).close()
+        except ConfigError:
+            newer.append(_state_database.NAME)
+        except DamagedError:
+            pass  # `run` creates or salvages it
+        return newer
 
     def _is_outdated(self, name: str) -> bool:
         path = self._home / name
@@ -161,8 +189,12 @@ class Upgrade:
         source: Path,
         still_here: Callable[[], None],
         change: Callable[[str, Path], None],
+        stage_state: Callable[[Path, Path], None] | None,
     ) -> None:
-        """Copy databases from `source`, apply `change` to the copies, and swap them in."""
+        """Copy databases from `source`, apply `change` to the copies, and swap them in.
+
+        `stage_state` is a step of `_state_migration`, whose result is swapped in with them.
+        """
         try:
             self._check_free_space([source / name for name in names])
             self._new.mkdir(mode=0o700, parents=True)
@@ -181,6 +213,8 @@ class Upgrade:
                 if rows_held(copy) != row_counts:
                     raise DamagedError(_("Some rows in {name} were lost.", name=name))
                 _sync(copy)
+            if stage_state is not None:
+                stage_state(self._home, self._new)
             for name in names:
                 if (self._home / name).exists():
                     put_into_one_file(self._home / name)
@@ -190,7 +224,8 @@ class Upgrade:
             shutil.rmtree(self._work_dir, ignore_errors=True)
             if isinstance(error, OSError):
                 raise _failed(os_reason(error)) from error
-            if isinstance(error, LocalError) and not isinstance(error, schema.LedgerDamagedError):
+            is_explained = isinstance(error, schema.LedgerDamagedError | RefusedError)
+            if isinstance(error, LocalError) and not is_explained:
                 raise _failed(f"{error.message} {error.hint}".strip()) from error
             raise
         self._finish()
@@ -225,13 +260,15 @@ class Upgrade:
                 sync_folder(backup_dir)
             new.replace(old)
             sync_folder(self._home)
+        _state_migration.swap_in(self._home, self._new, backup_dir)
         if (self._work_dir / "since").exists():
             (self._work_dir / "since").replace(self._since)
         if backup_dir.exists():
             if self.before.exists():
                 shutil.rmtree(self.before)
-            os.utime(backup_dir)
-            backup_dir.replace(self.before)
+            if any(backup_dir.iterdir()):
+                os.utime(backup_dir)
+                backup_dir.replace(self.before)
         sync_folder(self._home)
 
     def _check_free_space(self, files: Sequence[Path]) -> None:
@@ -276,9 +313,9 @@ class Upgrade:
     def said_since(self, own: bytes) -> int:
         """Return how many entries the device `own` has written since the last upgrade.
 
-        Returns 0 if there are no pre-upgrade databases.
+        Returns 0 if there are no pre-upgrade copies of the ledger, which a downgrade then keeps.
         """
-        if not self.before.exists():
+        if not (self.before / _LEDGER).exists():
             return 0
         upgraded_ms = self.before.stat().st_mtime * 1000
         with closing(SqliteReader.open(self._home / _LEDGER)) as reader:

@@ -14,6 +14,8 @@ A gift can be marked as collected without exchanging the pickup code in person:
 from __future__ import annotations
 
 import logging
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
 from typing import Final, Literal, NamedTuple
 
 import trio
@@ -24,6 +26,7 @@ from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.message_store import TALK_HELD_MAX, is_trade_record
 from passby.node.messages.messenger import Messenger
+from passby.node.storage import _intents
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import is_lent, owed_minor, priced_in, readers_for, terms_in
 from passby.node.trade.deposits import Deposit, DepositEvent, deposit_legs, deposit_of
@@ -50,7 +53,8 @@ from passby.protocol.direct_messages import (
     MessageKind,
     MessageText,
 )
-from passby.protocol.entry_types import EntryType
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import TRADE_TYPES, EntryType
 from passby.protocol.errors import ChangedError, LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer, plain_text
@@ -84,7 +88,12 @@ class TradeFollowUps:
         rescheduler: Rescheduler,
         chains: Chains,
         clock: Clock,
+        *,
+        _runner: _intents.Intents | None = None,
     ) -> None:
+        self._explanation = (_runner or _intents.Intents()).follow_up(
+            "explain trade step", TRADE_TYPES, self._explain
+        )
         self._trades = trades
         self._messenger = messenger
         self._rescheduler = rescheduler
@@ -304,9 +313,9 @@ class TradeFollowUps:
             _note(note),
         )
         # A short receipt blocks the trade until the seller accepts it, which a return makes moot.
-        if received is None or remedy == "discount" or not total_minor:
-            await self._sign_receipt(trade, received)
-        await self._send_issue(trade, IssueUpdate("report", report), report.note)
+        async with self._explained(trade, _issue_text(IssueUpdate("report", report), report.note)):
+            if received is None or remedy == "discount" or not total_minor:
+                await self._sign_receipt(trade, received)
 
     def _why_no_report(self, trade: Trade, remedies: list[IssueRemedy]) -> str:
         if remedies == ["return"]:
@@ -359,9 +368,11 @@ class TradeFollowUps:
                 else _("That isn’t possible for this issue at the moment.")
             )
         note = _note(note)
-        if action == "dispute" and issue.report.received is not None:
-            await self._sign_receipt(trade, issue.report.received)
-        await self._send_issue(trade, IssueUpdate(action, issue.report, note), note)
+        async with self._explained(
+            trade, _issue_text(IssueUpdate(action, issue.report, note), note)
+        ):
+            if action == "dispute" and issue.report.received is not None:
+                await self._sign_receipt(trade, issue.report.received)
         if action == "accept":
             await self._settle(trade, issue._replace(state="agreed"))
 
@@ -376,9 +387,21 @@ class TradeFollowUps:
         elif not (leg.money_receipt or leg.returned) and is_free_now:
             await self._trades.paid(trade.id, 0)
 
-    async def _send_issue(self, trade: Trade, update: IssueUpdate, note: str | None) -> None:
-        text = " ".join(filter(None, (issue_event(update), note)))
-        await self._send(trade, self._other_party(trade), MessageText(text, issue=update))
+    @asynccontextmanager
+    async def _explained(self, trade: Trade, body: MessageText) -> AsyncIterator[None]:
+        """Send a message after the block. Once that has appended an entry, even after a crash."""
+        since_ms = self._clock()
+        async with self._explanation.after(trade.id, body, since_ms):
+            yield
+        await self._explain((), trade.id, body, since_ms)
+
+    async def _explain(
+        self, _entries: Sequence[Record], trade_id: bytes, body: MessageText, since_ms: int
+    ) -> None:
+        messages = (stored.message for stored in self._messenger.about(trade_id))
+        if not any(message.body == body and message.at_ms >= since_ms for message in messages):
+            trade = self._trades.trade(trade_id)
+            await self._send(trade, self._other_party(trade), body)
 
     # --- gifts that are collected without a pickup code --------------------------------
 
@@ -442,9 +465,9 @@ class TradeFollowUps:
             code = self._trades.code(trade)
             text = _("Marked as collected. Pickup code: {code}", code=code)
             body = replace(body, text=text, pickup_code=code)
-        else:
-            await self._trades.close_gift(trade.id)
-        await self._send(trade, self._other_party(trade), body)
+        async with self._explained(trade, body):
+            if me != trade.taker:
+                await self._trades.close_gift(trade.id)
 
     async def run(self) -> None:
         """Sign the handover or the receipt of gifts that were collected, until cancelled."""
@@ -496,3 +519,7 @@ def _note(text: str | None) -> str | None:
             _("The text can be at most {text_max} characters long.", text_max=ISSUE_NOTE_MAX)
         )
     return note or None
+
+
+def _issue_text(update: IssueUpdate, note: str | None) -> MessageText:
+    return MessageText(" ".join(filter(None, (issue_event(update), note))), issue=update)

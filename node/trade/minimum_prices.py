@@ -20,7 +20,7 @@ import msgspec
 from msgspec import Meta
 
 from passby.node.clock import Clock
-from passby.node.home.atomic_files import PrivateFile
+from passby.node.home import _state_table
 from passby.node.market.listing import WholeAmount
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
@@ -30,7 +30,6 @@ from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.trade.price_negotiation import Quotes
 from passby.protocol.direct_messages import Bid, Message
 from passby.protocol.errors import LocalError, RefusedError, UsageError
-from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.trade import Trade
 
@@ -38,7 +37,7 @@ log = logging.getLogger(__name__)
 
 
 HAGGLED_MAX: Final = 1000
-"""Maximum number of offers with a secret minimum price. Their file is rewritten on each change."""
+"""Deprecated and unused."""
 HAGGLED_BY_MAX: Final = 64
 """Maximum number of bidders per offer whose bids the node evaluates automatically.
 
@@ -89,7 +88,8 @@ class LowestPrices:
         *,
         _on_request: Callable[[Callable[[Trade], bool]], None] = lambda _accepts: None,
     ) -> None:
-        self._file = PrivateFile[tuple[LowestPrice, ...]](path, tuple[LowestPrice, ...], ())
+        self._table = _state_table.Table(path, "lowest", LowestPrice)
+        self._sweep_queue: list[bytes] = []
         self._quotes = quoting
         self._chains = chains
         self._clock = clock
@@ -103,7 +103,7 @@ class LowestPrices:
         """Set the minimum price of our offer `lot`, in minor units per `per_amount` of goods.
 
         Raises:
-            RefusedError: the offer is not ours, or too many offers have a minimum price.
+            RefusedError: the offer is not ours.
             UsageError: the minimum is out of range or above the asking price.
         """
         record = self._chains.reader.record(lot)
@@ -118,19 +118,16 @@ class LowestPrices:
             raise UsageError(
                 "The lowest price is higher than the asking price.", "Enter a lower value."
             )
-        others = [
-            lowest
-            for lowest in self._file.read()
-            if lowest.lot != lot and self._is_open(lowest.lot)
-        ]
-        if len(others) >= HAGGLED_MAX:
-            raise RefusedError(
-                _(
-                    "You can set a lowest price on at most {haggled_max} offers.",
-                    haggled_max=HAGGLED_MAX,
-                )
-            )
-        self._file.write((*others, LowestPrice(lot, minor, per_amount)))
+        self._table.write({**self._sweep(), lot: LowestPrice(lot, minor, per_amount)})
+
+    def _sweep(self) -> dict[bytes, None]:
+        """Check the next two prices, and return deletions for those whose offer is closed.
+
+        With two for each new price, the table stays proportional to the number of open offers.
+        """
+        queue = self._sweep_queue = self._sweep_queue or list(self._table.records)
+        lots = [queue.pop() for _ in range(min(2, len(queue)))]
+        return {lot: None for lot in lots if not self._is_open(lot)}
 
     def follow(self, old: bytes, new: bytes) -> None:
         """Copy an edited offer's minimum price to its `new` version, unless above the new price."""
@@ -140,7 +137,7 @@ class LowestPrices:
                 self.keep(new, lowest.minor, lowest.per_amount)
 
     def of(self, lot: bytes) -> LowestPrice | None:
-        return next((lowest for lowest in self._file.read() if lowest.lot == lot), None)
+        return self._table.records.get(lot)
 
     def _is_open(self, lot: bytes) -> bool:
         stock = self._chains.reader.lot(lot)
@@ -176,9 +173,7 @@ class LowestPrices:
         # Record the bidder before answering. After a crash in between, the bidder gets no
         # automatic answer, but cannot try a second price either.
         updated = msgspec.structs.replace(lowest, bidders=(*lowest.bidders, author))
-        self._file.write(
-            tuple(updated if stored is lowest else stored for stored in self._file.read())
-        )
+        self._table.write({lowest.lot: updated})
         return True
 
     def _answer_bid(self, message: Message, bid: Bid, lowest: LowestPrice) -> None:

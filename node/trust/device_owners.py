@@ -9,6 +9,7 @@ from typing import Final
 from passby.ledger.frame_ingest import AffectedRecords
 from passby.node.callbacks import Callbacks
 from passby.node.idle_scheduling import collect_in_slices
+from passby.node.storage import _derived
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
@@ -26,14 +27,16 @@ class DeviceOwners:
         self._devices: dict[bytes, list[bytes]] = {}
         self.on_changed = Callbacks[Callable[[], None]]()
         """Called when a result that was returned earlier may have changed."""
-        chains.on_records(self._on_records)
-        chains.on_bulk(self._on_bulk)
-        chains.on_frozen(lambda author: self._invalidate([author]))
-        chains.on_revoked(lambda author: self._invalidate([author]))
-        chains.on_freed(lambda author: self._invalidate([author]))
-        chains.on_erased(lambda entry: self._invalidate([entry.author]))
-        chains.on_repaired(lambda repair: self._invalidate([repair.author]))
-        chains.on_forgotten(lambda gone: self._invalidate(gone.authors))
+        chains.maintain(
+            _derived.Index(
+                self._on_records,
+                self._on_bulk,
+                lambda entries: self._invalidate(
+                    entry.author for entry in entries if entry.seq == 1
+                ),
+                self._invalidate,
+            )
+        )
 
     async def preload(self) -> None:
         """Cache the owners of the stored chains in time slices, before a request needs them."""

@@ -18,9 +18,10 @@ from passby.ledger.open_lots import updates_of
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_types import PREFIX_MIN
 from passby.ledger.validation_verdicts import Head
+from passby.node.storage import _derived
 from passby.node.storage.chains import Chains
 from passby.node.trust.device_owners import DeviceOwners
-from passby.protocol.entry import Record
+from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, RefusedError, RemoteError
 from passby.protocol.i18n import gettext as _
@@ -71,10 +72,15 @@ class Names:
         self._cached_name = lru_cache(maxsize=NAMES_REMEMBERED)(self._read)
         self._nameless: set[bytes] = set()
         """Negative cache of authors with no name, until their genesis payload arrives."""
-        chains.on_records(self._on_records)
-        chains.on_bulk(self._on_bulk)
-        chains.on_erased(lambda _: self._clear_cache())
-        chains.on_forgotten(lambda _: self._clear_cache())
+        chains.maintain(
+            _derived.Index(
+                self._on_records, self._on_bulk, self._on_removed, lambda _: self._clear_cache()
+            )
+        )
+
+    def _on_removed(self, entries: Sequence[Entry]) -> None:
+        if any(entry.body.type in (EntryType.GENESIS, EntryType.NAME) for entry in entries):
+            self._clear_cache()
 
     def of(self, author: bytes) -> str | None:
         """Return an author's display name, or None if it has none or its chain is not stored."""

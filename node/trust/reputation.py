@@ -34,13 +34,13 @@ from passby.ledger.reputation import (
 )
 from passby.node.clock import Clock
 from passby.node.idle_scheduling import when_idle
-from passby.node.storage.callbacks import Forgotten
+from passby.node.storage import _derived
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import BULK_PAUSE_S
 from passby.node.storage.trade_queries import fold_of, marks_in
 from passby.node.trust.device_owners import DeviceOwners
 from passby.node.trust.web_of_trust import WebOfTrust
-from passby.protocol.entry import Record
+from passby.protocol.entry import Entry, Record
 from passby.protocol.entry_types import STARS_MAX, TRADE_TYPES, EntryType, trade_of
 from passby.protocol.errors import DamagedError, RefusedError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -239,11 +239,11 @@ class Reputations:
         self.owners = owners or DeviceOwners(chains)
         self.owners.on_changed(self._profiles.clear)
         self.owners.on_changed(self._set_stale)
-        chains.on_records(self._on_records)
-        chains.on_bulk(self._on_bulk)
-        chains.on_frozen(self._set_stale)
-        chains.on_freed(self._set_stale)
-        chains.on_forgotten(self._on_evicted)
+        chains.maintain(
+            _derived.Index(
+                self._on_records, self._on_bulk, self._on_removed, lambda _: self._set_stale()
+            )
+        )
         circle.on_changed(self._on_shares_changed)
 
     async def run(self) -> None:
@@ -532,8 +532,9 @@ class Reputations:
         if not self._web_of_trust.own.isdisjoint(authors):
             self._set_stale()
 
-    def _on_evicted(self, _gone: Forgotten) -> None:
-        self._set_stale()
+    def _on_removed(self, entries: Sequence[Entry]) -> None:
+        if any(entry.body.type == EntryType.VOUCH for entry in entries):
+            self._set_stale()
 
     def _set_stale(self, _author: bytes = b"") -> None:
         if not self._is_stale:

@@ -2,25 +2,23 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
 import msgspec
 import trio
-from mnemonic import Mnemonic
 
+from passby.node.home._backup import advice as _backup_advice
 from passby.node.home.backup import MAGIC, Backup, split_recovery_phrase
-from passby.node.home.pending_recovery_phrase import WORDS
 from passby.node.manifest import apply_restore_hooks
 from passby.node.messages.daily_backup import fetch_backup_from
 from passby.node.parsing.times import local_zone
 from passby.node.trust.invite_link import Invite
 from passby.node.web import formatting
+from passby.protocol import _recovery_phrase
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
-from passby.protocol.i18n import gettext_plural
 from passby.protocol.keys import SigningKey, root_from_words
 
 
@@ -45,6 +43,10 @@ class UploadedBackup(NamedTuple):
             "when": formatting.ago(self.backup.made_at_ms, now_ms, local_zone()),
             "device": self.backup.device.hex(),
             "words": self.words,
+            "advice": "\n".join(
+                _backup_advice.left_out(self.backup.files)
+                + _backup_advice.set_up_again(self.backup.files)
+            ).replace("`", ""),
         }
 
 
@@ -54,24 +56,7 @@ def typed_words(text: str) -> str:
     Raises:
         UsageError: the phrase does not have 24 words, or a word is not in the BIP-39 list.
     """
-    words = re.findall(r"[^\W\d_]+", text.lower())
-    if len(words) != WORDS:
-        raise UsageError(
-            gettext_plural(len(words), "You entered {number} word.", "You entered {number} words."),
-            _("Enter all 24 words in order."),
-        )
-    wordlist = Mnemonic("english").wordlist
-    for number, word in enumerate(words, 1):
-        if word not in wordlist:
-            raise UsageError(
-                _(
-                    "Word {number} (“{word}”) isn’t a valid recovery word.",
-                    number=number,
-                    word=word[:40],
-                ),
-                _("Check what you wrote down against your recovery phrase."),
-            )
-    return " ".join(words)
+    return _recovery_phrase.normalise(text)
 
 
 async def open_uploaded_backup(

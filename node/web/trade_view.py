@@ -362,7 +362,12 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
         waits=_waiting_text(trade, other)
         if not (is_over or is_paused or (turn and turn.is_awaited))
         else "",
-        over=_ended_text(trade, state),
+        over=_(
+            "Some records of this trade are missing. They return when a neighbour"
+            " who has them connects."
+        )
+        if trade.get("incomplete")
+        else _ended_text(trade, state),
         is_back=trade["state"] == "RETURNED",
         can_come_back=is_giver and bool(trade["return_code"]),
         is_out=_is_on_loan(trade, leg),

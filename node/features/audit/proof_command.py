@@ -62,6 +62,7 @@ def proof_command(
 
     To verify the file on any computer, run `passby audit --bundle FILE`.
     """
+    from passby.ledger.audit_chain import AuditExit
     from passby.node.features.audit.ledger_source import open_source
     from passby.node.features.audit.proof_bundle import check_bundle, encode_bundle, gather
 
@@ -77,7 +78,7 @@ def proof_command(
         bundle = gather(ledger.reader, about, subject)
         data = encode_bundle(bundle)
         try:
-            check_bundle(data, formatting.now_ms())
+            report = check_bundle(data, formatting.now_ms()).report
         except RemoteError as error:
             raise DamagedError(
                 _(
@@ -102,6 +103,7 @@ def proof_command(
         "entries": entries,
         "proofs": len(bundle.proofs),
         "bytes": len(data),
+        "complete": report.exit_code != AuditExit.INCOMPLETE,
     }
     session.out(result, lambda: _summary_lines(result))
 
@@ -123,7 +125,10 @@ def _summary_lines(result: dict[str, Any]) -> list[str]:
             bytes=result["bytes"],
         ),
         _(
-            "Anyone can verify it with: passby audit --bundle {file}",
+            "Anyone can verify it with: passby audit --bundle {file}"
+            if result["complete"]
+            else "This proof is incomplete, because your node lacks some entries. To see which:"
+            " passby audit --bundle {file}",
             file=shell_path(result["file"]),
         ),
     ]

@@ -51,8 +51,10 @@ class CommunityNodeFeature(NodeFeature):
     def __init__(self, node: Service) -> None:
         from passby.node.home.atomic_files import PrivateFile
         from passby.node.home.data_directory import Home
+        from passby.node.storage._intents import Intents
 
         self._service, self._node = node, node.participant
+        self._turn = self._node.part(Intents).action("turn community services", self._apply)
         self._mailbox = node.feature(MailboxFeature).server
         self._since_file = PrivateFile(Home(node.home).street_path, int, 0)
         self._note_openness()
@@ -144,6 +146,9 @@ class CommunityNodeFeature(NodeFeature):
 
     async def apply(self, *, on: bool) -> None:
         """Change the settings of the community services, and start or stop them."""
+        await self._turn(on)
+
+    async def _apply(self, on: bool) -> None:  # noqa: FBT001 - an intent has positional arguments
         admin = self._service.own_home
         if not on:
             admin.change("relay_for", "nobody")
@@ -165,9 +170,11 @@ class OfferReportsFeature(NodeFeature):
     def __init__(self, node: Service) -> None:
         from passby.node.features.community_node.offer_moderation import TakenDown
         from passby.node.features.community_node.reported_offers import ReportedOfferIds
+        from passby.node.storage._intents import Intents
 
         self._service, self._node = node, node.participant
         self._language = node.spoken
+        self._moderate = self._node.part(Intents).action("take down", self._apply_takedown)
         self._taken_down = TakenDown(node.home, self._node)
         self._reported = ReportedOfferIds(self._node.chains)
         node.tasks["what the host has taken down"] = self._taken_down.follow_host
@@ -277,7 +284,6 @@ class OfferReportsFeature(NodeFeature):
             RefusedError: the offer is your own, or `why` is empty and the offer was not hidden.
         """
         from passby.ledger.open_lots import said_in
-        from passby.node.features.community_node.offer_moderation import TakenDownOffer
 
         record = self._find_lot(lot)
         entry, original_id, why = record.entry, _original_id(record), why.strip()
@@ -287,11 +293,8 @@ class OfferReportsFeature(NodeFeature):
                 raise RefusedError(
                     "This is your own listing.", "To close the offer, run `passby listing remove`."
                 )
-            listing, now_ms = said_in(record), self._node.clock()
+            listing = said_in(record)
             name = listing.name if listing else ""
-            self._taken_down.add(
-                TakenDownOffer(original_id.hex(), entry.id.hex(), name, why, now_ms)
-            )
             text = _("I've hidden “{name}” in my community: {why}", name=name, why=why)
         elif takedown is None:
             raise RefusedError(
@@ -299,14 +302,33 @@ class OfferReportsFeature(NodeFeature):
                 "Run `passby listing report` to see the offers that you took down.",
             )
         else:
-            self._taken_down.put_back(takedown)
-            text = _("“{name}” is visible in my community again.", name=takedown.name)
-        note = ""
-        try:
-            await self._service.threads.ask(entry.id.hex(), text)
-        except LocalError as error:
-            note = error.message
+            name = takedown.name
+            text = _("“{name}” is visible in my community again.", name=name)
+        note = await self._moderate(
+            (original_id.hex(), entry.id.hex(), name, why, self._node.clock()), text
+        )
         return {**await self.show(lot), "told": not note, "note": note}
+
+    async def _apply_takedown(self, fields: tuple[str, str, str, str, int], text: str) -> str:
+        """Hide an offer, or without a reason show it again. Return why its seller was not told."""
+        from passby.node.features.community_node.offer_moderation import TakenDownOffer
+
+        takedown = TakenDownOffer(*fields)
+        if takedown.why:
+            self._taken_down.add(takedown)
+        elif earlier := self._taken_down.get(bytes.fromhex(takedown.lot)):
+            self._taken_down.put_back(earlier)
+        is_told = any(
+            stored.message.at_ms >= takedown.at_ms
+            and getattr(stored.message.body, "text", "") == text
+            for stored in self._node.messenger.about(bytes.fromhex(takedown.entry))
+        )
+        try:
+            if not is_told:
+                await self._service.threads.ask(takedown.entry, text)
+        except LocalError as error:
+            return error.message
+        return ""
 
 
 def _original_id(record: Record) -> bytes:

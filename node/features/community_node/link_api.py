@@ -67,8 +67,10 @@ class CommunityLinkFeature(NodeFeature):
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.community_node.directory import MemberDirectory
+        from passby.node.storage._intents import Intents
 
         self._service, self._node = node, node.participant
+        self._open = self._node.part(Intents).action("open community", self._serve_anybody)
         MemberDirectory(
             self._node.network, self._node.peer_identities.of, lambda: node.relay_use().peers
         )
@@ -116,7 +118,7 @@ class CommunityLinkFeature(NodeFeature):
         """
         from passby.node.features.community_node.public_address import public_multiaddr
 
-        admin = self._service.own_home
+        multiaddrs = None
         if addresses is not None:
             port = self._tcp_port()
             multiaddrs = list(dict.fromkeys(public_multiaddr(text, port) for text in addresses))
@@ -125,10 +127,15 @@ class CommunityLinkFeature(NodeFeature):
                     _("These addresses don't fit in a link."),
                     _("Use at most four addresses, and short host names."),
                 )
+        await self._open(multiaddrs)
+        return await self.show()
+
+    async def _serve_anybody(self, multiaddrs: list[str] | None) -> None:
+        admin = self._service.own_home
+        if multiaddrs is not None:
             admin.change("public_addresses", ",".join(multiaddrs) or "none")
         admin.change("relay_for", "anybody")
         await self._service.feature(CommunityNodeFeature).apply(on=True)
-        return await self.show()
 
     def _link(self, addresses: Sequence[str]) -> CommunityLink:
         from base58 import b58decode

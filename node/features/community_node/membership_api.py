@@ -54,9 +54,11 @@ class MembershipFeature(NodeFeature):
     def __init__(self, node: Service) -> None:
         from passby.node.features.community_node.membership import Membership
         from passby.node.home.atomic_files import PrivateFile
+        from passby.node.storage._intents import Intents
 
         self._service, self._node = node, node.participant
         self._membership = Membership(self._node)
+        self._leave = self._node.part(Intents).action("leave community", self._end_membership)
         self._newest: tuple[CommunityLink, int] | None = None
         """The community that the user joined last, and when in Unix milliseconds."""
         self._left: set[str] = set()
@@ -156,14 +158,17 @@ class MembershipFeature(NodeFeature):
         """
         for community in (await self.every())["communities"]:
             if community["peer_id"] == peer_id:
-                before = set(self._service.config().bootstrap)
-                self._set_avoided(peer_id, is_avoided=True)
-                self._replace_links(peer_id)
-                self._node.joining.abandoned |= before - set(self._service.config().bootstrap)
-                self._left.add(peer_id)
-                await self._membership.remove(peer_id)
+                await self._leave(peer_id)
                 return community | {"connected": False}
         raise RefusedError(_("You haven't joined this community."))
+
+    async def _end_membership(self, peer_id: str) -> None:
+        before = set(self._service.config().bootstrap)
+        self._set_avoided(peer_id, is_avoided=True)
+        self._replace_links(peer_id)
+        self._node.joining.abandoned |= before - set(self._service.config().bootstrap)
+        self._left.add(peer_id)
+        await self._membership.remove(peer_id)
 
 
 def _link_in(entry: str) -> CommunityLink | None:

@@ -223,18 +223,9 @@ class TakenDown:
         """
         if self._host_path is None:
             return
-        last_mtime_ns = 0
         while True:
-            try:
-                mtime_ns = self._host_path.stat().st_mtime_ns
-            except OSError:
-                mtime_ns = 0
-            if mtime_ns != last_mtime_ns:
-                last_mtime_ns = mtime_ns
-                takedowns = PrivateFile(self._host_path, tuple[TakenDownOffer, ...], ()).read()
-                self._update_market(
-                    frozenset(bytes.fromhex(takedown.lot) for takedown in takedowns)
-                )
+            takedowns = PrivateFile(self._host_path, tuple[TakenDownOffer, ...], ()).read()
+            self._update_market(frozenset(bytes.fromhex(takedown.lot) for takedown in takedowns))
             await trio.sleep(TAKEN_DOWN_LOOK_S)
 
 

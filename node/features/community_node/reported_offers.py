@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import trio
 
 from passby.ledger.frame_ingest import AffectedRecords
+from passby.node.storage import _derived
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
@@ -20,12 +21,12 @@ class ReportedOfferIds:
         self._ids: list[bytes] = []
         self._is_stale = True
         self._lock = trio.Lock()
-        chains.on_records(self._on_records)
-        chains.on_bulk(self._on_bulk)
-        chains.on_repaired(lambda _repair: self._invalidate())
+        chains.maintain(
+            _derived.Index(self._on_records, self._on_bulk, self._invalidate, self._invalidate)
+        )
 
     async def ids(self) -> list[bytes]:
-        """Return the ids. They include offers whose reports were retracted or deleted."""
+        """Return the ids. They include offers whose reports were retracted."""
         async with self._lock:
             if self._is_stale:
                 # Reset the flag first, because a report can arrive during the scan.
@@ -37,7 +38,7 @@ class ReportedOfferIds:
                     raise
             return self._ids
 
-    def _invalidate(self) -> None:
+    def _invalidate(self, _cause: object = None) -> None:
         self._is_stale = True
 
     def _on_records(self, records: Sequence[Record]) -> None:

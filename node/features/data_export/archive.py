@@ -234,6 +234,10 @@ class ExportWriter:
 
         A record of an unknown `kind` is ignored.
         """
+        if kind == "collections":
+            (self._folder / "data" / kind).mkdir(exist_ok=True)
+            text = json.dumps(record, ensure_ascii=False, indent=2)
+            self._write(f"data/{kind}/{Path(record['name']).name}.json", text)
         if kind not in KINDS:
             return  # a newer node may export more kinds
         rows = list(self._formatter.rows(kind, record))

@@ -19,6 +19,8 @@ from passby.ledger.open_lots import cell_until, said_in
 from passby.node.api.lots import shown_window
 from passby.node.api.service import Service
 from passby.node.api.trade_json import own_trades, shown_trade
+from passby.node.home import _state_files
+from passby.node.home._state import catalogue as _catalogue
 from passby.node.home.config import KEYS, TILE_SERVER
 from passby.node.home.data_directory import Home
 from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
@@ -76,8 +78,24 @@ class ExportRecords:
             else:
                 for record in provided:
                     yield kind, record
-        for setting in self._settings():
-            yield setting
+        for found in (*self._settings(), *await trio.to_thread.run_sync(self._collections)):
+            yield found
+
+    def _collections(self) -> list[Found]:
+        """Return each collection of user data as it is stored, unless it contains secrets."""
+        state = _state_files.export(self._home.path)
+        return [
+            (
+                "collections",
+                {
+                    "name": collection.name,
+                    "meaning": collection.description,
+                    "value": msgspec.json.decode(state[collection]),
+                },
+            )
+            for collection in _catalogue.user_data()
+            if collection.is_exported and state.get(collection)
+        ]
 
     def _settings(self) -> Iterator[Found]:
         config = self._home.config()

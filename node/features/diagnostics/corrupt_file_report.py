@@ -7,7 +7,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from passby.node.features.diagnostics import _salvage_report
 from passby.node.features.diagnostics.responses import HomeFault
+from passby.node.home._state import catalogue as _catalogue
 from passby.node.home.corrupt_files import FileAside, all_aside, files_aside
 from passby.node.home.data_directory import Home
 from passby.node.parsing.word_table_loader import lines_of, tables
@@ -17,10 +19,14 @@ from passby.protocol.errors import ConfigError
 from passby.protocol.i18n import gettext as _
 
 _TABLES: Final = tables(__file__)
-_CONTENTS: Final = lines_of(_TABLES["held"])
-_IMPACTS: Final = lines_of(_TABLES["means"])
-_NEVER_RESTORE: Final = frozenset({"head.guard", "witness.guard", "keys/witness.key"})
-"""Files that must not be restored, because stale state could make the node sign twice."""
+_CONTENTS: Final = lines_of(_TABLES["held"]) | {
+    collection.file_name: collection.description for collection in _catalogue.COLLECTIONS.values()
+}
+_IMPACTS: Final = lines_of(_TABLES["means"]) | {
+    collection.file_name: collection.if_lost for collection in _catalogue.COLLECTIONS.values()
+}
+_NEVER_RESTORE: Final = frozenset({"head.guard", "witness.guard", "keys/witness.key", "state.db"})
+"""Files not to restore: stale state could make the node sign twice, or has been salvaged."""
 
 
 def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFault]:
@@ -67,9 +73,8 @@ def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFaul
             "file": file,
             "name": quarantined.name,
             "held": _(_CONTENTS.get(quarantined.name) or "some of your data"),
-            "means": _(
-                _IMPACTS.get(quarantined.name) or "Your node starts over with an empty file."
-            ),
+            "means": _salvage_report.impact(home, quarantined)
+            or _(_IMPACTS.get(quarantined.name) or "Your node starts over with an empty file."),
             "mend": _("To dismiss this notice: `passby node repair leave {file}`.", file=file)
             if quarantined.name in _NEVER_RESTORE
             else _(

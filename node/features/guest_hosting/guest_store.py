@@ -38,6 +38,7 @@ from passby.node.features.guest_hosting.limits import (
     INVITED_FOR_MS,
     NAME_MAX,
 )
+from passby.node.home import _state_files, _state_recovery
 from passby.node.home.atomic_files import PrivateFile, is_there, unwritable
 from passby.node.home.backup import Backup
 from passby.node.home.config import LETS_ENCRYPT, TILE_ATTRIBUTION, TILE_SERVER, Config, render
@@ -493,4 +494,5 @@ def enforce_settings(home: Home, neighbour: str, link: str | None = None) -> Non
     if enforced != current:
         home.write_config(render(enforced))
     # Sensor sources name files and addresses on the host, which a guest must not access.
-    home.sources_path.unlink(missing_ok=True)
+    _state_recovery.recover(home.path)
+    _state_files.clear(home.sources_path)

@@ -240,7 +240,6 @@ class GuestSessions:
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
         self._guests_by_cookie: dict[str, KnownGuest] = {}
-        self._session_cache: dict[str, tuple[int, BrowserSessions]] = {}
 
     def holder(self, cookies: Mapping[str, str]) -> KnownGuest | None:
         """Return the guest for whom `cookies` has a valid session token, or None.
@@ -288,11 +287,6 @@ class GuestSessions:
     def _is_valid_token(self, guest: KnownGuest, token: str) -> bool:
         path = self._guests.home(guest.name).passes_path
         try:
-            mtime_ns = path.stat().st_mtime_ns
-            cached_mtime_ns, sessions = self._session_cache.get(guest.name, (0, None))
-            if sessions is None or cached_mtime_ns != mtime_ns:
-                sessions = BrowserSessions(path, machine_clock)
-                self._session_cache[guest.name] = mtime_ns, sessions
-            return sessions.holder(token) is not None
+            return BrowserSessions(path, machine_clock).holder(token) is not None
         except (OSError, LocalError):
             return False

@@ -54,6 +54,7 @@ from passby.node.features.guest_hosting.limits import (
     check_space,
     room_at,
 )
+from passby.node.home import _state_files
 from passby.node.home.backup import Backup, runs_of, take_in
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config, first_config
@@ -280,6 +281,8 @@ class SignupPage:
     def _restore_into(self, backup: Backup, now_ms: int, home: Home) -> None:
         """Restore a backup into `home`, then add chains from the operator's ledger."""
         backup.fill(home, now_ms)
+        for path in (home.sources_path, home.served_path, home.street_path):
+            _state_files.clear(path)  # a guest uses none of the host's sensors, and serves nobody
         with closing(SqliteStore(home.database_path)) as store:
             try:
                 take_in(store, dealings(self._operator(), backup.device))

@@ -10,9 +10,12 @@ database records which listing each imported row became.
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncIterable  # needed at run time: routes are bound from annotations
+from collections.abc import (
+    AsyncIterable,  # needed at run time: routes are bound from annotations
+    Sequence,
+)
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from msgspec import Meta
 
@@ -57,6 +60,7 @@ class ImportsFeature(NodeFeature):
         from passby.node.features.imports.watched_folder import WatchedFolders
         from passby.node.home.data_directory import Home
         from passby.node.home.named_places import OwnPlaces
+        from passby.node.storage._intents import Intents
 
         home, participant = Home(node.home), node.participant
         self._service, self._node = node, participant
@@ -66,6 +70,7 @@ class ImportsFeature(NodeFeature):
         self._prefetcher = NamePrefetcher(participant.market.meanings, cores)
         self._stock = StockFiles(home.stock_path, participant, self._prefetcher)
         self._undo = ImportUndo(self._stock, participant)
+        self._sync_with_minimums = participant.part(Intents).action("import rows", self._sync)
         node.lots.keep = self._sync_rows
         node.losses.on_listed_again.append(self._stock.follow)
         node.tasks["name prefetching"] = self._prefetcher.run
@@ -217,17 +222,23 @@ class ImportsFeature(NodeFeature):
             planned = await take(is_dry=True)
             new_count = sum(result.get("done") == "listed" for result in planned)
             self._service.lots.check_count(new_count - sum("ended" in result for result in planned))
-        results = await take(is_dry=body.dry_run)
-        for lot, result in zip(body.lots, results, strict=True):
-            is_published = lot.get("amount") and result.get("id") and not body.dry_run
-            if (
-                is_published
-                and isinstance(lowest_price := lot.get("lowest"), dict)
-                and lowest_price
-            ):
-                self._node.lowest_prices.keep(
-                    bytes.fromhex(result["id"]), lowest_price["minor"], lowest_price["per_amount"]
-                )
+        if not body.dry_run and any(lot.get("lowest") for lot in body.lots):
+            return await self._sync_with_minimums(source, rows, body.follows, body.run)
+        return {"results": await take(is_dry=body.dry_run)}
+
+    async def _sync(
+        self, source: str, rows: list[tuple[str, dict[str, Any]]], follows: Sequence[str], run: str
+    ) -> PublishResults:
+        from passby.node.home._state.transactions import atomic
+
+        results = await self._stock.sync(source, rows, follows=follows, run=run)
+        with atomic():
+            for (_key, lot), result in zip(rows, results, strict=True):
+                lowest = lot.get("lowest")
+                if lot.get("amount") and result.get("id") and isinstance(lowest, dict) and lowest:
+                    self._node.lowest_prices.keep(
+                        bytes.fromhex(result["id"]), lowest["minor"], lowest["per_amount"]
+                    )
         return {"results": results}
 
 

@@ -9,7 +9,7 @@ import trio
 
 from passby.node.features.mailbox._mail_store import ANONYMOUS, Deposit
 from passby.node.features.mailbox._quota import MailClass, Standing
-from passby.node.home._persistent_maps import LazyMaps
+from passby.node.home.atomic_files import PrivateFile
 from passby.node.network._uptime import Uptime
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import folded_trades
@@ -23,7 +23,6 @@ _TRADES_CHECKED: Final = 4
 """Number of the newest trades between a sender and a recipient that are evaluated."""
 _SYNC_WAIT_S: Final = 1
 """Seconds for which a signed deposit waits for its trade's entry, which was sent just before."""
-_OFF: Final = b"off"
 
 
 class Admission:
@@ -32,24 +31,15 @@ class Admission:
     def __init__(self, node: Participant) -> None:
         self._node, self._chains = node, node.chains
         self._grants, self._uptime = node.part(Grants), node.part(Uptime)
-        self._maps = node.part(LazyMaps)
-        self._switches = self._maps.map("holding", bool, 1)
-        self._is_switched = trio.Event()
+        path = node.private.served_path
+        self._is_on = PrivateFile(path and path.with_name("holding.json"), bool, empty=True)
 
     def turn(self, *, on: bool) -> None:
         """Start or stop holding mail for neighbours and members, also after a restart."""
-        self._switches.put(_OFF, not on)
-        self._is_switched.set()
-
-    async def run(self) -> None:
-        """Save each call of `turn`, until cancelled."""
-        while True:
-            await self._is_switched.wait()
-            self._is_switched = trio.Event()
-            await self._maps.try_save()
+        self._is_on.write(on)
 
     def availability(self) -> Availability:
-        if self._switches.get(_OFF) or self._node.identity.trip:
+        if not self._is_on.read() or self._node.identity.trip:
             return Availability.NEVER
         return Availability.ALWAYS_ON if self._uptime.is_always_on() else Availability.INTERMITTENT
 

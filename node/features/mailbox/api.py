@@ -42,7 +42,7 @@ class MailboxFeature(NodeFeature):
 
         network, chains, private = node.network, node.chains, node.private
         admission = Admission(node)
-        node.add("_mail_admission", admission, admission.run)
+        node.add("_mail_admission", admission)
         server = MailboxServer(
             network,
             chains,
@@ -96,12 +96,14 @@ class MailboxFeature(NodeFeature):
         Raises:
             RefusedError: `author` is unknown or ambiguous, or too many devices are served.
         """
+        from passby.node.home._state.transactions import atomic
         from passby.node.messages.retention_limits import MAIL_OWNERS_MAX
 
         server = self.server
         if author is None:
-            self._admission.turn(on=whom == "vouched")
-            server.serve_all(on=whom == "vouched")
+            with atomic():
+                self._admission.turn(on=whom == "vouched")
+                server.serve_all(on=whom == "vouched")
         elif not server.serve_also(self._people.author(author)):
             raise RefusedError(
                 _(

@@ -22,6 +22,7 @@ from passby.node.features.makers.notice_matching import NoticeMatch, NoticeMatch
 from passby.node.features.makers.owner_answers import Answers
 from passby.node.features.makers.serial_number_registration import Minting
 from passby.node.participant import Participant
+from passby.node.storage import _intents
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RemoteError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -81,7 +82,7 @@ class MakerContact:
         self.concerned = NoticeMatcher(
             things, self.notices, self._clock, home.circle.has, self.is_silent
         )
-        self.minting = Minting(home.chains, things, store)
+        self.minting = Minting(home.chains, things, store, _runner=home.part(_intents.Intents))
         self.answers = Answers(home.chains, maker_notices, home.identity.code_key)
         maker_notices.held.is_known = self._is_known
         self.concerned.on_looked(self._contribute_counts)

@@ -19,6 +19,7 @@ from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.persistent_maps import PersistentMaps
 from passby.node.features.items.standards.gs1_barcodes import code_length, minted_product
 from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.storage import _intents
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import HASH_BYTES, Record
 from passby.protocol.entry_types import EntryType
@@ -64,7 +65,17 @@ class _SerialList(msgspec.Struct, frozen=True):
 class Minting:
     """Registers batches of serial numbers (mints) and adds their items to the inventory."""
 
-    def __init__(self, chains: Chains, things: Inventory, kept: PersistentMaps) -> None:
+    def __init__(
+        self,
+        chains: Chains,
+        things: Inventory,
+        kept: PersistentMaps,
+        *,
+        _runner: _intents.Intents | None = None,
+    ) -> None:
+        self._registration = (_runner or _intents.Intents()).follow_up(
+            "mint", [EntryType.MINT], self._link_list
+        )
         self._chains = chains
         self._inventory = things
         self._store = kept
@@ -98,10 +109,14 @@ class Minting:
         self._serial_lists.put(root, serial_list)
         await self._store.save()
         draft = Draft(EntryType.MINT, facts=(root, len(serials)), payload=payload)
-        (record,) = await self._chains.append(lambda _at_ms: [draft])
-        self._serial_lists.put(root, msgspec.structs.replace(serial_list, mint=record.entry.id))
-        await self._store.try_save()
+        async with self._registration.after(root):
+            (record,) = await self._chains.append(lambda _at_ms: [draft])
         return Mint(record, minted_product(record), serials)
+
+    async def _link_list(self, mints: Sequence[Record], root: bytes) -> None:
+        if (serial_list := self._serial_lists.get(root)) is not None:
+            self._serial_lists.put(root, _SerialList(serial_list.serials, mints[0].entry.id))
+            await self._store.save()
 
     def _validate_serials(self, serials: Sequence[str]) -> None:
         if not 1 <= len(serials) <= MINTED_MAX:

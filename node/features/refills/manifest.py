@@ -31,5 +31,4 @@ FEATURE: Final = Manifest(
     commands=(CommandRef("refill", "Things and wishes", after="thing"),),
     web=_web,
     templates="templates",
-    backup_files=("refills.json",),
 )

@@ -23,5 +23,4 @@ FEATURE: Final = Manifest(
     services=_services,
     commands=(CommandRef("reminder", None),),
     phrases="phrases.txt",
-    backup_files=("reminders.json",),
 )

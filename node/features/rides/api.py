@@ -20,7 +20,8 @@ from passby.node.features.rides.responses import (
     RideListJson,
     StoppedRideJson,
 )
-from passby.node.features.rides.ride import TRIPS_MAX, RidePlan, TrackFix
+from passby.node.features.rides.ride import TRIPS_MAX, Ride, RidePlan, TrackFix
+from passby.protocol.entry_types import PLACED_TYPES
 from passby.protocol.errors import LocalError, RefusedError
 
 if TYPE_CHECKING:
@@ -28,9 +29,9 @@ if TYPE_CHECKING:
 
     from passby.geo.commute_detection import Commute
     from passby.node.api.service import Service
-    from passby.node.features.rides.ride import Ride
     from passby.node.market.listing import Listing
     from passby.node.parsing.json_value import Json
+    from passby.protocol.entry import Record
 
 
 class RidesFeature(NodeFeature):
@@ -41,8 +42,12 @@ class RidesFeature(NodeFeature):
         from passby.node.features.rides.ride_listings import RideListings
         from passby.node.features.rides.ride_planner import Rides
         from passby.node.home.data_directory import Home
+        from passby.node.storage._intents import Intents
 
         self._lots, self._node = node.shown, node.participant
+        intents = self._node.part(Intents)
+        self._publication = intents.follow_up("publish ride", PLACED_TYPES, self._store_published)
+        self._stop = intents.action("stop ride", self._withdraw_and_delete)
         chains, market, clock = self._node.chains, self._node.market, self._node.clock
         published_cell, emit = self._node.location_privacy.cell, self._node.events.emit
         self._listings = RideListings(chains, market.home, clock, published_cell)
@@ -108,14 +113,20 @@ class RidesFeature(NodeFeature):
         from passby.node.features.rides.ride_listings import HOUR_MS
 
         drafts = self._listings.drafts(ride, request, rooms, step_ms or HOUR_MS)
-        saved = self.rides.add(ride)
+        saved = self.rides.add(ride, _is_stored_later=bool(drafts))
         if drafts:
             try:
-                saved = self.rides.note(saved, await self._listings.publish(drafts))
+                async with self._publication.after(saved):
+                    await self._listings.publish(drafts)
             except LocalError:
-                self.rides.stop(saved.id)
+                if saved.is_moving:
+                    self.rides.stop(saved.id)
                 raise
+            saved = self.rides.find(saved.id)
         return saved
+
+    async def _store_published(self, listings: Sequence[Record], ride: Ride) -> None:
+        self.rides.note(ride, [record.entry.id.hex() for record in listings])
 
     async def _close_other_requests(self, fulfilled: bytes) -> None:
         """Close the copies of a fulfilled request in the other cells along its route."""
@@ -134,7 +145,10 @@ class RidesFeature(NodeFeature):
 
         An offer stays open if part of it is reserved for a trade.
         """
-        ride = self.rides.find(id)
+        return await self._stop(self.rides.find(id).id)
+
+    async def _withdraw_and_delete(self, ride_id: str) -> StoppedRideJson:
+        ride = self.rides.find(ride_id)
         taken_back = await self._listings.take_back(ride)
         self.rides.stop(ride.id)
         return {"id": ride.id, "published": len(ride.listed), "taken_back": taken_back}

@@ -105,8 +105,6 @@ class RideListings:
             draft_of(listing, self._home_cell, now_ms, self._published_cell) for listing in listings
         ]
 
-    # A crash after this call and before the route records the IDs leaves orphaned listings, which
-    # expire with their time window.
     async def publish(self, drafts: Sequence[Draft]) -> list[str]:
         """Append a route's listings to our chain, announce them, and return their hex IDs.
 

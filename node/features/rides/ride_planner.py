@@ -192,7 +192,7 @@ class Rides:
         """Return the topic cells along the upcoming trips, except those from a live position."""
         return self.topics(ride for ride in self._trips if not ride.is_moving)
 
-    def add(self, ride: Ride) -> Ride:
+    def add(self, ride: Ride, *, _is_stored_later: bool = False) -> Ride:
         """Store a route and return it with its ID. A moving one becomes the live trip instead."""
         new_ride = msgspec.structs.replace(ride, id=secrets.token_hex(4))
         start_ms, end_ms = (int(at_ms) for at_ms in new_ride.way().at_ms[[0, -1]])
@@ -212,8 +212,11 @@ class Rides:
         if new_ride.is_moving:
             self._ride_list.check_room()  # `note` may store it
             return self.set_live(new_ride)
-        self._ride_list.keep(new_ride)
-        self.refresh()
+        if _is_stored_later:  # by `note`, together with its listings
+            self._ride_list.check_room()
+        else:
+            self._ride_list.keep(new_ride)
+            self.refresh()
         return new_ride
 
     def live(self) -> Ride | None:
@@ -246,11 +249,12 @@ class Rides:
         A live trip with listings becomes a stored route, so that they can be closed later.
         """
         updated = msgspec.structs.replace(ride, listed=tuple(listed))
-        if ride.is_moving and all(other.id != ride.id for other in self._current().rides):
+        if all(other.id != ride.id for other in self._current().rides):
             self._ride_list.keep(updated)
             self._ways.pop(ride.id, None)
             self._ride_topics.pop(ride.id, None)
-            self._live = None
+            if ride.is_moving:
+                self._live = None
             self.refresh()
             return updated
         self._save_rides(

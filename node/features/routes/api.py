@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping
+from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 
@@ -35,6 +36,7 @@ from passby.node.home.atomic_files import PrivateFile, PrivateList
 from passby.node.parsing.json_value import SchemaOf
 from passby.node.parsing.listing_types import ListingJson
 from passby.node.parsing.times import local_zone
+from passby.protocol.entry_types import PLACED_TYPES
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -45,6 +47,7 @@ if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.features.rides.ride import Ride
     from passby.node.features.routes.matching import Pickup
+    from passby.protocol.entry import Record
 
 _ROUTES_MAX: Final = 16
 """Maximum number of saved routes. Each wanted offer is compared with a week of trips of each."""
@@ -64,6 +67,7 @@ class RoutesFeature(NodeFeature):
         from passby.node.features.routes.notifications import RouteNotifier
         from passby.node.features.routes.passers_by import PasserByNotifier
         from passby.node.features.routes.pickup_requests import PickupRequests
+        from passby.node.storage._intents import Intents
 
         self._lots, self._node = node.shown, node.participant
         self._ride_api = node.feature(RidesFeature)
@@ -95,6 +99,9 @@ class RoutesFeature(NodeFeature):
         node.tasks["passer-by notifications"] = PasserByNotifier(
             self._node, node.notices, node.spoken
         ).run
+        intents = node.participant.part(Intents)
+        self._change = intents.action("change route", self._replace_route)
+        self._republication = intents.follow_up("publish route", PLACED_TYPES, self._stop_replaced)
         node.own_records["routes"] = lambda: map(_export_record, file.read())
         node.meant.knows(
             "route",
@@ -129,9 +136,7 @@ class RoutesFeature(NodeFeature):
         """
         saved = self.find(id)
         edited = _validated(body.applied_to(saved))
-        await self._withdraw_requests(saved, edited)
-        self._file.write(tuple(edited if old.id == saved.id else old for old in self._file.read()))
-        self._rides.invalidate(f"{saved.id}-")
+        await self._change(saved, edited)
         return _route_json(edited)
 
     async def _withdraw_requests(self, saved: SavedRoute, edited: SavedRoute | None = None) -> None:
@@ -152,10 +157,19 @@ class RoutesFeature(NodeFeature):
     async def remove(self, id: str) -> RemovedJson:
         """Delete a saved route, and withdraw the requests that were published along it."""
         saved = self.find(id)
-        await self._withdraw_requests(saved)
-        removed = self._routes.drop(saved.id)
-        self._rides.refresh()
-        return {"id": removed.id}
+        await self._change(saved, None)
+        return {"id": saved.id}
+
+    async def _replace_route(self, saved: SavedRoute, edited: SavedRoute | None) -> None:
+        await self._withdraw_requests(saved, edited)
+        routes = (edited if old.id == saved.id else old for old in self._file.read())
+        self._file.write(tuple(filter(None, routes)))
+        self._rides.invalidate(f"{saved.id}-")
+
+    async def _stop_replaced(self, _listings: Sequence[Record], ride_ids: list[str]) -> None:
+        for ride_id in ride_ids:
+            with suppress(RefusedError):  # already stopped
+                await self._ride_api.stop(ride_id)
 
     @route("POST /v1/routes/{id}/publish")
     async def publish(
@@ -184,10 +198,9 @@ class RoutesFeature(NodeFeature):
         crossings = wishes(trip.way(), _PUBLISHED_STEP_MS)
         ride = None
         if not preview:
-            replaced = self._published_on(trip, request.name)
-            ride = await self._ride_api.save(trip, request, step_ms=_PUBLISHED_STEP_MS)
-            for earlier in replaced:
-                await self._ride_api.stop(earlier.id)
+            replaced = [earlier.id for earlier in self._published_on(trip, request.name)]
+            async with self._republication.after(replaced, is_needed=bool(replaced)):
+                ride = await self._ride_api.save(trip, request, step_ms=_PUBLISHED_STEP_MS)
         return {
             "ride": ride.id if ride else None,
             "name": request.name,

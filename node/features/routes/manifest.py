@@ -41,5 +41,4 @@ FEATURE: Final = Manifest(
     phrases="phrases.txt",
     web=_web,
     templates="templates",
-    backup_files=("routes.json",),
 )

@@ -29,6 +29,7 @@ from passby.node.notifications.notice_store import NoticeStore, notice_id
 from passby.node.parsing.json_value import HexText
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
+from passby.node.storage import _intents
 from passby.node.trade import _pickup_price
 from passby.node.trade.pickup_time import deadline_for_pickup
 from passby.protocol.direct_messages import Message, MessageKind, Quote
@@ -84,6 +85,7 @@ class PickupRequests:
         self._trades = trades
         self._messages = messages
         self._notices = notices
+        self._bid = node.part(_intents.Intents).action("bid for pickup", self._send_bid)
         self._quote_received = trio.Event()
         node.messenger.on_heard(self._on_message)
         node.desk.on_trade(self._on_trade)
@@ -142,11 +144,13 @@ class PickupRequests:
             self._request_id(pickup),
             self._node.clock(),
         )
+        await self._bid(bid, text)
+        return None
+
+    async def _send_bid(self, bid: PendingBid, text: str) -> None:
         await self._messages.bid(BidBody(bid.lot, bid.total_minor, amount=bid.amount, text=text))
-        # After a crash at this point, the seller's quote is simply left for the user to accept.
         others = [other for other in self._current() if other.lot != bid.lot]
         self._file.write((*others, bid)[-_PENDING_MAX:])
-        return None
 
     async def run(self) -> None:
         """Propose a trade for each bid that its seller has accepted, until cancelled."""

@@ -32,6 +32,7 @@ from passby.geo.match import Match
 from passby.ledger.fulltext_sqlite import contains_words
 from passby.ledger.open_lots import said_in
 from passby.node.features.saved_searches.watcher import Wish, Wishes
+from passby.node.home import _state_recovery
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.corrupt_files import check_decided
 from passby.node.participant import Participant
@@ -125,6 +126,7 @@ class AutoBuy:
     async def _seek_all(self) -> None:
         if self._path is not None:
             check_decided(self._path)  # a lost purchase log could cause double purchases
+            _state_recovery.check_intact(self._path)
         self._bought.finish_interrupted()
         self._warned = {
             lot: until_ms for lot, until_ms in self._warned.items() if until_ms > self._clock()

@@ -23,6 +23,7 @@ from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import show_amount
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
+from passby.node.storage import _intents
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import use_catalogue
 from passby.protocol.units import Unit
@@ -56,6 +57,7 @@ def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, Co
         config.currency,
         lambda request: _is_answered(node, request),
         service.spoken,
+        _runner=node.part(_intents.Intents),
     )
     drafts.suggest = service.pricing.suggest
     ways = CommuteLearner(sensors, service.feature(RidesFeature).rides)

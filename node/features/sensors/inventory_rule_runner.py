@@ -55,6 +55,9 @@ from passby.node.market.listing_edit_entries import Lister
 from passby.node.parsing.json_value import HexText
 from passby.node.parsing.prices import parse_price
 from passby.node.parsing.times import local_zone
+from passby.node.storage import _intents
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import Catalogue, use_catalogue
 from passby.protocol.i18n import gettext as _
@@ -176,7 +179,13 @@ class RuleDrafts:
         currency: str,
         is_answered: Callable[[bytes], bool] = lambda _request: False,
         language: Catalogue | None = None,
+        *,
+        _runner: _intents.Intents | None = None,
     ) -> None:
+        entry_types = {*PLACED_TYPES, EntryType.CLOSE, EntryType.WITHDRAW}
+        self._answer = (_runner or _intents.Intents()).follow_up(
+            "answer draft", entry_types, self._save_answer
+        )
         self._file = PrivateFile[_DraftsFile](path, _DraftsFile, _DraftsFile())
         self._node = node
         self._inventory = things
@@ -530,10 +539,17 @@ class RuleDrafts:
         """
         draft = self._find(draft_id, "done")
         record = self._node.chains.reader.record(bytes.fromhex(draft.entry))
-        if record is not None:
-            with self._marked_busy(draft):
+        undone = msgspec.structs.replace(draft, state="undone")
+        if record is None:
+            return self._save_draft(undone)
+        with self._marked_busy(draft):
+            async with self._answer.after(undone):
                 await close(self._node.chains, record)
-        return self._save_draft(msgspec.structs.replace(draft, state="undone"))
+        return undone
+
+    async def _save_answer(self, records: Sequence[Record], draft: RuleDraft) -> None:
+        entry = records[0].entry.id.hex() if draft.state == "done" else draft.entry
+        self._save_draft(msgspec.structs.replace(draft, entry=entry))
 
     async def _publish(self, draft: RuleDraft, *, alone: bool) -> RuleDraft:
         node, lot = self._node, dict(draft.lot or {})
@@ -551,18 +567,16 @@ class RuleDrafts:
                 node.clock(),
                 node.location_privacy.cell,
             )
-            (record,) = await node.append_drafts([entry_draft])
-        entry = record.entry.id.hex()
-        return self._save_draft(
-            msgspec.structs.replace(draft, state="done", alone=alone, entry=entry)
-        )
+            done = msgspec.structs.replace(draft, state="done", alone=alone)
+            async with self._answer.after(done):
+                (record,) = await node.append_drafts([entry_draft])
+        return msgspec.structs.replace(done, entry=record.entry.id.hex())
 
     def _existing_request(self, draft: RuleDraft) -> str:
         """Return the hex ID of a published request that duplicates one drafted by a rule.
 
         This is a request by the user with the draft's name, made after the draft. Returns "" if
-        there is none. Such a request exists if the user made it by hand, or if the node published
-        the draft and stopped before recording that.
+        there is none. Such a request exists if the user made it by hand.
         """
         reader = self._node.chains.reader
         for lot in self._node.market.own(Side.REQUEST):

@@ -40,6 +40,5 @@ FEATURE: Final = Manifest(
     ),
     web=_web,
     templates="templates",
-    backup_files=("sources.json", "drafts.json"),
     parse_rule=_parse_rule,
 )

@@ -1,8 +1,7 @@
 """Vacation mode: pauses the user's offers for an absence and restores them afterwards.
 
-Each offer gets its own pause, which ends automatically. The list of affected offers is saved before
-any is paused, and cleared after all are restored. Both steps are idempotent, so a crash at any
-point is safe.
+Each offer gets its own pause, which ends automatically. Leaving and returning are idempotent, and
+are completed after a crash (see `storage._intents`).
 """
 
 from __future__ import annotations
@@ -11,7 +10,6 @@ import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
-from itertools import islice
 from math import inf
 from pathlib import Path
 from typing import Final
@@ -26,11 +24,12 @@ from passby.node.features.vacation_mode.responses import AbsenceJson
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
 from passby.node.idle_scheduling import collect_in_slices
-from passby.node.market.edit_own_listings import PAUSE_CHECK_S, PAUSED_MAX
+from passby.node.market.edit_own_listings import PAUSE_CHECK_S
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.market.listing_edit_entries import listing_of
 from passby.node.parsing.json_value import HexText, Json
 from passby.node.participant import Participant
+from passby.node.storage import _intents
 from passby.protocol.entry import Record
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -80,6 +79,9 @@ class Absence:
         self._lots = lots
         self._lock = trio.Lock()
         self._changed = trio.Event()
+        intents = node.part(_intents.Intents)
+        self._leave = intents.action("start absence", self._go)
+        self._return = intents.action("end absence", self._end_locked)
 
     def shown(self) -> AbsenceJson:
         days = self._file.read()
@@ -94,20 +96,24 @@ class Absence:
         """Start, plan or change an absence, and return the state of each affected offer.
 
         Times are in Unix milliseconds. A `from_ms` in the past means now, and an `until_ms` of 0
-        means until further notice. At most PAUSED_MAX offers are paused.
+        means until further notice.
 
         Raises:
             UsageError: the end is in the past or not after the start.
             RefusedError: the user is away now, and the new period starts after the current one
                 ends, or in the future while the current one has no end.
         """
+        return await self._leave(from_ms, until_ms)
+
+    async def _go(self, from_ms: int, until_ms: int) -> list[OwnLotStatus]:
         now_ms = self._node.clock()
         from_ms = max(from_ms, now_ms)
         if until_ms and until_ms <= from_ms:
             raise UsageError(_("That time is in the past."), _("Enter a time in the future."))
         async with self._lock:
             days = self._file.read()
-            if not days.has_begun:
+            is_interrupted = 0 < days.from_ms <= from_ms == now_ms and days.until_ms == until_ms
+            if not (days.has_begun or is_interrupted):
                 await self._end()
                 days = DaysAway(from_ms)
             elif from_ms > max(now_ms, days.until_ms):
@@ -125,6 +131,9 @@ class Absence:
 
     async def end(self) -> list[OwnLotStatus]:
         """End or cancel the absence, and return the state of each restored offer."""
+        return await self._return()
+
+    async def _end_locked(self) -> list[OwnLotStatus]:
         async with self._lock:
             return await self._end()
 
@@ -158,11 +167,11 @@ class Absence:
         paused = self._own_offers.paused()
         active = (lot.hex() for lot in self._active_offers() if lot not in paused)
         # An offer with reserved stock may occur twice.
-        lots = dict.fromkeys(await collect_in_slices(islice(active, 2 * PAUSED_MAX)), 0)
+        lots = dict.fromkeys(await collect_in_slices(active), 0)
         # Leave offers alone that are paused for longer or indefinitely.
         ends_ms = days.until_ms or inf
         lots |= {lot.hex(): until for lot, until in paused.items() if 0 < until < ends_ms}
-        lots = dict(list((lots | days.lots).items())[:PAUSED_MAX])
+        lots |= days.lots
         days = msgspec.structs.replace(days, lots=lots)
         self._file.write(days)
         has_begun = days.from_ms <= self._node.clock()

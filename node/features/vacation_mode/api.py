@@ -27,6 +27,7 @@ class VacationModeFeature(NodeFeature):
         from passby.node.features.vacation_mode.absences import Absence
 
         self._absence = Absence(node.home / "away.json", node.participant, node.lots)
+        self._service = node
         node.tasks["the days away"] = self._absence.run
 
     @route("GET /v1/away")
@@ -44,6 +45,8 @@ class VacationModeFeature(NodeFeature):
             until_ms: When you return. By default, the absence lasts until you end it.
             from_ms: When you leave. By default, the absence starts now.
         """
+        if refusal := self._service.refusal():
+            raise refusal  # or the user would be away with every offer still on sale
         lots = await self._absence.go(from_ms, until_ms)
         return {**self._absence.shown(), "lots": lots}
 

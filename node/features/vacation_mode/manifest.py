@@ -38,5 +38,4 @@ FEATURE: Final = Manifest(
     command_hooks=_command_hooks,
     web=_web,
     templates="templates",
-    backup_files=("away.json",),
 )

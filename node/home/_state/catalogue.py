@@ -1,0 +1,265 @@
+"""The declaration of every collection of private state.
+
+Tables, migration, backup, export, repair and the manual's table all derive from this list. Types
+are given by name, so that the CLI can read one collection without importing every feature.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from operator import attrgetter
+from types import GenericAlias
+from typing import Any, Final
+
+from passby.node.home._state.collection import Collection, Scope
+
+_HEX: Final = "parsing.json_value:HexText"
+
+
+def _resolve(reference: str | type) -> Any:
+    from pkgutil import resolve_name
+
+    return resolve_name(f"passby.node.{reference}") if isinstance(reference, str) else reference
+
+
+def _one(value: str | type) -> Callable[[], Any]:
+    return lambda: _resolve(value)
+
+
+def _many(member: str | type) -> Callable[[], Any]:
+    return lambda: GenericAlias(tuple, (_resolve(member), ...))
+
+
+def _mapping(key: str | type, value: str | type) -> Callable[[], Any]:
+    return lambda: GenericAlias(dict, (_resolve(key), _resolve(value)))
+
+
+def _message_id(line: Any) -> bytes:
+    from passby.protocol.direct_messages import parse
+
+    return parse(line.raw).id
+
+
+_DECLARED: Final = (
+    # Listings
+    Collection("offers", "your paused offers", _one("market.listing_edit_entries:OwnOfferNotes")),
+    Collection(
+        "repeats", "your recurring offers", _mapping(_HEX, "market.recurring_offers:Repeat")
+    ),
+    Collection(
+        "lowest",
+        "your minimum prices",
+        _one("trade.minimum_prices:LowestPrice"),
+        key=attrgetter("lot"),
+    ),
+    Collection(
+        "away", "the end date of your away status", _one("features.vacation_mode.absences:DaysAway")
+    ),
+    Collection("shared", "the offers that you shared by link", _many(str)),
+    Collection("board-consent", "the offers that you put on public boards", _many(_HEX)),
+    Collection("names", "your corrections to product names", _many(str), survives_rotation=True),
+    # Trades and messages
+    Collection(
+        "talk",
+        "your messages",
+        _one("messages.message_store:MessageLine"),
+        key=_message_id,
+        is_log=True,
+        is_exported=False,
+        if_lost="The readable data was recovered.",
+    ),
+    Collection("queue", "the waiting lists for your offers", _many(bytes)),
+    Collection("fulfilled", "your fulfilled requests", _one("trade.fulfilled_requests:_Links")),
+    Collection(
+        "codes", "pickup codes from your other devices", _mapping(_HEX, _HEX), is_exported=False
+    ),
+    Collection("recalls", "the recalls that you have acknowledged", _many(bytes)),
+    Collection(
+        "ratings",
+        "your ratings for unfinished trades",
+        _one("trade.pending_ratings:_StoredRatings"),
+    ),
+    Collection("news", "your notifications", _one("notifications.notice_store:_SavedNotices")),
+    Collection("reminders", "your reminders", _many("features.reminders.api:Reminder")),
+    Collection(
+        "refills", "your refill subscriptions", _many("features.refills.subscription:Subscription")
+    ),
+    # Searches, routes and sensors
+    Collection(
+        "wishes",
+        "your alerts",
+        _many("features.saved_searches.watcher:Wish"),
+        survives_rotation=True,
+    ),
+    Collection(
+        "taken",
+        "the automatic purchases made by your alerts",
+        _many("features.saved_searches.auto_buy:AutoBought"),
+        if_lost="Your alerts won't buy anything automatically until you"
+        " restore or dismiss this file.",
+    ),
+    Collection(
+        "searched", "your search history", _one("features.learning.search_counts:_StoredSearches")
+    ),
+    Collection(
+        "places", "your saved places", _many("home.named_places:Landmark"), survives_rotation=True
+    ),
+    Collection("rides", "your rides", _one("features.rides.ride_planner:OwnWays")),
+    Collection("routes", "your saved routes", _many("features.routes.schedule:SavedRoute")),
+    Collection(
+        "pickups",
+        "your unanswered pickup requests",
+        _many("features.routes.pickup_requests:PendingBid"),
+    ),
+    Collection(
+        "sources",
+        "your sensor data sources",
+        _many("features.sensors.sources:SensorSource"),
+        is_exported=False,
+    ),
+    Collection(
+        "drafts",
+        "suggestions from your rules",
+        _one("features.sensors.inventory_rule_runner:_DraftsFile"),
+    ),
+    # Neighbours and community services
+    Collection("followed", "the people you follow", _many("home.follow_list:Followed")),
+    Collection(
+        "blocked",
+        "your block list",
+        _many("network.blocklist:Block"),
+        survives_rotation=True,
+        if_lost="People you blocked can contact you until you block them again.",
+    ),
+    Collection(
+        "served",
+        "the people who have a mailbox on your node",
+        _one("features.mailbox.server:MailboxUsers"),
+        after_restore="Send a new invite to the people whose mailbox you host.",
+    ),
+    Collection("holding", "whether your node holds messages for neighbours", _one(bool)),
+    Collection(
+        "street",
+        "the start date of your community node",
+        _one(int),
+        after_restore="Share your community link again, because it has changed:"
+        " `passby community link`.",
+    ),
+    Collection("street-host", "the address of the neighbour who hosts guests", _one(str)),
+    Collection("left-communities", "the communities that you have left", _many(str)),
+    Collection(
+        "board",
+        "the offers that neighbours put on your public board",
+        _many("features.public_offers.board_store:ReceivedConsent"),
+    ),
+    Collection(
+        "taken-down",
+        "the offers that you have taken down",
+        _many("features.community_node.offer_moderation:TakenDownOffer"),
+    ),
+    # This device
+    Collection(
+        "passes",
+        "the browsers signed in to your web app",
+        _many("home.browser_sessions:BrowserSession"),
+        scope=Scope.DEVICE,
+        may_roll_back=False,
+        after_restore="Sign in again on your other browsers and phones.",
+        if_lost="Sign in again on your other browsers and phones.",
+    ),
+    Collection(
+        "phones",
+        "the phones that receive push notifications",
+        _one("features.push.subscriptions:_StoredSubscriptions"),
+        scope=Scope.DEVICE,
+        may_roll_back=False,
+        after_restore="Turn push notifications on again on your phones.",
+    ),
+    Collection(
+        "position_tokens",
+        "the tokens that your phones use to report their position",
+        _many("home.position_tokens:PositionToken"),
+        scope=Scope.DEVICE,
+        may_roll_back=False,
+        after_restore="Create a new token for each phone that reports its position.",
+    ),
+    Collection(
+        "intents",
+        "actions that are in progress",
+        _one("storage._intents:Intent"),
+        scope=Scope.DEVICE,
+        key=attrgetter("id"),
+        may_roll_back=False,
+    ),
+    Collection(
+        "kept",
+        "the list of nodes that store your backup",
+        _many("messages.daily_backup:BackupPlace"),
+        scope=Scope.DEVICE,
+    ),
+    Collection("copied", "the date of your last backup", _one(int), scope=Scope.DEVICE),
+    Collection(
+        "known",
+        "the addresses of other nodes",
+        _one("network.known_peers:_KnownPeersFile"),
+        scope=Scope.DEVICE,
+    ),
+    Collection(
+        "neighbours",
+        "your neighbours' network addresses",
+        _one("network.known_peers:_NeighboursFile"),
+        scope=Scope.DEVICE,
+    ),
+    Collection(
+        "standing",
+        "the list of misbehaving peers",
+        _one("network.connection_gate:_SavedGate"),
+        scope=Scope.DEVICE,
+    ),
+    Collection(
+        "salvaged",
+        "the result of the last repair",
+        _mapping(str, int),
+        scope=Scope.DEVICE,
+        may_roll_back=False,
+    ),
+    # Caches
+    Collection(
+        "meanings",
+        "the index of your listings' names",
+        _one("api._stored_meanings:Meaning"),
+        scope=Scope.CACHE,
+        key=lambda meaning: meaning.name.encode(),
+    ),
+    Collection(
+        "facts",
+        "cached barcode lookups",
+        _mapping(str, "features.items.open_food_facts:ProductFacts"),
+        scope=Scope.CACHE,
+    ),
+    Collection(
+        "pooled",
+        "search statistics reported by neighbours",
+        _one("features.learning.search_counts:_StoredReports"),
+        scope=Scope.CACHE,
+    ),
+    Collection(
+        "discovery-servers",
+        "the servers used for public discovery",
+        _one("features.discovery.public.servers:_ServersFile"),
+        scope=Scope.CACHE,
+    ),
+)
+
+COLLECTIONS: Final = {collection.name: collection for collection in _DECLARED}
+
+
+def in_file(file_name: str) -> Collection | None:
+    """Return the collection with this `file_name`, or None."""
+    name, _, suffix = file_name.rpartition(".")
+    return COLLECTIONS.get(name) if suffix == "json" else None
+
+
+def user_data() -> list[Collection]:
+    """Return the collections that belong in a backup."""
+    return [collection for collection in COLLECTIONS.values() if collection.scope is Scope.USER]
