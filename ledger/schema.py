@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sqlite_utils import Database, Migrations
 
-from passby.ledger._sqlite import sqlite3
+from passby.ledger._sqlite import sqlite3 as _sqlite3
 from passby.protocol.entry import entry_id
 from passby.protocol.errors import ConfigError, DamagedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
@@ -65,12 +65,12 @@ if TYPE_CHECKING:
 
 # Without a registered adapter, binding a value of these types triggers a futile search for one.
 # Each search takes a microsecond, and an entry with stock binds a dozen such values.
-sqlite3.register_adapter(bytes, bytes)
-sqlite3.register_adapter(bool, int)
-sqlite3.register_adapter(type(None), lambda none: none)
+_sqlite3.register_adapter(bytes, bytes)
+_sqlite3.register_adapter(bool, int)
+_sqlite3.register_adapter(type(None), lambda none: none)
 
-Connection = sqlite3.Connection
-SqliteError = sqlite3.DatabaseError
+Connection = _sqlite3.Connection
+SqliteError = _sqlite3.DatabaseError
 APPLICATION_ID: Final = 0x50427931
 """The SQLite `application_id` of a ledger, so that other databases are not mistaken for one."""
 SEQ_BITS: Final = 32
@@ -346,7 +346,7 @@ def open_writer(path: Path) -> Connection:
         LocalError: the file cannot be opened, or the disk is full.
     """
     with translate_errors(path):
-        connection = sqlite3.connect(
+        connection = _sqlite3.connect(
             private(path),
             isolation_level=None,
             check_same_thread=False,
@@ -378,7 +378,7 @@ def open_writer(path: Path) -> Connection:
 @cache
 def _empty_template() -> Connection:
     """Return an empty ledger to copy. Simulations need thousands, and migrations are slow."""
-    connection = sqlite3.connect(IN_MEMORY, isolation_level=None, check_same_thread=False)
+    connection = _sqlite3.connect(IN_MEMORY, isolation_level=None, check_same_thread=False)
     _apply_migrations(connection)
     finish(connection)
     return connection
@@ -444,7 +444,7 @@ def open_disposable(path: Path) -> Connection:
     Raises:
         SqliteError: the file is not a database, or cannot be created.
     """
-    connection = sqlite3.connect(
+    connection = _sqlite3.connect(
         private(path), check_same_thread=False, cached_statements=STATEMENTS_KEPT
     )
     try:
@@ -468,7 +468,7 @@ def later_version(path: Path) -> ConfigError:
 
 def connect(path: Path) -> Connection:
     """Open or create a database in autocommit mode, for use by one thread at a time."""
-    return sqlite3.connect(private(path), isolation_level=None, check_same_thread=False)
+    return _sqlite3.connect(private(path), isolation_level=None, check_same_thread=False)
 
 
 def open_damaged(path: Path) -> Connection:
@@ -492,7 +492,7 @@ def open_damaged(path: Path) -> Connection:
 
 def connect_read_only(path: Path) -> Connection:
     """Open a database read-only, even if it is on a read-only filesystem."""
-    return sqlite3.connect(
+    return _sqlite3.connect(
         f"{path.absolute().as_uri()}?{reading_options(path)}",
         uri=True,
         isolation_level=None,
@@ -504,7 +504,7 @@ def connect_read_only(path: Path) -> Connection:
 def copy_whole(connection: Connection, path: Path) -> None:
     """Write a consistent snapshot of a ledger to a new file, without its witness state."""
     with translate_errors(path):
-        target = sqlite3.connect(private(path), isolation_level=None)
+        target = _sqlite3.connect(private(path), isolation_level=None)
         try:
             connection.backup(target)
             # A restored copy would lack later cosignatures, so it must have no witness state.
@@ -563,7 +563,7 @@ class translate_errors:  # noqa: N801
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        if isinstance(error, sqlite3.DatabaseError):
+        if isinstance(error, _sqlite3.DatabaseError):
             raise _translate_error(self._path, error) from error
         if isinstance(error, UnicodeDecodeError):
             # SQLite's error for a damaged schema quotes the schema, which may be invalid UTF-8.
@@ -582,19 +582,19 @@ def _is_disk_full(path: Path) -> bool:
     return disk.f_bavail * disk.f_frsize < _WAL_INDEX_BYTES
 
 
-def _translate_error(path: Path, error: sqlite3.DatabaseError) -> LocalError:
+def _translate_error(path: Path, error: _sqlite3.DatabaseError) -> LocalError:
     # The low byte of an extended result code is the primary code.
-    code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF
-    if code == sqlite3.SQLITE_IOERR and _is_disk_full(path):
-        code = sqlite3.SQLITE_FULL
+    code = getattr(error, "sqlite_errorcode", _sqlite3.SQLITE_ERROR) & 0xFF
+    if code == _sqlite3.SQLITE_IOERR and _is_disk_full(path):
+        code = _sqlite3.SQLITE_FULL
     match code:
-        case sqlite3.SQLITE_CORRUPT | sqlite3.SQLITE_NOTADB:
+        case _sqlite3.SQLITE_CORRUPT | _sqlite3.SQLITE_NOTADB:
             return damaged(path, str(error))
         # Tests run every statement, so a mismatch with the schema, or invalid text, means that a
         # flipped bit has changed a name, a type or the header.
-        case sqlite3.SQLITE_ERROR | sqlite3.SQLITE_MISMATCH | sqlite3.SQLITE_CONSTRAINT:
+        case _sqlite3.SQLITE_ERROR | _sqlite3.SQLITE_MISMATCH | _sqlite3.SQLITE_CONSTRAINT:
             return damaged(path, str(error))
-        case sqlite3.SQLITE_FULL:
+        case _sqlite3.SQLITE_FULL:
             return LocalError(
                 _(
                     "No disk space is left for the ledger {path}. The last change was not saved.",
@@ -603,19 +603,19 @@ def _translate_error(path: Path, error: sqlite3.DatabaseError) -> LocalError:
                 "Free up disk space and try again. Data that was already saved is safe.",
                 Exit.IO,
             )
-        case sqlite3.SQLITE_BUSY | sqlite3.SQLITE_LOCKED:
+        case _sqlite3.SQLITE_BUSY | _sqlite3.SQLITE_LOCKED:
             return LocalError(
                 _("Another process is writing to the ledger {path}.", path=path),
                 "Stop the other passby process that is using this data directory.",
                 Exit.IO,
             )
-        case sqlite3.SQLITE_CANTOPEN | sqlite3.SQLITE_PERM | sqlite3.SQLITE_READONLY:
+        case _sqlite3.SQLITE_CANTOPEN | _sqlite3.SQLITE_PERM | _sqlite3.SQLITE_READONLY:
             return LocalError(
                 _("Could not access the ledger {path}: {error}.", path=path, error=error),
                 "Check the owner and permissions of the file and its directory.",
                 Exit.IO,
             )
-        case sqlite3.SQLITE_IOERR:
+        case _sqlite3.SQLITE_IOERR:
             return LocalError(
                 _("Disk error while accessing the ledger {path}: {error}.", path=path, error=error),
                 "Copy the data directory to another disk before you do anything else.",
@@ -665,7 +665,7 @@ def plain_table(path: Path) -> Callable[[bytes], None]:
 
     Benchmarks use it as a lower bound for any ledger on this machine and SQLite version.
     """
-    connection = sqlite3.connect(path, isolation_level=None)
+    connection = _sqlite3.connect(path, isolation_level=None)
     connection.execute("PRAGMA journal_mode=WAL")
     connection.execute("PRAGMA synchronous=FULL")
     connection.execute("CREATE TABLE plain (raw BLOB NOT NULL) STRICT")

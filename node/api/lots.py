@@ -540,12 +540,13 @@ class LotsApi(ApiComponent):
 
     @route("GET /v1/ended")
     def ended(self, limit: int = 20) -> EndedListings:
-        """List this device's listings that have ended, newest first.
+        """List your listings that have ended, newest first.
 
         Args:
             limit: The maximum number of listings.
         """
-        ended_lots = islice(ended(self._node.chains, self._node.clock()), limit)
+        node = self._node
+        ended_lots = islice(ended(node.chains, node.clock(), _devices=node.circle.own), limit)
         return {
             "ended": [
                 {

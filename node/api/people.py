@@ -170,6 +170,11 @@ class PeopleApi(ApiComponent):
         if key == self._node.chains.author:
             raise UsageError("You can't vouch for yourself.")
         await self._node.circle.vouch(key, stands=stands)
+        if not stands and key in self._node.circle.vouched_for():
+            raise RefusedError(
+                _("You vouched for this person on another device, and only that one can undo it."),
+                _("If you no longer have that device, block the person instead."),
+            )
         return {**self._vouch_json(key), "stands": stands}
 
     def author(self, text: str) -> bytes:

@@ -183,7 +183,7 @@ class PriceOffersApi(ApiComponent):
             offer
             for offer in self._current()
             if prefix and offer.message.id.hex().startswith(prefix.lower())
-            if offer.message.author != self._node.chains.author and offer.state != "declined"
+            if offer.message.author not in self._node.circle.own and offer.state != "declined"
         ]
         if len(matches) != 1:
             raise RefusedError(

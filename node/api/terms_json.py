@@ -44,7 +44,9 @@ _BEFORE_HANDOVER: Final = frozenset(
 
 def price_offer_json(node: Participant, offer: PriceOffer) -> PriceOfferJson:
     """Return a price offer as JSON, from this device's point of view."""
-    me, price, listing = node.chains.author, offer.price, offer.offer
+    price, listing = offer.price, offer.offer
+    # After a restore, the user's side of a price offer is an earlier device.
+    me = offer.seller if offer.seller in node.circle.own else offer.buyer
     other = offer.buyer if offer.seller == me else offer.seller
     by_you = offer.message.author == me
     return {

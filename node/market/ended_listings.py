@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import heapq
+from collections.abc import Collection, Iterator
 from typing import Final, Literal, NamedTuple
 
 import msgspec
@@ -44,7 +45,7 @@ class EndedLot(NamedTuple):
     lot: Json
 
 
-def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
+def ended(chains: Chains, now_ms: int, *, _devices: Collection[bytes] = ()) -> Iterator[EndedLot]:
     """Yield this device's recently ended offers and requests, newest first.
 
     Only the latest `ENTRIES_READ_MAX` entries are scanned. Versions that were replaced by an edit,
@@ -53,7 +54,8 @@ def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
     """
     seen: set[bytes] = set()
     trips: set[tuple[int, str]] = set()
-    for record, stock in _own_listings(chains):
+    listings = (_own_listings(chains, device) for device in sorted({chains.author, *_devices}))
+    for record, stock in heapq.merge(*listings, key=lambda pair: -pair[0].entry.at_ms):
         first = _original_id(record)
         if first in seen:
             continue  # replaced by a newer version
@@ -90,13 +92,13 @@ def _original_id(record: Record) -> bytes:
         return record.entry.id
 
 
-def _own_listings(chains: Chains) -> Iterator[tuple[Record, LotStock | None]]:
-    """Yield the listings among this device's latest entries, newest first, with their stock."""
+def _own_listings(chains: Chains, device: bytes) -> Iterator[tuple[Record, LotStock | None]]:
+    """Yield the listings among a device's latest entries, newest first, with their stock."""
     before_seq: int | None = None
     for _ in range(ENTRIES_READ_MAX // _PAGE_SIZE):
-        records = chains.reader.log(chains.author, before_seq, _PAGE_SIZE)
+        records = chains.reader.log(device, before_seq, _PAGE_SIZE)
         listings = {
-            (chains.author, record.entry.seq): record
+            (device, record.entry.seq): record
             for record in records
             if record.entry.body.type in PLACED_TYPES
         }

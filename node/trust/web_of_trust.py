@@ -123,8 +123,11 @@ class WebOfTrust:
         return [*self._own, *self._shares]
 
     def vouched_for(self) -> list[bytes]:
-        """Return the authors that this device vouches for, in the order of its vouches."""
-        return self._chains.reader.vouched_by(self._chains.author)
+        """Return the authors that the user vouches for, in order, beginning with this device's."""
+        devices = dict.fromkeys((self._chains.author, *sorted(self._own)))
+        here, *elsewhere = map(self._chains.reader.vouched_by, devices)
+        others = (author for authors in elsewhere for author in authors if author not in devices)
+        return list(dict.fromkeys((*here, *others)))
 
     @property
     def own(self) -> frozenset[bytes]:
@@ -144,7 +147,8 @@ class WebOfTrust:
         Does nothing if that would change nothing. With an invite's `token`, the entry is always
         appended, because it marks the token as redeemed.
         """
-        if token is None and (author in self.vouched_for()) == stands:
+        vouched_here = self._chains.reader.vouched_by(self._chains.author)
+        if token is None and (author in vouched_here) == stands:
             return
         payload = None if token is None else encode_payload(Vouched(token))
         draft = Draft(EntryType.VOUCH, facts=(author, int(stands)), payload=payload)

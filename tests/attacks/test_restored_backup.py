@@ -14,6 +14,7 @@ import trio
 from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, street
+from tests.private_state import stored_json
 from trio.testing import MockClock
 
 from passby.ledger.entry_drafts import Draft, compose
@@ -117,8 +118,8 @@ async def test_whom_one_follows_the_policy_and_the_rides_come_back(tmp_path: Pat
     again, _ = backup.restore(tmp_path / "again", root, NOW_MS + 1)
     assert FollowedAuthors(again.followed_path).authors() == (followed,)
     assert again.policy_path.read_text() == "quorum none\n"
-    assert again.rides_path.read_bytes() == b'{"rides": []}'
-    assert again.rides_path.stat().st_mode & 0o777 == 0o600
+    assert stored_json(again.rides_path) == {"rides": []}
+    assert (again.path / "state.db").stat().st_mode & 0o777 == 0o600
 
 
 async def test_a_backup_that_somebody_else_sealed_writes_no_other_file(tmp_path: Path) -> None:

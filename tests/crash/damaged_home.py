@@ -21,6 +21,7 @@ from unittest.mock import MagicMock
 from tests.crash.damages import DAMAGES, OF_SOME
 from tests.crash.used_home import live_alone, live_together
 from tests.node.web.asking import ask, entered
+from tests.private_state import to_files
 from tests.shell import ForkedNode, run_passby
 
 from passby.ledger.reader_sqlite import SqliteReader
@@ -79,6 +80,9 @@ class DamagedHome:
             assert node.stop() == 0
         shutil.rmtree(self.whole)
         self.folder.rename(self.whole)
+        # Each start then migrates damaged files. test_state_recovery.py damages the database.
+        to_files(self.whole)
+        shutil.rmtree(self.whole / "before")
         self.files = sorted(
             str(path.relative_to(self.whole))
             for path in self.whole.rglob("*")

@@ -61,7 +61,7 @@ def test_an_upgrade_killed_at_each_step_opens_again_with_nothing_lost(home: Path
         assert entries(one) == held
         # What it was before is there, too, and nothing else is left over.
         assert version_of(one / "before" / "passby.db") == OF_OLD
-        assert {path.name for path in one.iterdir()} == {"passby.db", "before"}
+        assert {path.name for path in one.iterdir()} == {"passby.db", "state.db", "before"}
 
 
 @pytest.mark.e2e

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from passby.node.home._state.catalogue import COLLECTIONS
 from passby.node.storage.database_migration import Upgrade
 
 _STEPS = {"os.mkdir", "os.rename", "os.remove", "os.rmdir", "os.chmod", "os.utime"}
@@ -43,6 +44,8 @@ def _killed_at(number: int, work: Callable[[], object]) -> bool:
 
 def main(home: Path, *, back: bool) -> None:
     """Leave HOME.1, HOME.2 ... behind."""
+    for collection in COLLECTIONS.values():
+        collection.value_type()  # import once, instead of in every child
     number = 1
     while True:
         copy = home.with_name(f"{home.name}.{number}")

@@ -36,14 +36,17 @@ class SampleNode:
     Args:
         folder: an empty directory to unpack it into.
         sources: the PYTHONPATH of the version to run. The default is the working tree.
+        sample: the archive, if not that of data format 3.
     """
 
-    def __init__(self, folder: Path, sources: Path = HERE.parents[1] / "src") -> None:
-        with tarfile.open(ARCHIVE) as archive:
+    def __init__(
+        self, folder: Path, sources: Path = HERE.parents[1] / "src", sample: Path = ARCHIVE
+    ) -> None:
+        with tarfile.open(sample) as archive:
             # Unlike a `filter` argument, this also works before Python 3.11.4.
             archive.extraction_filter = lambda member, _path: member
             archive.extractall(folder)  # noqa: S202 - our own archive
-            self._now_ms = int(archive.getmember("anna").mtime) * 1000
+            self.now_ms = int(archive.getmember("anna").mtime) * 1000
         self._folder = folder
         self._placeholders: dict[str, str] = {}
         self._environment = {
@@ -56,11 +59,12 @@ class SampleNode:
         }
         self.home = Home(folder / "anna")
 
-    def restore(self) -> None:
+    def restore(self) -> Any:
         """Switch to a new data directory that is restored from the backup."""
         self.home = Home(self._folder / "restored")
-        self.command("restore", "anna.backup", "--words-file", "anna.words")
+        result = self.command("restore", "anna.backup", "--words-file", "anna.words")
         self._placeholders[self.home.ledger_key().public.hex()] = "NEW DEVICE"
+        return result
 
     def unlock(self) -> None:
         """Allow the running node to append to its chain, which a copied directory may not."""
@@ -91,7 +95,8 @@ class SampleNode:
         for value, placeholder in self._placeholders.items():
             text = text.replace(value, placeholder)
         if path == "/v1/everything":
-            return [json.loads(line) for line in text.splitlines()]
+            records = map(json.loads, text.splitlines())
+            return [record for record in records if record["kind"] != "collections"]  # added later
         response = json.loads(text)
         if path.startswith("/v1/book"):  # the order of equally near listings is unspecified
             response["lots"].sort(key=lambda listing: listing["id"])
@@ -122,7 +127,7 @@ class SampleNode:
                 daemon.kill()
 
     def _start(self, *args: str, stdout: int | None = None) -> subprocess.Popen[bytes]:
-        program = [sys.executable, "-P", HERE / "frozen_cli.py", str(self._now_ms)]
+        program = [sys.executable, "-P", HERE / "frozen_cli.py", str(self.now_ms)]
         return subprocess.Popen(
             [*program, "--home", self.home.path, *args],
             cwd=self._folder,

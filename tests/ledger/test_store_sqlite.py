@@ -125,7 +125,7 @@ def test_a_head_that_disagrees_with_its_chain_is_noticed(store: SqliteStore) -> 
 
 def test_a_later_schema_is_refused_and_left_alone(path: Path, store: SqliteStore) -> None:
     store.close()
-    connection = schema.sqlite3.connect(path)
+    connection = schema._sqlite3.connect(path)
     connection.execute(f"PRAGMA user_version={schema.VERSION + 1}")
     connection.close()
     for opens in (SqliteStore, SqliteReader.open):
@@ -134,7 +134,7 @@ def test_a_later_schema_is_refused_and_left_alone(path: Path, store: SqliteStore
 
 
 def test_somebody_else_s_database_is_refused(path: Path) -> None:
-    connection = schema.sqlite3.connect(path)
+    connection = schema._sqlite3.connect(path)
     connection.execute("CREATE TABLE mine (x)")
     connection.execute("PRAGMA user_version=1")
     connection.close()
@@ -143,7 +143,7 @@ def test_somebody_else_s_database_is_refused(path: Path) -> None:
 
 
 def test_migrations_cut_short_go_on_at_the_next_opening(path: Path) -> None:
-    connection = schema.sqlite3.connect(path)
+    connection = schema._sqlite3.connect(path)
     schema.migrations.apply(schema.Database(connection), stop_before="m002_folds")
     connection.close()
     store = SqliteStore(path)

@@ -44,7 +44,8 @@ class FormerNode:
         path = folder / "home"
         self._command = ("turned_node.py", self._clock_path, "--home", path)
         listen = ["--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns"]
-        release.run(*self._command, "init", "--at", at, "--name", name, "--yes", "--json", *listen)
+        init = ["init", "--at", at, "--name", name, "--yes", "--json", *listen]
+        self.phrase = str(json.loads(release.run(*self._command, *init).splitlines()[-1])["words"])
         self.home = Home.open(path)
         self.ledger = self.home.database_path
         self.client = Client(self.home, "passby up")

@@ -58,8 +58,12 @@ def test_backup_words_bring_the_same_root_back_however_they_are_typed() -> None:
 
 def test_a_wrong_backup_word_is_told_to_the_person() -> None:
     words = root_words(bytes(32)).split()
-    for wrong in ([*words[:23], "abandon"], words[:23], [*words[:23], "xyzzy"]):
-        with pytest.raises(UsageError, match="recovery phrase is invalid"):
+    for wrong, cause in (
+        ([*words[:23], "abandon"], "recovery phrase is invalid"),
+        (words[:23], "23 words"),
+        ([*words[:23], "xyzzy"], "Word 24"),
+    ):
+        with pytest.raises(UsageError, match=cause):
             root_from_words(" ".join(wrong))
 
 
@@ -97,3 +101,15 @@ def test_the_genesis_fact_commits_to_certificate_and_salt() -> None:
     raw = Certificate.issue(ROOT, DEVICE.public, 5).raw
     expected = hashlib.sha256(b"\x05" + b"s" * 16 + raw).digest()
     assert certificate_commitment(b"s" * 16, raw) == expected
+
+
+@pytest.mark.parametrize(
+    "layout", ["{0:2} {1}  ", "{0}. {1}\r\n", "{0}) {1}, ", "{0};{1}\n", "{1},"]
+)
+def test_a_recovery_phrase_is_accepted_with_numbers_and_punctuation(layout):
+    phrase = root_words(bytes(range(32)))
+    numbered = [layout.format(*pair) for pair in enumerate(phrase.split(), 1)]
+    texts = ["".join(numbered).upper()]
+    if "{0" in layout:  # numbers allow a heading, and columns
+        texts.append("Write down these 24 words:\n" + "".join(numbered[::2] + numbered[1::2]))
+    assert {root_from_words(text).public for text in texts} == {root_from_words(phrase).public}

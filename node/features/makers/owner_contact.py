@@ -71,7 +71,7 @@ class MakerContact:
 
     def __init__(self, home: Participant, things: Inventory) -> None:
         self._chains = home.chains
-        self._blocking = home.blocking
+        self._blocking, self._circle = home.blocking, home.circle
         self._clock = home.chains.now_ms
         self._maker_notices = maker_notices = home.part(MakerNotices)
         self._persistent_maps = store = maker_notices.kept
@@ -127,8 +127,9 @@ class MakerContact:
         return notice
 
     def own(self) -> list[SignedNotice]:
-        """Return the stored notices that this device published, newest first."""
-        own_notices = [notice for notice in self.notices if notice.author == self._chains.author]
+        """Return the stored notices that the user published, newest first."""
+        devices = {self._chains.author, *self._circle.own}
+        own_notices = [notice for notice in self.notices if notice.author in devices]
         return sorted(own_notices, key=lambda notice: -notice.at_ms)
 
     async def _recover_own_notices(self) -> None:

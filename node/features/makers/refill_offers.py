@@ -34,6 +34,11 @@ class RefillPublisher:
         self._node = node
         self._makers = makers
 
+    def _replaceable(self) -> list[SignedNotice]:
+        """Return the user's notices that this device has signed."""
+        author = self._node.participant.chains.author
+        return [notice for notice in self._makers.own() if notice.author == author]
+
     async def publish(
         self,
         name: str,
@@ -78,7 +83,7 @@ class RefillPublisher:
         summary = _("Refill subscription: {terms}.", terms=show_terms(draft.refill))
         replaced = [
             notice
-            for notice in self._makers.own()
+            for notice in self._replaceable()
             if notice.said.refill is not None
             and (folded(notice.said.refill.name), notice.said.gtin, notice.said.batch)
             == (folded(name), gtin, batch)
@@ -108,7 +113,7 @@ class RefillPublisher:
         """
         matches = [
             (notice, notice.said.refill)
-            for notice in self._makers.own()
+            for notice in self._replaceable()
             if notice.said.refill is not None and notice.id.hex().startswith(id_prefix.lower())
         ]
         if len(matches) != 1:

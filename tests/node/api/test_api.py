@@ -504,8 +504,10 @@ def _book(node: LocalNode) -> list[Any]:
 
 
 def test_a_trade_by_the_api_from_offer_to_receipt(ann: LocalNode, ben: LocalNode) -> None:
-    offer = post_lot(ann, best_before_ms=now_ms() + 35 * DAY_MS)
-    request = post_lot(ben, side="request", amount=473)
+    # Other tests' listings would compete for the suggestion, so this product is unique.
+    product = {"name": "Olive oil", "category": "food/oil"}
+    offer = post_lot(ann, best_before_ms=now_ms() + 35 * DAY_MS, **product)
+    request = post_lot(ben, side="request", amount=473, **product)
     matches = wait_for(
         "match", lambda: [m for m in _matches(ben, request) if m["offer"]["id"] == offer]
     )

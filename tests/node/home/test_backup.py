@@ -19,10 +19,7 @@ from passby.node.home.initialize import create_home
 from passby.protocol.keys import root_from_words
 
 NOW_MS = 1_700_000_000_000
-KEPT = (
-    "stock_path queue_path fulfilled_path offers_path lowest_path rules_path wishes_path "
-    "garage_path rides_path places_path blocked_path taken_path talk_path policy_path"
-)
+KEPT = "stock_path rules_path garage_path policy_path"
 
 
 @pytest.mark.parametrize("name", KEPT.split())

@@ -79,7 +79,7 @@ def test_a_home_of_before_has_no_things_and_gets_none(tmp_path: Path) -> None:
     root = root_from_words(words)
     backup = Backup.open(Backup.of(home, (), NOW_MS).seal(), root)
     assert not home.things_path.exists()
-    assert backup.files == ()
+    assert "things" not in dict(backup.files)
     again, _ = backup.restore(tmp_path / "again", root, NOW_MS)
     assert not again.things_path.exists()
 

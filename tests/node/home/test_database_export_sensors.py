@@ -7,6 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 from tests.ledger.authors import NOW_MS
+from tests.private_state import stored_json
 
 from passby.node.features.sensors.reading_types import SensorReading
 from passby.node.features.sensors.registry import Sensors, SensorSettings
@@ -26,14 +27,14 @@ async def test_sensors_come_back_with_a_backup_while_a_node_hears_them(tmp_path:
     )
     root = root_from_words(words)
     home.sources_path.write_text("[]")
-    home.drafts_path.write_text("[]")
+    home.drafts_path.write_text("{}")
     sensors = Sensors(home.series_path, lambda: NOW_MS)
     await sensors.listen("s", SensorSettings(title="Door", quantity="temperature"))
     await sensors.listen("s", SHELF)
     backup = Backup.open(Backup.of(home, (), NOW_MS).seal(), root)
     sensors.close()
     again, _ = backup.restore(tmp_path / "again", root, NOW_MS)
-    assert again.sources_path.read_text() == again.drafts_path.read_text() == "[]"
+    assert (stored_json(again.sources_path), stored_json(again.drafts_path)) == ([], {})
     sensors = Sensors(again.series_path, lambda: NOW_MS)
     (found,) = sensors.every()
     assert (found.name, found.said, found.value) == ("s", SHELF, None)

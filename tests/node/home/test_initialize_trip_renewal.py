@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import HOME, street
+from tests.private_state import stored_bytes
 
 from passby.geo.cells import cell_text
 from passby.node.cli import run
@@ -44,7 +45,7 @@ def all_bytes(home: Home) -> bytes:
 
 def test_nothing_of_the_former_keys_is_in_the_new_home(tmp_path: Path) -> None:
     home = made(tmp_path)
-    (home.wishes_path).write_text('{"wishes": []}')
+    (home.wishes_path).write_text("[]")
     (home.places_path).write_text("[]")
     (home.followed_path).write_text("[]")
     (home.talk_path).write_text("[]")
@@ -56,10 +57,10 @@ def test_nothing_of_the_former_keys_is_in_the_new_home(tmp_path: Path) -> None:
     assert not secrets(fresh) & before
     held = all_bytes(fresh)
     assert not [one for one in before if one in held or one.hex().encode() in held]
-    assert fresh.wishes_path.exists()
-    assert fresh.places_path.exists()
-    assert not fresh.followed_path.exists()
-    assert not fresh.talk_path.exists()
+    assert stored_bytes(fresh.wishes_path)
+    assert stored_bytes(fresh.places_path)
+    assert not stored_bytes(fresh.followed_path)
+    assert not stored_bytes(fresh.talk_path)
     assert secrets(Home.open(former)) == before
     assert not (tmp_path / "home.next").exists()
 

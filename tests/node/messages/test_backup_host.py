@@ -11,6 +11,7 @@ from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.features.mailbox.server import MailboxUsers
+from passby.node.messages import backup_host
 from passby.node.messages.backup_host import (
     BACKUP_PROTOCOL,
     BACKUPS_OF_PERSON_MAX,
@@ -233,3 +234,29 @@ async def test_every_day_the_other_device_and_one_neighbour_get_a_backup(
         nursery.cancel_scope.cancel()
     assert len(made) <= 4
     assert daily.lacks_things
+
+
+async def test_a_full_neighbour_gets_a_smaller_backup_and_damage_pauses_uploads(
+    lane, tmp_path, monkeypatch
+):
+    ann, hal = await lane.settle("ann", "hal")
+    keeper, node, obstacles = keeping(hal, tmp_path / "kept", ann), ann.participant, [""]
+    monkeypatch.setattr(backup_host, "BACKUPS_BYTES_MAX", 2**20)
+    await node.circle.vouch(hal.author, stands=True)
+    await eventually(lambda: node.circle.has(hal.author))
+    await node.peer_identities.prove(hal.network.peer_id)
+    full = bytes(2**21)
+    daily = DailyBackup(
+        *(ann.network, node.chains, node.peer_identities, node.circle, node.mailbox_client),
+        *(ann.certificate, ann.key, lambda _peers, _now_ms: full, None),
+        _fit=lambda _peers, _now_ms, room: (full, ()) if room >= len(full) else (DATA, ("photos",)),
+        _obstacle=lambda: obstacles[-1],
+    )
+    await daily._upload_if_due(ann.certificate)
+    assert [place.left_out for place in daily.places()] == [("photos",)]
+    first = keeper.store.all()
+    lane.pass_time(DAY_MS, ann, hal)
+    for obstacle in ("damaged", ""):
+        obstacles.append(obstacle)
+        await daily._upload_if_due(ann.certificate)
+        assert (keeper.store.all() == first) == bool(obstacle)

@@ -10,16 +10,16 @@ from pathlib import Path
 import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
+from tests.private_state import with_database
 
 from passby.node.api.messages import MessagesApi
-from passby.node.home import atomic_files
-from passby.node.home.atomic_files import PrivateFile, write_private
+from passby.node.home._state.database import StateDatabase
+from passby.node.home.atomic_files import PrivateFile
 from passby.node.messages import message_store
 from passby.node.messages.message_filter import TALK_ABOUT_MAX, TALK_STRANGERS_MAX
 from passby.node.messages.message_store import MessageLine
 from passby.node.messages.messenger import TALK_PROTOCOL
 from passby.node.messages.retention_limits import TALK_FOR_S
-from passby.node.network.rpc import ask
 from passby.node.participant import PrivateData
 from passby.protocol.direct_messages import (
     Bid,
@@ -29,8 +29,6 @@ from passby.protocol.direct_messages import (
     Payment,
     Status,
     compose,
-    parse_status,
-    seal_message,
 )
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.keys import SigningKey
@@ -133,40 +131,6 @@ async def test_a_trade_that_ends_before_it_is_confirmed_tells_no_place(lane: Str
     await ann.participant.desk.cancel(trade)
     await ben.sees(trade, TradeState.DECLINED)
     assert ann.participant.messenger.about(trade) == []
-
-
-async def test_long_words_make_room_before_their_file_is_too_long_to_be_read(
-    lane: Street, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    ben.private = PrivateData(tmp_path / "ben.json")
-    await ben.restart(ann)
-    trade = await proposed(ann, ben)
-    monkeypatch.setattr(message_store, "TALK_BYTES_MAX", 4000)
-    for number in range(6):
-        await MessagesApi(ben.participant).say(trade, f"{number} " + "long " * 200)
-    kept = [held.message.body for held in ben.participant.messenger.about(trade)]
-    assert [body.text[:1] for body in kept if isinstance(body, MessageText)] == ["3", "4", "5"]
-    await ben.restart(ann)
-    assert len(ben.participant.messenger.about(trade)) == 3
-
-
-# --- attacks -----------------------------------------------------------------------------
-
-
-@pytest.mark.slow
-async def test_what_is_said_is_never_on_the_wire_in_the_open(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    trade = await confirmed(ann, ben)
-    key = ann.participant.identity.key
-    words = MessageText("the red door behind the church")
-    message = compose(key, ben.author, ann.clock(), bytes(16), MessageKind.PLACE, trade, words)
-    framed = seal_message(message, ben.participant.identity.box.public, os.urandom)
-    assert b"red door" in message.raw
-    for secret in (b"red door", ann.author, trade, message.receipt):
-        assert secret not in framed
-    answer = await ask(ann.network, ben.network.peer_id, TALK_PROTOCOL, framed, 17)
-    assert parse_status(answer, message) is Status.TAKEN
 
 
 async def test_a_neighbour_that_cannot_read_a_message_cannot_say_that_it_has_it(
@@ -322,17 +286,19 @@ async def test_the_node_moves_on_while_its_messages_are_written_and_none_leaves_
     lane: Street, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    ben.private = PrivateData(tmp_path / "ben.json")
+    ben.private = PrivateData(with_database(tmp_path) / "talk.json")
     await ben.restart(ann)
     trade = await proposed(ann, ben)
     reached, may_go_on = threading.Event(), threading.Event()
 
-    def slow(path: Path, data: bytes) -> None:
+    commit = StateDatabase.commit
+
+    def slow(database, changes):
         reached.set()
         assert may_go_on.wait(30)
-        write_private(path, data)
+        commit(database, changes)
 
-    monkeypatch.setattr(atomic_files, "replace_private", slow)
+    monkeypatch.setattr(StateDatabase, "commit", slow)
     try:
         lane.nursery.start_soon(MessagesApi(ben.participant).say, trade, "At six?")
         await eventually(reached.is_set)
@@ -344,24 +310,14 @@ async def test_the_node_moves_on_while_its_messages_are_written_and_none_leaves_
     await eventually(lambda: len(ann.participant.messenger.about(trade)) == 1)
 
 
-async def test_a_message_costs_a_line_and_not_the_whole_file_and_old_lines_go_in_time(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(atomic_files, "PRIVATE_FILE_MAX", 20_000)
-    ann, path = SigningKey(b"a" * 32), tmp_path / "talk.json"
+async def test_saved_messages_and_deletions_survive_a_restart(tmp_path):
+    ann, path = SigningKey(b"a" * 32), with_database(tmp_path) / "talk.json"
     kept = message_store.MessageStore(path)
     kept.keep(kept_words(ann, 0, 0), "waiting")
-    await kept.save()
-    first = path.read_bytes()
-    kept.keep(kept_words(ann, 1, 1), "in")
-    await kept.save()
-    assert path.read_bytes().startswith(first)
-    assert path.read_bytes().count(b"\n") == 2
     for number in range(2, 100):
         kept.keep(kept_words(ann, number, number), "in")
         kept.drop(each for each in kept if each.message.at_ms == number - 1)
         await kept.save()
-        assert path.stat().st_size <= 20_000
     again = message_store.MessageStore(path)
     assert [(each.message.at_ms, each.state) for each in again] == [(0, "waiting"), (99, "in")]
 

@@ -11,6 +11,7 @@ import trio
 from msgspec import structs
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
+from tests.private_state import stored_bytes, with_database
 
 from passby.node.features.items.provenance_checks import ProvenanceChecker
 from passby.node.features.saved_searches.auctions import QUEUE_ANSWER_S, QUEUE_REOPENS_S
@@ -18,6 +19,7 @@ from passby.node.features.saved_searches.auto_buy import AutoBuy
 from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.market.listing import read_listed
 from passby.node.market.name_classifier import NameClassifier
+from passby.node.messages.message_store import MessageStore
 from passby.node.participant import PrivateData
 from passby.node.storage.trade_queries import terms_in
 from passby.node.trade.automation_rules import parse_rules
@@ -442,7 +444,12 @@ async def test_bids_are_not_kept_on_disk(lane: Street, tmp_path: Path) -> None:
     await eventually(lambda: standing(ann, lot).keys() == {ben.house.author})
     talk = ben.house.participant.messenger
     await eventually(lambda: list(talk.heard(MessageKind.FLOORS)) != [])
-    assert talk._store._every() == ann.participant.messenger._store._every() == []
+    store = MessageStore(with_database(tmp_path / "store") / "talk.json")
+    for stored in talk.every():
+        store.keep(stored.message, stored.state)
+    await store.save()
+    assert list(store)
+    assert not stored_bytes(tmp_path / "store/talk.json")
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,16 @@
+"""A user action that is killed at any write has happened completely or not at all."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+
+@pytest.mark.e2e
+def test_killed_actions_are_atomic():
+    command = [sys.executable, "-m", "tests.crash.killed_actions", "32"]
+    results = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
+    assert not [result for result in results if result.startswith("partly")]
+    assert results["completely"]
+    assert results["not at all"]

@@ -1,0 +1,105 @@
+"""Data directories and backups of every earlier format open whole, whatever stops the migration."""
+
+import json
+import shutil
+import subprocess
+import sys
+
+import pytest
+from tests.crash.killed_actions import listing, running
+from tests.crash.test_upgrade import entries, home, left_by_kills  # noqa: F401 - a fixture
+from tests.data_formats.sample import RESPONSES, SampleNode
+from tests.data_formats.test_format_3 import assert_reports
+from tests.mixed_versions.conftest import _release
+from tests.mixed_versions.former_node import FormerNode
+from tests.node.cli.test_cli_read_only_disk import can_have_still_disks
+
+from passby.node.home import _state_files
+from passby.node.home._state import documents
+from passby.node.home.backup import Backup
+from passby.node.home.corrupt_files import all_aside
+from passby.node.storage.database_migration import Upgrade
+from passby.protocol.keys import root_from_words
+
+pytestmark = pytest.mark.e2e
+
+
+@pytest.fixture(params=["ed8d3b1", "e0914400"])
+def release(request, tmp_path_factory):
+    yield from _release(request.param, tmp_path_factory)
+
+
+def collections(path):
+    """Return the non-empty collections of a directory in either format."""
+    parsed = {
+        each.name: documents.parse(each, data)[0]
+        for each, data in _state_files.export(path).items()
+    }
+    return {name: rows for name, rows in parsed.items() if rows}
+
+
+def assert_survives_interruptions(original, scratch):
+    """Kill the migration and its undoing at each step, and run it on ever less full disks."""
+    shutil.rmtree(scratch)
+    shutil.copytree(original, scratch)
+    expected = collections(scratch), entries(shutil.copytree(scratch, scratch.with_name("whole")))
+    assert all(expected)
+
+    def check(leftovers):
+        assert len(leftovers) > 5
+        print(f"checked {len(leftovers)} directories")
+        for path in leftovers:
+            assert collections(path) == expected[0]  # what a command reads before the next start
+            Upgrade(path).run()
+            assert (collections(path), entries(path)) == expected
+            assert all_aside(path) == _state_files.present(path) == []
+            shutil.rmtree(path)
+
+    check(left_by_kills(scratch))
+    if can_have_still_disks(scratch.parent):
+        (disk := scratch.with_name("disk")).mkdir()
+        script = (
+            'mount -t tmpfs -o size=8m tmpfs "$2" && "$0" -m tests.crash.full_disk_upgrader "$@"'
+        )
+        command = ["unshare", "-rm", "sh", "-c", script, sys.executable, scratch, disk]
+        subprocess.run(command, check=True)
+        check(list(scratch.parent.glob("home.full-*")))
+    Upgrade(scratch).run()
+    check(left_by_kills(scratch, "back"))
+
+
+async def test_formats_1_and_2(release, tmp_path, home):  # noqa: F811
+    old = FormerNode(release, tmp_path / "old", "Bo", "52.377,4.884")
+    async with old.running():
+        await old.post("/v1/lots", lots=[listing("Jar", category="home/jar")])
+        await old.post("/v1/wishes", lot=listing("Saw", side="request", category="tools/saw"))
+        await old.post("/v1/followed", author="ab" * 32)
+    release.run(*old._command, "backup", tmp_path / "backup")
+    assert_survives_interruptions(old.home.path, home)
+    root = root_from_words(old.phrase)
+    restored, _ = Backup.open((tmp_path / "backup").read_bytes(), root).restore(
+        tmp_path / "new", root, 1
+    )
+    for directory in (old.home, restored):
+        async with running(directory) as (api, _node):
+            for route, text in (("book", "Jar"), ("wishes", "Saw"), ("followed", "ab" * 32)):
+                assert text in str(await api.get(f"/v1/{route}"))
+
+
+def test_format_3(tmp_path, home):  # noqa: F811
+    assert_survives_interruptions(SampleNode(tmp_path).home.path, home)
+
+
+def test_the_latest_release_has_later_changes_after_an_undo(latest_release, tmp_path):
+    old, new = SampleNode(tmp_path, latest_release.sources), SampleNode(tmp_path)
+    with new.running():
+        new.unlock()
+        new.post("/v1/places", name="Piano teacher", place="52.37,4.88")
+        routes = ("places", "wishes", "routes", "away", "reminders", "blocked")
+        expected = {f"/v1/{route}": new.get(f"/v1/{route}") for route in routes}
+    new.command("node", "upgrade", "--undo")
+    recorded = json.loads(RESPONSES.read_bytes())["directory"]
+    expected |= {path: recorded[path] for path in ("/v1/threads", "/v1/quotes", "/v1/repairs")}
+    for node in (old, new):
+        with node.running():
+            assert_reports(node, expected)

@@ -1,0 +1,89 @@
+"""A backup follows the declarations, and says what it had no room for."""
+
+from contextlib import closing
+from dataclasses import replace
+
+import msgspec
+import pytest
+from tests.data_formats.sample import SampleNode
+from tests.private_state import stored_bytes, stored_json
+
+from passby.ledger.reader_sqlite import SqliteReader
+from passby.ledger.store_sqlite import SqliteStore
+from passby.node.home import _state_files
+from passby.node.home._backup import advice, other_chains
+from passby.node.home._state import catalogue
+from passby.node.home._state.collection import Collection, Scope
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.backup import Backup, runs_of, take_in
+from passby.node.storage.database_migration import Upgrade
+from passby.protocol.errors import DamagedError
+from passby.protocol.keys import root_from_words
+
+
+@pytest.fixture
+def home(tmp_path, monkeypatch):
+    """Return the migrated sample, with one more collection that nothing else knows of."""
+    monkeypatch.setitem(catalogue.COLLECTIONS, "bins", Collection("bins", "your bins", lambda: str))
+    home = SampleNode(tmp_path).home
+    Upgrade(home.path).run()
+    PrivateFile(home.path / "bins.json", str, "").write("Tuesday")
+    return home
+
+
+def restored(home, backup):
+    root = root_from_words(home.unwritten_path.read_text())
+    return Backup.open(backup.seal(), root).restore(home.path.with_name("new"), root, 1)[0]
+
+
+def test_exactly_the_user_data_is_restored(home):
+    before, new = _state_files.export(home.path), restored(home, Backup.of(home, (), 1))
+    assert _state_files.export(new.path) == {
+        collection: data for collection, data in before.items() if collection.scope is Scope.USER
+    }
+    assert stored_json(new.path / "bins.json") == "Tuesday"
+
+
+def test_a_backup_cannot_bring_a_session_token(home):
+    files = (("passes.json", stored_bytes(home.passes_path)),)
+    assert not stored_bytes(
+        restored(home, replace(Backup.of(home, (), 1), files=files)).passes_path
+    )
+
+
+@pytest.mark.parametrize("part", ["photos", "readings", "others"])
+def test_an_invalid_part_is_refused_and_leaves_nothing(home, part):
+    files = ((part, msgspec.msgpack.encode([["../keys/box.key", 1, b"x"]])),)
+    with pytest.raises(DamagedError):
+        restored(home, replace(Backup.of(home, (), 1), files=files))
+    assert not list(home.path.with_name("new").iterdir())
+
+
+@pytest.mark.parametrize(
+    ("bytes_max", "missing"), [(2_000_000, ""), (500_000, "photos"), (50_000, "your trades")]
+)
+def test_a_backup_fits_its_limit_and_names_what_is_left_out(home, bytes_max, missing):
+    for number in range(10):
+        (home.pictures_path / f"{number:064}.large.own").write_bytes(bytes(100_000))
+    backup = Backup.of(home, (), 1, _bytes_max=bytes_max)
+    assert len(backup.seal()) <= bytes_max
+    assert [missing in line for line in advice.left_out(backup.files)] == [True] * bool(missing)
+    assert stored_bytes(restored(home, backup).wishes_path) == stored_bytes(home.wishes_path)
+
+
+def test_the_shortest_excerpts_still_have_every_entry_of_every_trade(home, tmp_path):
+    own = home.ledger_key().public
+    with (
+        closing(SqliteReader.open(home.database_path)) as reader,
+        closing(SqliteStore(tmp_path / "excerpts.db")) as store,
+    ):
+        take_in(store, runs_of(reader, own))
+        other_chains.restore(store, other_chains.OtherChains(reader, {own}, (), ()).encode(0))
+        assert store.partial_chains()
+        assert store.integrity() == []
+        for trade in reader.trades(0):
+            entries = [record.entry for record in reader.trade(trade)]
+            assert {record.entry.id for record in store.trade(trade)} == {
+                each.id for each in entries
+            }
+            assert all(store.record(ref) for entry in entries for ref in entry.body.refs)
