@@ -8,7 +8,9 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from scripts.collection_reference import with_current_table
 
+from passby.node.home._state import catalogue, database
 from passby.node.home.config import AT_ONCE, Config
 from passby.node.home.data_directory import Home
 
@@ -53,9 +55,17 @@ def test_every_passby_environment_variable_is_documented() -> None:
     assert not used - set(re.findall(r"`(PASSBY_[A-Z_]+)`", PAGE))
 
 
+def test_the_table_of_collections_is_current() -> None:
+    assert with_current_table(PAGE) == PAGE, "Run `python scripts/collection_reference.py`"
+
+
 def test_every_standard_file_of_the_data_directory_is_documented() -> None:
     home = Home(Path("/data"))
     paths = [getattr(home, name) for name in dir(Home) if name.endswith("_path")]
     files = {str(path.relative_to(home.path)) for path in (*paths, *home.key_paths)}
     assert "passby.db" in files
-    assert not files - set(re.findall(r"(?m)^\| `([^`]+?)/?` \|", PAGE))
+    files |= {database.NAME, database.COPY_NAME}
+    former_files = {collection.file_name for collection in catalogue.COLLECTIONS.values()}
+    documented = set(re.findall(r"(?m)^\| `([^`]+?)/?` \|", PAGE))
+    assert not files - former_files - documented
+    assert not former_files & documented
