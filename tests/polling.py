@@ -20,7 +20,7 @@ def until(check, timeout_s=60):
 
 
 def wait_for_chain(author, reader):
-    """Wait until the `LocalNode` `reader` has every entry that `author` has written so far."""
+    """Wait until the node `reader` has every entry that `author` has written so far."""
     key, seq = author.get("/v1/id")["author"], author.get("/v1/status")["head"]["seq"]
     until(
         lambda: any(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
@@ -12,6 +12,7 @@ import trio
 
 from passby.node.home._state import database
 from passby.node.home._state_table import Table
+from passby.node.market.name_classifier import NameClassifier
 from passby.protocol.errors import LocalError
 
 _NAMES_MIN: Final = 100
@@ -43,21 +44,23 @@ class StoredMeanings:
         path = sibling and sibling.with_name("meanings.json")
         self._path = path if path and database.stores(path) else None
         self._table: Table[Meaning] | None = None
-        self._lexicon = ""
+        self._lexicon: object = None
+        self._version = ""
         self._lock = trio.Lock()
         self.by_name: Memo = {}
 
-    async def load(self, lexicon_version: Callable[[], str]) -> None:
-        """Make `by_name` match the current lexicon."""
-        if self._lexicon != lexicon_version():
-            async with self._lock:
-                stored = self._open().records.values()
-                if self._lexicon != (version := lexicon_version()):
-                    self._lexicon = version
-                    self.by_name.clear()
-                    self.by_name.update(
-                        (each.name, each.features) for each in stored if each.lexicon == version
-                    )
+    async def load(self, classifier: NameClassifier) -> None:
+        """Make `by_name` match the classifier's current lexicon."""
+        if self._version == classifier.version():
+            return
+        async with self._lock:
+            self._version = version = classifier.version()
+            if self._lexicon is not classifier.names:  # many corrections leave it as it is
+                self._lexicon, stored = classifier.names, self._open().records.values()
+                self.by_name.clear()
+                self.by_name.update(
+                    (each.name, each.features) for each in stored if each.lexicon == version
+                )
 
     async def save(self, names: Collection[str]) -> None:
         """Store the known meanings of `names` and delete all others. A failure is only logged."""
@@ -77,7 +80,7 @@ class StoredMeanings:
 
     def _write(self, table: Table[Meaning], names: list[str], memo: Memo) -> None:
         current = {
-            variant.encode(): Meaning(variant, self._lexicon, memo[variant])
+            variant.encode(): Meaning(variant, self._version, memo[variant])
             for name in names
             for variant in variants(name)
             if variant in memo

@@ -123,7 +123,7 @@ class OwnListingIndex:
                 await self.refresh_meanings()
                 if self._node.market.is_whole:
                     await self._meanings.save(self._by_name.keys())
-                await self._wakeup.wait()
+                    await self._wakeup.wait()
 
     # --- Queries -----------------------------------------------------------------------------
 
@@ -173,7 +173,7 @@ class OwnListingIndex:
         market = self._node.market
         if self._listings:
             await market.know_names()
-            await self._meanings.load(market.meanings.version)
+            await self._meanings.load(market.meanings)
             await collect_in_slices(self._names.classify_pending(market.meanings.names))
 
     def updates(self) -> Iterator[None]:

@@ -169,12 +169,13 @@ class PeopleApi(ApiComponent):
         key = self.author(author)
         if key == self._node.chains.author:
             raise UsageError("You can't vouch for yourself.")
-        await self._node.circle.vouch(key, stands=stands)
-        if not stands and key in self._node.circle.vouched_for():
+        vouched_here = self._node.chains.reader.vouched_by(self._node.chains.author)
+        if not stands and key in self._node.circle.vouched_for() and key not in vouched_here:
             raise RefusedError(
                 _("You vouched for this person on another device, and only that one can undo it."),
                 _("If you no longer have that device, block the person instead."),
             )
+        await self._node.circle.vouch(key, stands=stands)
         return {**self._vouch_json(key), "stands": stands}
 
     def author(self, text: str) -> bytes:

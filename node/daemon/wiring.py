@@ -22,6 +22,7 @@ from passby.node.clock import Clock, machine_clock
 from passby.node.daemon import _photo_wiring
 from passby.node.events import person_told
 from passby.node.feature import features
+from passby.node.home import _backup
 from passby.node.home._backup import advice as _backup_advice
 from passby.node.home._backup import parts as _backup_parts
 from passby.node.home.backup import Backup
@@ -225,7 +226,7 @@ def make_daily_backup(
 
     def sealed_backup(peers: Sequence[str], now_ms: int) -> bytes:
         is_guest = home.path.parent.name == "guests"
-        return fit(peers, now_ms, _backup_parts.GUEST_BYTES_MAX if is_guest else None)[0]
+        return fit(peers, now_ms, _backup.GUEST_BYTES_MAX if is_guest else None)[0]
 
     def obstacle() -> str:
         if _is_read_only() or node.chains.author in node.chains.gaps:

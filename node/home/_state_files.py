@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Mapping
+from contextlib import closing
 from pathlib import Path
 from typing import Final
 
@@ -34,6 +35,14 @@ def present(home: Path) -> list[Collection]:
     ]
 
 
+def exists(path: Path) -> bool:
+    """Return whether the collection at `path` has a stored value, even an empty one."""
+    if not database.stores(path):
+        return path.exists()
+    with database.connected(path.parent, only_reads=True) as connection:
+        return bool(connection.rows(path.stem))
+
+
 def _read_bytes(path: Path) -> bytes | None:
     """Return a file's content, or None if the file is at fault that it cannot be read."""
     try:
@@ -52,18 +61,26 @@ def read(path: Path, collection: Collection) -> tuple[Rows, bool]:
 
 
 def export(home: Path) -> dict[Collection, bytes]:
-    """Return the file of each collection that was ever written. Safe while the node runs."""
+    """Return the file of each collection that was ever written. Safe while the node runs.
+
+    Raises:
+        StateDamagedError: user data is damaged. Other damaged rows are left out.
+    """
     if not database.is_in(home):
         return {
             collection: _read_bytes(home / collection.file_name) or b""
             for collection in present(home)
         }
-    contents = database.read_all(home / database.NAME)
-    return {
-        collection: documents.render(collection, contents[name])
-        for name, collection in catalogue.COLLECTIONS.items()
-        if contents[name]
-    }
+    files: dict[Collection, bytes] = {}
+    with closing(database.StateDatabase(home / database.NAME, only_reads=True)) as connection:
+        connection.begin_snapshot()
+        for name, collection in catalogue.COLLECTIONS.items():
+            rows, is_whole = connection.readable_rows(name)
+            if collection.scope is Scope.USER and not (is_whole and connection.is_sound(name)):
+                raise database.StateDamagedError(home / database.NAME)
+            if rows:
+                files[collection] = documents.render(collection, rows)
+    return files
 
 
 def install(path: Path, contents: Mapping[str, Rows]) -> None:

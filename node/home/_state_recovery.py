@@ -6,6 +6,7 @@ import logging
 import os
 from contextlib import closing, suppress
 from pathlib import Path
+from typing import Final
 
 import msgspec
 
@@ -16,6 +17,9 @@ from passby.node.home._state.database import Rows, StateDamagedError, StateDatab
 from passby.node.home.atomic_files import PrivateFile, sync_folder, unwritable
 from passby.node.home.corrupt_files import check_decided, files_aside, make_way, set_aside
 from passby.protocol.errors import ConfigError, LocalError
+
+_WRITE_VERSION_OFFSET: Final = 18
+"""See sqlite.org/fileformat.html, "File format version numbers"."""
 
 log = logging.getLogger(__name__)
 
@@ -55,7 +59,10 @@ def recover(home: Path) -> None:
             return
         with suppress(StateDamagedError):
             database.read_all(path)
-            return
+            with path.open("rb") as file:
+                # SQLite's check ignores the write version, but an unknown one forbids all writes.
+                if file.read(_WRITE_VERSION_OFFSET + 1)[-1] in (1, 2):
+                    return
         if not os.path.lexists(path):
             path.touch(0o600)  # stands for the lost file in the report
         _state_files.install(salvaged, _salvage(home))

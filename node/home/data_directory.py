@@ -13,6 +13,8 @@
       person             0600, the public root key, hex, while the certificate is pending
       trip               exists on a trip device, whose chain must not reveal its owner
       passby.db          the ledger
+      state.db           0600, the private state, whose collections `_state.catalogue` declares
+      state-copy.db      0600, its last good copy
       before/            0700, databases from before an upgrade, see `storage/database_migration.py`
       upgrade/, since    0700, 0600, exist during an upgrade or after it was rolled back
       words.db           full-text index of the open listings
@@ -20,51 +22,23 @@
       policy.txt         the witnesses whose cosignatures trades need; none if absent
       head.guard         the head of our own chain; not backed up, see `rollback_guard`
       stock.json         0600, listings by imported row, until moved into `passby.db`
-      wishes.json        0600, saved searches, never shared with peers
-      names.json         0600, the user's corrections to product names, never shared
       garage.json        0600, the user's vehicles and appliances, never shared
-      facts.json         0600, cached Open Food Facts data by barcode; not backed up
-      places.json        0600, the user's named places, such as "school"
-      rides.json         0600, the user's routes for the next hours, never shared
-      followed.json      0600, followed authors
-      blocked.json       0600, the block list
-      standing.json      0600, peer scores and bans; not backed up
-      known.json         0600, peers that were reached, and the two that are dialled first
-      neighbours.json    0600, earlier peers, with their signed address records
-      queue.json         0600, proposals that wait for stock of our offers to be released
-      fulfilled.json     0600, which of the user's requests each trade fulfils
-      ratings.json       0600, ratings held until their trade ends; not backed up
-      recalls.json       0600, recalls that the user has acknowledged; not backed up
       things.db          0600, the inventory and item histories, never shared
       series.db          0600, sensor readings and locations, never shared
-      sources.json       0600, the sources of sensor readings, with passwords
-      drafts.json        0600, actions that the user's rules have suggested
       ...                files of features, documented in each feature's package
-      offers.json        0600, which of our offers are paused or were edited
-      repeats.json       0600, which of our offers recur
-      reminders.json     0600, the user's reminders
-      codes.json         0600, secrets for the handover codes of all the user's devices
-      news.json          0600, notifications, and which of them the user has seen
-      lowest.json        0600, the lowest acceptable prices of our offers, never shared
-      taken.json         0600, automatic purchases made by saved searches
       rules.toml         the user's automation rules; none if absent
-      talk.json          0600, sent and received messages, including undelivered ones
       mail/              0700, messages stored for other people's offline devices
-      served.json        0600, the devices that this node serves as a mailbox
-      street.json        0600, since when this node has been a community node
-      taken-down.json    0600, other people's offers that this node hides
-      passes.json        0600, hashes of the web UI's session tokens
       .passby-open-*.html 0600, redirects the browser to a sign-in link, until that is used
       backups/           0700, encrypted backups stored for other people's devices
-      kept.json          0600, which nodes store this device's backup, and since when
       unwritten          0600, the recovery phrase, until the user has written it down
-      copied.json        0600, when the user last exported a backup, Unix milliseconds
       witness.guard      how much was cosigned; not backed up, see `witness_key`
       passby.sock        0600, the socket of the local API
       unanswered         0600, idempotency key of the last command that got no response
       daemon.lock        locked while the daemon runs; contains its process ID
       runs.json          how the daemon's recent runs ended
       log                the log of a detached daemon
+
+A path such as `Home.wishes_path` addresses a collection in `state.db` (see `PrivateFile`).
 
 Apart from `unwritten`, the user's root key is not stored here. It exists only as the recovery
 phrase on paper. If other users can access the directory or a key, passby refuses to open it instead

@@ -30,7 +30,7 @@ class PositionToken(msgspec.Struct, frozen=True):
 
 
 class PositionTokens:
-    """The tokens of the node whose data directory is `home`, stored in `position_tokens.json`."""
+    """The tokens of the node whose data directory is `home`."""
 
     def __init__(self, home: Path) -> None:
         self._file = PrivateFile[tuple[PositionToken, ...]](

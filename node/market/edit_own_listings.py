@@ -110,9 +110,9 @@ class OwnOffers:
     def __init__(
         self, path: Path | None, lister: Lister, *, _runner: _intents.Intents | None = None
     ) -> None:
-        intents = _runner or _intents.Intents()
+        self._intents = intents = _runner or _intents.Intents()
         self._edit = intents.follow_up("edit listing", PLACED_TYPES, self._finish_edit)
-        self._resume = intents.action("resume offers", self._resume_all)
+        self._resume = intents.action("resume offers", self._resume_all, "pauses")
         self._file = PrivateFile[OwnOfferNotes](path, OwnOfferNotes, OwnOfferNotes())
         self._node = lister
         self._chains = lister.chains
@@ -270,7 +270,7 @@ class OwnOffers:
             RefusedError: the listing is not an offer of this device.
             UsageError: `until_ms` is in the past.
         """
-        async with self._chains.moving_stock:
+        async with self._intents.in_turn("pauses"), self._chains.moving_stock:
             first, notes = self._first_of_own_offer(lot), self._copy_of_notes()
             self._note_pause(notes, first, until_ms, from_ms)
             await self._apply_pauses(notes)
@@ -282,7 +282,7 @@ class OwnOffers:
         Skips the offers that `pause` would refuse, and returns the original IDs of the others.
         """
         paused: list[bytes] = []
-        async with self._chains.moving_stock:
+        async with self._intents.in_turn("pauses"), self._chains.moving_stock:
             # Look the offers up first, because the notes must not change between copy and write.
             firsts = await collect_in_slices(map(self._pausable_first, until_ms))
             notes = self._copy_of_notes()

@@ -146,6 +146,7 @@ class DailyBackup:
         _obstacle: Callable[[], str] = str,
     ) -> None:
         self._fit = _fit or self._full_or_small
+        self._refusing: set[bytes] = set()
         self._obstacle = _obstacle
         """Returns why a new backup would be worse than the last one, or ""."""
         self._network = network
@@ -254,13 +255,17 @@ class DailyBackup:
                 self._record(keeper, header.made_at_ms, left_out)
                 return True
             log.debug("%s keeps no backup: %s", keeper.peer, status.name)
-            # NOT_NOW may mean that the peer is full. If it is only busy, it refuses again.
             if status is KeepStatus.NOT_SERVED or len(data) <= _SHRUNK_BYTES_MIN:
+                break
+            # NOT_NOW means busy or full. Only a peer that refuses in two rounds counts as full.
+            if keeper.author not in self._refusing:
+                self._refusing.add(keeper.author)
                 break
             bytes_max = max(len(data) // 4, _SHRUNK_BYTES_MIN)
         return False
 
     def _record(self, keeper: _Keeper, made_at_ms: int, left_out: tuple[str, ...]) -> None:
+        self._refusing.discard(keeper.author)
         self.lacks_things = "things" in left_out
         place = BackupPlace(keeper.author.hex(), made_at_ms, keeper.own, left_out)
         others = [other for other in self.places() if other.author != place.author]

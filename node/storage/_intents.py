@@ -82,6 +82,7 @@ class Intents:
         self._is_ready = is_ready
         self._handlers: dict[str, Callable[..., Awaitable[object]]] = {}
         self._argument_types: dict[str, GenericAlias] = {}
+        self._subjects: dict[str, str] = {}
         self._numbers = count(max(map(int.from_bytes, self._table.records), default=0) + 1)
         self._running: set[bytes] = set()
         self._recovery_lock = trio.Lock()
@@ -89,25 +90,44 @@ class Intents:
         self._wakeup = trio.Event()
 
     def action(
-        self, name: str, handler: Callable[[*Args], Awaitable[T]]
+        self, name: str, handler: Callable[[*Args], Awaitable[T]], subject: str = ""
     ) -> Callable[[*Args], Awaitable[T]]:
         """Return a function that calls `handler`, and again later if that call is interrupted.
 
         The handler's annotations must be msgspec types. A refusal ends the action, so the handler
-        has to validate before its first write.
+        has to validate before its first write. Actions that can undo each other must have the same
+        `subject`, which defaults to `name`.
         """
         self._register(name, handler, 0)
+        self._subjects[name] = subject or name
 
         async def perform(*arguments: *Args) -> T:
             if _is_in_handler.get():
                 return await handler(*arguments)  # the outer intent covers this one
-            await self._recover()  # an older action must not overrule this one later
-            with self._new_intent(name, arguments) as intent:
-                self._table.write({intent.id: intent})
-                with self._first_attempt(intent):
-                    return await handler(*arguments)
+            async with self.in_turn(subject or name):
+                with self._new_intent(name, arguments) as intent:
+                    self._table.write({intent.id: intent})
+                    with self._first_attempt(intent):
+                        return await handler(*arguments)
 
         return perform
+
+    @asynccontextmanager
+    async def in_turn(self, subject: str) -> AsyncIterator[None]:
+        """Finish older intents before the block, so that none of them overrules it later.
+
+        Actions within the block store no intent. Enter it before taking a lock that handlers need.
+
+        Raises:
+            LocalError: an older action on `subject` still cannot be finished.
+        """
+        if not _is_in_handler.get() and (error := (await self._recover()).get(subject)):
+            raise error
+        token = _is_in_handler.set(True)
+        try:
+            yield
+        finally:
+            _is_in_handler.reset(token)
 
     def follow_up(
         self,
@@ -211,26 +231,32 @@ class Intents:
             if intent.id not in self._running and intent.handler in self._handlers
         ]
 
-    async def _recover(self) -> None:
+    async def _recover(self) -> dict[str, LocalError]:
+        """Run the unfinished intents, and return the error of each subject that has to wait."""
+        stuck: dict[str, LocalError] = {}
         if not self._unfinished():
-            return
+            return stuck
         while not self._is_ready():  # noqa: ASYNC110 - only at start-up
             await trio.sleep(_READY_POLL_S)
         async with self._recovery_lock:
             for intent in self._unfinished():
+                if (subject := self._subjects.get(intent.handler, intent.handler)) in stuck:
+                    continue
                 token = _is_in_handler.set(True)
                 try:
                     await self._replay(intent)
                 except LocalError as error:
                     if _is_storage_failure(error) or isinstance(error, RestoredError):
                         log.warning("could not finish “%s” yet: %s", intent.handler, error)
-                        return
+                        stuck[subject] = error
+                        continue
                     log.info("“%s” has nothing left to do: %s", intent.handler, error)
                 except Exception:  # otherwise the node could never start again
                     log.exception("could not finish “%s” because of a bug", intent.handler)
                 finally:
                     _is_in_handler.reset(token)
                 self._delete(intent)
+        return stuck
 
     async def _replay(self, intent: Intent) -> None:
         handler = self._handlers[intent.handler]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from passby.ledger.reader_sqlite import SqliteReader
+from passby.protocol.trade_model import call_off_tag
 
 
 def lacks_entries(reader: SqliteReader, trade_id: bytes, own_devices: Collection[bytes]) -> bool:
@@ -14,5 +15,6 @@ def lacks_entries(reader: SqliteReader, trade_id: bytes, own_devices: Collection
     """
     entries = [record.entry for record in reader.trade(trade_id)]
     referred = {ref for entry in entries if entry.author in own_devices for ref in entry.body.refs}
-    unseen = referred.difference(entry.id for entry in entries)
+    tags = (call_off_tag(trade_id, device) for device in own_devices)
+    unseen = referred.difference(tags, (entry.id for entry in entries))
     return len(reader.may_hold(list(unseen))) < len(unseen)

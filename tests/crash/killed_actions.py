@@ -125,6 +125,11 @@ async def plan_actions(home):
         "stop a ride": [(f"rides/{ride_id}/stop", {})],
         "remove a route": [(f"routes/{route}/remove", {})],
         "register serial numbers": [("mints", {"product": {"name": "Cup"}, "serials": ["C1"]})],
+        "open a community": [("street", {"on": False}), ("street/link", {})],
+        "close a request along a ride": [(f"{lots['Rope']}/close", {})],
+        "publish along a route again": [
+            (f"routes/{route}/publish", {"lot": listing("Glue", side="request")})
+        ],
         "approve a draft": [(f"drafts/{draft}/agree", {})],
     }
 

@@ -1,6 +1,7 @@
 """A backup of a directory that uses every feature restores all user data, with no peer reachable.
 
-Routes come from the API and collections from the catalogue, so new ones are covered automatically.
+The routes come from the API, so a new one is covered automatically. test_backup_parts.py does the
+same for collections.
 """
 
 import json
@@ -25,12 +26,14 @@ pytestmark = pytest.mark.e2e
 
 STREAMS = {"/v1/events", "/v1/backup", "/v1/ledger/export", "/v1/openapi.json"}
 DEVICE_ONLY = r"""
-    id invite invitation doctor status street hosting peers words repairs/ledger witnesses
-    passes phones notify position/tokens mailbox\.held learned code\?
+    id invite invitation doctor status street street/link hosting peers words repairs/ledger
+    witnesses
+    passes phones notify position/tokens mailbox\.held learned code
 """
 """Responses about the process, its keys, its guests, device-only collections and caches."""
 OF_THE_OLD_DEVICE = r"""
-    devices ledger/(heads|log) mailbox\.uses shared/ .*\.(own|other_device) .*is.'NEW.DEVICE'
+    devices ledger/(heads|log) mailbox\.uses shared/\w+ .*\.(own|other_device) .*is.'NEW.DEVICE'
+    vouches.*entries_taken
     rides.*stops board\.offers routes\.wanted which book\?own=1\.paused.*entry news\.your_turn
     pickups.*\.(requested|trade) (trades|everything).*\.(can_negotiate|recalls|keep)
 """
@@ -73,7 +76,7 @@ def original(tmp_path_factory):
 
 
 def assert_same_responses(node, expected, exceptions):
-    excepted = re.compile(rf"\./v1/({'|'.join(exceptions.split())})")
+    excepted = re.compile(rf"\./v1/({'|'.join(exceptions.split())})(?![\w/-])")
 
     def changes():
         actual = {path: read(node, path) for path in expected}

@@ -114,7 +114,8 @@ def test_the_backup_restores_the_same_data_and_accepts_writes(
     node = SampleNode(tmp_path)
     node.restore()
     with node.running():
-        assert_reports(node, recorded["backup"])
+        # c55145d3 did not list the ended listings of the old device.
+        assert_reports(node, recorded["backup"] | {"/v1/ended": recorded["directory"]["/v1/ended"]})
         add_data(node)
 
 

@@ -479,6 +479,7 @@ TARGETS = [
         lambda path: PrivateFile(path, dict[str, list[int]], {}).read(),
         (b'{"a": [1, 2]}',),
         ".json",
+        "node.home._state.documents.decode",
     ),
 ]
 SLOW = Target(

@@ -24,21 +24,20 @@ from unittest.mock import MagicMock
 _UNUSED_DEPENDENCIES: Final = (
     *("coincurve", "miniupnpc"),
     *("fastecdsa", "fastecdsa.encoding", "fastecdsa.encoding.sec1"),
+    *("scipy", "scipy.linalg", "scipy.optimize", "scipy.sparse", "scipy.special"),
 )
-"""Modules that libp2p imports for key types and features that no release of passby uses."""
+"""Modules for libp2p features that no release uses, and for forecasts that these tests omit."""
 
 
 def _preload() -> None:
     daemon = find_spec("passby.node.daemon")
     assert daemon
     assert Path(str(daemon.origin)).is_relative_to(os.environ["PYTHONPATH"]), daemon.origin
-    if daemon.submodule_search_locations:
-        import_module("passby.node.daemon.main")
-    else:
-        # ed8d3b1 imports all of libp2p, whose compiled dependencies may not be installed.
+    if not find_spec("passby.node.features"):
+        # Early releases import all of libp2p, whose compiled dependencies may not be installed.
         missing = [name for name in _UNUSED_DEPENDENCIES if not find_spec(name.partition(".")[0])]
         sys.modules.update((name, MagicMock(name=name)) for name in missing)
-        import_module("passby.node.daemon")
+    import_module("passby.node.daemon" + ".main" * bool(daemon.submodule_search_locations))
     import_module("passby.node.cli")
     # A garbage collection in a child would otherwise copy all shared pages.
     gc.freeze()

@@ -19,9 +19,11 @@ from passby.node.home._state import documents
 from passby.node.home.backup import Backup
 from passby.node.home.corrupt_files import all_aside
 from passby.node.storage.database_migration import Upgrade
-from passby.protocol.keys import root_from_words
+from passby.protocol.keys import SigningKey, root_from_words
 
 pytestmark = pytest.mark.e2e
+
+FOLLOWED = SigningKey(bytes(32)).public.hex()
 
 
 @pytest.fixture(params=["ed8d3b1", "e0914400"])
@@ -73,7 +75,7 @@ async def test_formats_1_and_2(release, tmp_path, home):  # noqa: F811
     async with old.running():
         await old.post("/v1/lots", lots=[listing("Jar", category="home/jar")])
         await old.post("/v1/wishes", lot=listing("Saw", side="request", category="tools/saw"))
-        await old.post("/v1/followed", author="ab" * 32)
+        await old.post("/v1/followed", author=FOLLOWED)
     release.run(*old._command, "backup", tmp_path / "backup")
     assert_survives_interruptions(old.home.path, home)
     root = root_from_words(old.phrase)
@@ -82,7 +84,7 @@ async def test_formats_1_and_2(release, tmp_path, home):  # noqa: F811
     )
     for directory in (old.home, restored):
         async with running(directory) as (api, _node):
-            for route, text in (("book", "Jar"), ("wishes", "Saw"), ("followed", "ab" * 32)):
+            for route, text in (("book", "Jar"), ("wishes", "Saw"), ("followed", FOLLOWED)):
                 assert text in str(await api.get(f"/v1/{route}"))
 
 
@@ -95,11 +97,13 @@ def test_the_latest_release_has_later_changes_after_an_undo(latest_release, tmp_
     with new.running():
         new.unlock()
         new.post("/v1/places", name="Piano teacher", place="52.37,4.88")
-        routes = ("places", "wishes", "routes", "away", "reminders", "blocked")
+        routes = ("places", "routes", "away", "reminders", "blocked")
         expected = {f"/v1/{route}": new.get(f"/v1/{route}") for route in routes}
     new.command("node", "upgrade", "--undo")
     recorded = json.loads(RESPONSES.read_bytes())["directory"]
-    expected |= {path: recorded[path] for path in ("/v1/threads", "/v1/quotes", "/v1/repairs")}
+    expected |= {
+        path: recorded[path] for path in ("/v1/threads", "/v1/quotes", "/v1/wishes", "/v1/repairs")
+    }
     for node in (old, new):
         with node.running():
             assert_reports(node, expected)

@@ -120,7 +120,7 @@ def test_a_cancellation_shows_that_it_is_only_on_this_device(tmp_path, capsys):
         with online(seller.node):
             buyer(f"join {seller.node.get('/v1/invite')['link']}")
             seller("sell kettle --price 5EUR --yes")
-            buyer.until("search kettle", "Hub")
+            wait_for("the offer", lambda: buyer.node.get("/v1/book")["lots"])
             buyer("buy kettle --yes")
             path = f"/v1/trades/{buyer.node.get('/v1/trades')['trades'][0]['id']}"
         assert "Only on this device" in buyer("trade cancel kettle --yes")

@@ -1,6 +1,6 @@
 """API routes for running a community node, and for reporting and taking down offers.
 
-`street.json` records since when the node has provided community services. `taken-down.json` lists
+The collection `street` records since when the node has provided these services. `taken-down` lists
 the offers that the node hides.
 """
 
@@ -54,7 +54,9 @@ class CommunityNodeFeature(NodeFeature):
         from passby.node.storage._intents import Intents
 
         self._service, self._node = node, node.participant
-        self._turn = self._node.part(Intents).action("turn community services", self._apply)
+        self._turn = self._node.part(Intents).action(
+            "turn community services", self._apply, "community"
+        )
         self._mailbox = node.feature(MailboxFeature).server
         self._since_file = PrivateFile(Home(node.home).street_path, int, 0)
         self._note_openness()

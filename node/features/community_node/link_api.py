@@ -70,7 +70,9 @@ class CommunityLinkFeature(NodeFeature):
         from passby.node.storage._intents import Intents
 
         self._service, self._node = node, node.participant
-        self._open = self._node.part(Intents).action("open community", self._serve_anybody)
+        self._open = self._node.part(Intents).action(
+            "open community", self._serve_anybody, "community"
+        )
         MemberDirectory(
             self._node.network, self._node.peer_identities.of, lambda: node.relay_use().peers
         )

@@ -7,13 +7,14 @@ restore or dismiss each one.
 
 from __future__ import annotations
 
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Annotated, Final
 
 from passby.node.api.ledger_types import LedgerCondition
 from passby.node.feature import NodeFeature, route
 from passby.node.features.diagnostics.responses import HomeFaults, LedgerStatus
 from passby.node.parsing.json_value import SchemaOf
-from passby.protocol.errors import UsageError
+from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -53,6 +54,11 @@ class DiagnosticsFeature(NodeFeature):
         from passby.node.home.atomic_files import unwritable
         from passby.node.home.corrupt_files import decide
 
+        if not leave and PurePath(file).name.startswith("state.db."):
+            raise RefusedError(
+                _("Everything readable in this file has already been recovered."),
+                _("To dismiss this notice: `passby node repair leave {file}`.", file=file),
+            )
         try:
             decide(self._home.path, file, comes_back=not leave)
         except OSError as error:

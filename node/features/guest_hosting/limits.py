@@ -10,6 +10,7 @@ import shutil
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from passby.node.home import _backup
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 
@@ -44,7 +45,7 @@ DEALINGS_READ_MAX: Final = 256
 This covers weeks of activity in a busy household, and sync fetches the rest. Also limits the number
 of partners whose chains are copied.
 """
-BROUGHT_MAX: Final = 64 * 2**20
+BROUGHT_MAX: Final = _backup.GUEST_BYTES_MAX
 """Maximum size in bytes of a backup uploaded at sign-up, which is held in memory.
 
 This is four times the size of the largest backup that peers store.

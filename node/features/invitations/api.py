@@ -2,7 +2,7 @@
 
 An invitation links to a web page if the node already serves browsers, either for guests or on the
 LAN. No port is opened just for invitations. `packages/` in the data directory has the installers
-that the page offers, and `street-host.json` the sign-up URL of a neighbour who hosts guests.
+that the page offers, and the collection `street-host` the sign-up URL of a guest host.
 """
 
 from __future__ import annotations

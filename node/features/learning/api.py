@@ -4,8 +4,8 @@ The models are trained on this node's own copy of the ledger. The feature stores
 data directory:
 
     learned/           mode 0700, the trained models, rebuilt if missing
-    searched.json      mode 0600, the user's search counts per category
-    pooled.json        mode 0600, the noised search counts that peers have reported
+    searched           in state.db, the user's search counts per category
+    pooled             in state.db, the noised search counts that peers have reported
 """
 
 from __future__ import annotations

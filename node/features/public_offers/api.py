@@ -1,6 +1,6 @@
 """Public web pages for the user's offers, to share in a chat group or on a printed sheet.
 
-An offer has a public page only if the user asks for one. `shared.json` in the data directory lists
+An offer has a public page only if the user asks for one. The collection `shared` lists
 those offers.
 """
 

@@ -1,7 +1,7 @@
 """API routes for public boards, on which visitors see listings before they join.
 
-`board-consent.json` lists the user's own offers that boards may show. On a node that hosts guests,
-`board.json` has the consent that other devices have sent.
+The collection `board-consent` lists the user's own offers that boards may show. On a node that
+hosts guests, `board` has the consent that other devices have sent.
 """
 
 from __future__ import annotations

@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 import trio
 
 from passby.node.features.public_offers.board_protocol import send_consent
+from passby.node.home import _state_files
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.network.interface import Network, PeerId
 from passby.node.parsing.json_value import HexText
@@ -42,7 +43,7 @@ class BoardConsent:
     def __init__(self, path: Path, network: Network) -> None:
         self._file = PrivateFile[tuple[HexText, ...]](path, tuple[HexText, ...], ())
         self._network = network
-        self._is_used = path.exists()
+        self._is_used = _state_files.exists(path)
         self._deliveries: dict[PeerId, _Delivery] = {}
         self._changed = trio.Event()
 

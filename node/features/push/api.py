@@ -1,6 +1,6 @@
 """Push notifications by Web Push and ntfy, which arrive even when the web app is closed.
 
-`phones.json` in the data directory stores the Web Push subscriptions. `subscriptions.py` and
+The collection `phones` stores the Web Push subscriptions. `subscriptions.py` and
 `ntfy.py` implement the delivery.
 """
 

@@ -1,6 +1,6 @@
 """Reminders: private notes that notify the user at a time of their choice.
 
-`reminders.json` in the data directory stores the pending ones. They are never sent to peers.
+The collection `reminders` stores the pending ones. They are never sent to peers.
 """
 
 from __future__ import annotations

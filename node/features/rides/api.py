@@ -1,7 +1,7 @@
 """API for the user's planned routes, learnt commutes and the offers along them.
 
 The code calls a planned route a ride. Routes are known only to this node, apart from any listings
-that the user publishes for them, and are stored in `rides.json` in the data directory. The main
+that the user publishes for them, and are stored in the collection `rides`. The main
 logic is in `ride_planner.py`.
 """
 

@@ -1,6 +1,6 @@
 """API routes for saved routes, and for the wanted offers along all of the user's trips.
 
-The data directory stores the routes in `routes.json` and unanswered bids in `pickups.json`.
+The collection `routes` stores the routes, and `pickups` the unanswered bids.
 """
 
 from __future__ import annotations

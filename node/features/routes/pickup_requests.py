@@ -148,7 +148,16 @@ class PickupRequests:
         return None
 
     async def _send_bid(self, bid: PendingBid, text: str) -> None:
-        await self._messages.bid(BidBody(bid.lot, bid.total_minor, amount=bid.amount, text=text))
+        if bid.until_ms < self._node.clock():
+            return  # the node was off until after the trip
+        is_sent = any(
+            message.about.hex() == bid.lot and message.at_ms >= bid.sent_ms
+            for message in self._node.messenger.said(MessageKind.BID)
+        )
+        if not is_sent:
+            await self._messages.bid(
+                BidBody(bid.lot, bid.total_minor, amount=bid.amount, text=text)
+            )
         others = [other for other in self._current() if other.lot != bid.lot]
         self._file.write((*others, bid)[-_PENDING_MAX:])
 

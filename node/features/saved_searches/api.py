@@ -4,7 +4,7 @@ A saved search is a private request that is matched against every incoming offer
 automatically (`auto_buy.py`). If several buyers want one offer, their nodes bid and the seller's
 node picks the winners (`auctions.py`). The garage is used to mark offers of compatible parts.
 
-The data directory stores saved searches in `wishes.json` and `taken.json`. The garage is a view of
+The collections `wishes` and `taken` store the saved searches. The garage is a view of
 the inventory (`inventory_garage.py`).
 """
 

@@ -4,8 +4,8 @@ No reading or position leaves this node unless the user quotes it. The feature s
 the data directory:
 
     series.db          0600, sensor readings and positions
-    sources.json       0600, addresses of sensor sources, including passwords
-    drafts.json        0600, listings and reminders that the user's rules have drafted
+    sources            in state.db, addresses of sensor sources, including passwords
+    drafts             in state.db, listings and reminders that the user's rules have drafted
 """
 
 from __future__ import annotations

@@ -79,9 +79,9 @@ class Absence:
         self._lots = lots
         self._lock = trio.Lock()
         self._changed = trio.Event()
-        intents = node.part(_intents.Intents)
-        self._leave = intents.action("start absence", self._go)
-        self._return = intents.action("end absence", self._end_locked)
+        self._intents = intents = node.part(_intents.Intents)
+        self._leave = intents.action("start absence", self._go, "pauses")
+        self._return = intents.action("end absence", self._end_locked, "pauses")
 
     def shown(self) -> AbsenceJson:
         days = self._file.read()
@@ -153,7 +153,7 @@ class Absence:
 
     async def look(self) -> int:
         """Start or end the absence if due. Return the time of the next change, or 0 if none."""
-        async with self._lock:
+        async with self._intents.in_turn("pauses"), self._lock:
             days, now_ms = self._file.read(), self._node.clock()
             if 0 < days.until_ms <= now_ms:
                 await self._end()

@@ -1,6 +1,6 @@
 """API routes for vacation mode, which pauses all of the user's offers and restores them later.
 
-`away.json` in the data directory stores the dates. They are not published, and peers see only that
+The collection `away` stores the dates. They are not published, and peers see only that
 the offers are paused.
 """
 

@@ -18,8 +18,6 @@ from passby.protocol.direct_messages import parse
 from passby.protocol.errors import RemoteError
 from passby.protocol.i18n import gettext as _
 
-GUEST_BYTES_MAX: Final = 64 * 2**20
-"""Maximum size of a backup that a host accepts from a guest, and so of one that a guest saves."""
 NOTES: Final = "notes"
 OTHER_CHAINS: Final = "others"
 _MESSAGES: Final = catalogue.COLLECTIONS["talk"].file_name

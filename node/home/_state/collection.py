@@ -22,7 +22,8 @@ class Collection(NamedTuple):
         name: the table's name.
         description: a noun phrase for the user. Like the other texts, it is translated when shown.
         value_type: returns the msgspec type of a row, importing the module that defines it.
-        version: the version of that type. A release refuses a table with a higher one.
+        version: the version of that type. Raise it if older releases would misread new rows: they
+            then refuse the database. The type must still decode older rows.
         key: returns a record's key. None means that the collection is a single value.
         is_log: as a file, the records are JSON Lines instead of an array.
         is_exported: False for user data with secrets, which only the encrypted backup contains.

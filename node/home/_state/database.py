@@ -1,7 +1,7 @@
 """`state.db`: one table per collection, whose rows are a key, a JSON value and a checksum.
 
 SQLite does not notice a flipped bit inside a value, hence the checksum. The table `collections` has
-the version of each other table.
+the version of each other table, and under its own name that of the whole file.
 
 The node keeps one connection open (`kept_open`), so that a commit takes a single fsync. Other
 processes, such as the CLI and the guest gateway, connect for each operation.
@@ -9,6 +9,7 @@ processes, such as the CLI and the guest gateway, connect for each operation.
 
 from __future__ import annotations
 
+import errno
 import os
 import threading
 import zlib
@@ -21,6 +22,7 @@ from passby.ledger._sqlite import sqlite3
 from passby.node.home._state import catalogue
 from passby.protocol.errors import DamagedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
+from passby.protocol.os_errors import os_reason
 
 NAME: Final = "state.db"
 COPY_NAME: Final = "state-copy.db"
@@ -53,12 +55,15 @@ class StateDatabase:
     Methods raise `StateDamagedError` for corruption, and `LocalError` if the disk fails.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, *, only_reads: bool = False) -> None:
         self._path = path
         if not path.is_file():
             raise StateDamagedError(path)
-        options = "mode=rw"
-        if os.statvfs(path).f_flag & os.ST_RDONLY:
+        # Even a reader opens the file for writing, or it could not remove the log on closing.
+        options, disk = "mode=rw", os.statvfs(path)
+        if only_reads and not disk.f_bfree and not path.with_name(f"{path.name}-wal").exists():
+            options = "mode=ro&immutable=1"  # there is no room for a log, and so no writer
+        elif disk.f_flag & os.ST_RDONLY:
             from passby.ledger.schema import reading_options
 
             options = reading_options(path)
@@ -77,17 +82,12 @@ class StateDatabase:
                 raise
 
     def _read_versions(self) -> dict[str, int]:
-        is_newer = self._db.execute("PRAGMA user_version").fetchone()[0] > VERSION
         versions: dict[str, int] = {}
-        if not is_newer:
-            for name, version, checksum in self._db.execute("SELECT * FROM collections").fetchall():
-                if checksum != _version_checksum(name, version):
-                    raise StateDamagedError(self._path)
-                versions[name] = version
-        if is_newer or any(
-            versions.get(name, 0) > collection.version
-            for name, collection in catalogue.COLLECTIONS.items()
-        ):
+        for name, version, checksum in self._db.execute("SELECT * FROM collections").fetchall():
+            if checksum != _version_checksum(name, version):
+                raise StateDamagedError(self._path)
+            versions[name] = version
+        if any(versions.get(name, 0) > known for name, known in _declared_versions().items()):
             from passby.ledger.schema import later_version
 
             raise later_version(self._path)
@@ -97,20 +97,20 @@ class StateDatabase:
         self._db.close()
 
     def add_tables(self) -> None:
-        """Create the tables of the collections that were declared since the file was made."""
+        """Create the tables of newly declared collections, and record raised versions."""
         from sqlite_utils import Database
 
-        missing = [name for name in catalogue.COLLECTIONS if name not in self._versions]
-        if not missing:
+        outdated = _declared_versions().items() - self._versions.items()
+        if not outdated:
             return
         tables = Database(self._db, execute_plugins=False)
         columns = {"key": bytes, "value": bytes, "checksum": int}
         with self._transaction():
-            for name in missing:
-                version = catalogue.COLLECTIONS[name].version
-                self._db.execute(tables.create_table_sql(name, columns, pk="key", strict=True))
+            for name, version in sorted(outdated):
+                if name in catalogue.COLLECTIONS and name not in self._versions:
+                    self._db.execute(tables.create_table_sql(name, columns, pk="key", strict=True))
                 row = name, version, _version_checksum(name, version)
-                self._db.execute("INSERT INTO collections VALUES (?, ?, ?)", row)
+                self._db.execute("INSERT OR REPLACE INTO collections VALUES (?, ?, ?)", row)
         self._versions = self._read_versions()
 
     def begin_snapshot(self) -> None:
@@ -127,8 +127,8 @@ class StateDatabase:
     def readable_rows(self, name: str) -> tuple[Rows, bool]:
         """Return the intact rows of a collection, and whether those are all of its rows."""
         rows: Rows = {}
-        if name not in self._versions:
-            return rows, True
+        if name not in self._versions:  # declared later, unless the list of tables is damaged
+            return rows, bool(self._versions) and self.is_sound("collections")
         is_whole, query = True, f'SELECT key, value, checksum FROM "{name}" ORDER BY rowid'  # noqa: S608 - a declared name
         try:
             with self._translated_errors():
@@ -144,6 +144,8 @@ class StateDatabase:
 
     def is_sound(self, name: str = "") -> bool:
         """Check the pages of one table, or of the whole file. This finds vanished rows."""
+        if name in catalogue.COLLECTIONS and name not in self._versions:
+            return True
         try:
             with self._translated_errors():
                 check = f'PRAGMA integrity_check("{name}")' if name else "PRAGMA integrity_check(1)"
@@ -202,8 +204,20 @@ class StateDatabase:
             except DamagedError:
                 raise StateDamagedError(self._path) from error
             except LocalError as cause:
-                message = _("Could not access {path}: {why}.", path=self._path, why=error)
+                is_full = not os.statvfs(self._path.parent).f_bavail  # SQLite may say "I/O error"
+                why = (
+                    os_reason(OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)))
+                    if is_full
+                    else error
+                )
+                message = _("Could not access {path}: {why}.", path=self._path, why=why)
                 raise LocalError(message, cause.hint, Exit.IO) from error
+
+
+def _declared_versions() -> dict[str, int]:
+    return {"collections": VERSION} | {
+        name: each.version for name, each in catalogue.COLLECTIONS.items()
+    }
 
 
 def _checksum(name: str, key: bytes, value: bytes) -> int:
@@ -257,14 +271,14 @@ def stores(path: Path) -> bool:
 
 
 @contextmanager
-def connected(home: Path) -> Iterator[StateDatabase]:
+def connected(home: Path, *, only_reads: bool = False) -> Iterator[StateDatabase]:
     """Give a short block exclusive use of a connection to a directory's database."""
     if (shared := _open.get(home)) is not None:
         database, lock = shared
         with lock:
             yield database
     else:
-        with closing(StateDatabase(home / NAME)) as database:
+        with closing(StateDatabase(home / NAME, only_reads=only_reads)) as database:
             yield database
 
 

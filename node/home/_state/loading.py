@@ -22,7 +22,7 @@ def load(path: Path, kind: type[T], write_file: Callable[[Path, bytes], None]) -
     node then saves the collection as a damaged file, using `write_file`, and continues without that
     row. Other processes get a `StateDamagedError`.
     """
-    with database.connected(path.parent) as connection:
+    with database.connected(path.parent, only_reads=not is_run_here(path)) as connection:
         rows, values = connection.rows(path.stem), dict[bytes, T]()
         for key, data in rows.items():
             with suppress(*documents.INVALID):

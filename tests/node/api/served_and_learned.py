@@ -28,8 +28,9 @@ def serve_and_flag(anna: Ask, bo: Ask, wait_for: Callable[[str, Callable[[], Any
     wait_for("the flag", lambda: bo("GET /v1/flags", query=f"?lot={lot}")["offers"][0]["flags"])
     (taken,) = anna("POST /v1/taken-down", lot=lot, why="It may catch fire")["offers"]
     assert taken["taken_down"]["why"] == "It may catch fire"
-    served = anna("GET /v1/street")["people"]
-    assert anna("POST /v1/street", on=False)["told"] == served != []
+    (served,) = wait_for("the member", lambda: anna("GET /v1/street")["people"])
+    (told,) = anna("POST /v1/street", on=False)["told"]
+    assert told["author"] == served["author"]
 
 
 def learn_from_all(anna: Ask, bo: Ask) -> None:

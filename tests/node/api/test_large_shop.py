@@ -58,7 +58,7 @@ async def test_names_are_classified_again_only_if_the_lexicon_has_changed(home, 
         assert await index_names(node) == (111, 110)
     async with running(home) as (api, node):
         assert await index_names(node) == (0, 110)
-        node.market.correct("Zorbel", "food/preserves")
+        node.market.correct("Qwxzkj", "food/preserves")
         assert await index_names(node) == (111, 110)
         await node.chains.erase(lots[109])
         await index_names(node)

@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.polling import until
+from tests.polling import until, wait_for_chain
 from tests.shell import run_passby
 
+from passby.node.api.client import Client
 from passby.node.cli import run
 from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
@@ -30,11 +31,15 @@ class Neighbour:
 
     def __init__(self, path: Path, name: str, place: str) -> None:
         self.path = path
+        self.partner: Neighbour | None = None
         listen = ["--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns"]
         assert self.code("init", "--at", place, "--name", name, "--yes", *listen) == 0
 
     def code(self, *words: str) -> int:
         return run([*words, "--json", "--home", str(self.path)])
+
+    def get(self, path: str) -> Any:
+        return Client(Home(self.path), "").call("GET", path)
 
     def up(self, *words: str) -> tuple[int, str, str]:
         """Detach a daemon from a process of its own, as a shell does."""
@@ -101,6 +106,7 @@ def joined(folder: Path, *names: str) -> Iterator[Pair]:
     """Have two neighbours who know each other within the block."""
     with awake(folder, *names) as both:
         join(*both)
+        both[1].partner, both[0].partner = both
         yield both
 
 
@@ -111,6 +117,10 @@ def told(one: Neighbour, capsys: Capture, line: str) -> str:
 
 def finds(one: Neighbour, capsys: Capture, thing: str) -> None:
     """Wait until somebody finds a thing; where there is none, the answer names it, too."""
+    if partner := getattr(one, "partner", None):
+        # The search is fuzzy, so an older listing could match before the intended one has arrived.
+        with suppress(LocalError):  # the partner's node is off
+            wait_for_chain(partner, one)
     until(lambda: one.says(capsys, "find", *thing.split())["lots"])
 
 

@@ -49,4 +49,4 @@ def test_status_speaks_of_it_and_what_cannot_be_written_exits_as_documented(tmp_
         done.stderr
     )
     assert "The disk is nearly full" in (said / "status").read_text()
-    assert "Free up disk space" in (said / "up").read_text()
+    assert "state.db: No space left on device" in (said / "up").read_text()

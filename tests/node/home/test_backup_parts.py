@@ -5,8 +5,10 @@ from dataclasses import replace
 
 import msgspec
 import pytest
+from hypothesis import find
+from hypothesis.strategies import from_type
 from tests.data_formats.sample import SampleNode
-from tests.private_state import stored_bytes, stored_json
+from tests.private_state import damage_table, stored_bytes
 
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
@@ -14,6 +16,7 @@ from passby.node.home import _state_files
 from passby.node.home._backup import advice, other_chains
 from passby.node.home._state import catalogue
 from passby.node.home._state.collection import Collection, Scope
+from passby.node.home._state_table import Table
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.backup import Backup, runs_of, take_in
 from passby.node.storage.database_migration import Upgrade
@@ -23,11 +26,19 @@ from passby.protocol.keys import root_from_words
 
 @pytest.fixture
 def home(tmp_path, monkeypatch):
-    """Return the migrated sample, with one more collection that nothing else knows of."""
-    monkeypatch.setitem(catalogue.COLLECTIONS, "bins", Collection("bins", "your bins", lambda: str))
+    """Return the migrated sample, with data in every collection, including an unheard-of one."""
+    monkeypatch.setitem(catalogue.COLLECTIONS, "bins", Collection("bins", "your bins", lambda: int))
     home = SampleNode(tmp_path).home
     Upgrade(home.path).run()
-    PrivateFile(home.path / "bins.json", str, "").write("Tuesday")
+    stored = _state_files.export(home.path)
+    for collection in catalogue.user_data():
+        if collection not in stored:  # newer than the sample
+            kind, path = collection.value_type(), home.path / collection.file_name
+            value = find(from_type(kind), bool)
+            if collection.key is None:
+                PrivateFile(path, kind, None).write(value)
+            else:
+                Table(path, collection.name, kind).write({collection.key(value): value})
     return home
 
 
@@ -41,7 +52,7 @@ def test_exactly_the_user_data_is_restored(home):
     assert _state_files.export(new.path) == {
         collection: data for collection, data in before.items() if collection.scope is Scope.USER
     }
-    assert stored_json(new.path / "bins.json") == "Tuesday"
+    assert before.keys() >= set(catalogue.user_data())
 
 
 def test_a_backup_cannot_bring_a_session_token(home):
@@ -87,3 +98,11 @@ def test_the_shortest_excerpts_still_have_every_entry_of_every_trade(home, tmp_p
                 each.id for each in entries
             }
             assert all(store.record(ref) for entry in entries for ref in entry.body.refs)
+
+
+def test_only_damage_to_user_data_stops_a_backup(home):
+    damage_table(home.path, "facts")
+    assert "routes.json" in dict(Backup.of(home, (), 1).files)
+    damage_table(home.path, "routes")
+    with pytest.raises(DamagedError):
+        Backup.of(home, (), 1)

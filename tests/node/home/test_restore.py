@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
+from tests.private_state import stored_json
 
 from passby.node.home.backup import Backup
 from passby.node.home.config import Config
@@ -71,7 +72,7 @@ def test_both_homes_are_whole_wherever_it_was_cut_short(
         now = home.config()
         assert (now.name, now.language, now.page) == ("Anna", "de", "127.0.0.1:2")
         assert home.ledger_key().public == key == Certificate.parse(home.certificate).device
-        assert home.places_path.exists()
+        assert stored_json(home.places_path) == []
         assert (home.wishes_path.exists(), home.witness_seed) == (False, None)
         (aside,) = map(Home.open, home.path.glob("replaced-*"))
         assert (aside.config().name, aside.ledger_seed) == ("Bo", before)

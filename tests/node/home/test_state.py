@@ -5,6 +5,7 @@ import pytest
 from tests.crash.killed_actions import running
 from tests.private_state import with_database
 
+from passby.node.features.public_offers.board_consent import BoardConsent
 from passby.node.home import _state_files
 from passby.node.home._state import catalogue, database, loading
 from passby.node.home._state.transactions import atomic
@@ -137,3 +138,12 @@ def test_a_file_that_was_saved_in_an_editor_is_absorbed(home, encoding):
     (home / "names.json").write_text('[\r\n  "Käse"\r\n]\r\n', encoding)
     Upgrade(home).run()
     assert (names(home).read(), all_aside(home)) == (("Käse",), [])
+
+
+def test_withdrawn_board_consent_is_still_sent_after_a_restart(home):
+    def restarted():
+        return BoardConsent(home / "board-consent.json", None)
+
+    assert not restarted()._is_used
+    restarted().replace(())
+    assert restarted()._is_used

@@ -88,3 +88,13 @@ def test_flipped_bits_never_change_user_data_unnoticed(home, seed):
     contents, losses = recovered(home), _state_recovery.losses(home)
     for collection in catalogue.user_data():
         assert contents[collection.name] in ([NEW, OLD] if collection in losses else [NEW])
+
+
+@pytest.mark.parametrize("offset", [0, 16, 18, 19, 20, 31, 47, 59, 63])
+def test_a_flipped_bit_in_the_header_leaves_a_writable_database(home, offset):
+    data = bytearray((home / database.NAME).read_bytes())
+    data[offset] ^= 4
+    (home / database.NAME).write_bytes(data)
+    assert recovered(home)["routes"] in (OLD, NEW)
+    with database.connected(home) as connection:
+        connection.commit({"routes": {b"": b"[]"}})

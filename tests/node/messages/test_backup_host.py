@@ -253,8 +253,12 @@ async def test_a_full_neighbour_gets_a_smaller_backup_and_damage_pauses_uploads(
         _obstacle=lambda: obstacles[-1],
     )
     await daily._upload_if_due(ann.certificate)
+    assert not daily.places()  # the neighbour may only be busy
+    daily._attempted_at_s.clear()
+    await daily._upload_if_due(ann.certificate)
     assert [place.left_out for place in daily.places()] == [("photos",)]
     first = keeper.store.all()
+    monkeypatch.undo()
     lane.pass_time(DAY_MS, ann, hal)
     for obstacle in ("damaged", ""):
         obstacles.append(obstacle)

@@ -64,7 +64,7 @@ async def test_indexes_follow_erasure_truncation_and_eviction(seed, autojump_clo
                 await chains.quarantine(author)
             else:
                 await chains.forget([author])
-            await trio.sleep(1)
+            await trio.sleep(7.31)  # self-repair may put back what was cut
             fresh = (
                 TradeIndex(lambda: chains.reader),
                 Names(chains),

@@ -51,6 +51,8 @@ async def test_an_action_is_retried_until_the_disk_has_room(home, nursery, autoj
     with pytest.raises(LocalError) as caught:
         await recorder.act(b"first")
     assert "will finish this" in caught.value.hint
+    with pytest.raises(LocalError):
+        await recorder.act(b"must not overtake the first")
     await trio.sleep(3 * RETRY_S)
     recorder.error = None
     await trio.sleep(3 * RETRY_S)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import textwrap
 from collections.abc import Iterator
@@ -14,6 +13,7 @@ from tests.node.cli.neighbours import Capture, Neighbour, awake
 from tests.node.web.asking import ask, entered
 from tests.node.web.test_setup_wizard import passby
 from tests.polling import until
+from tests.private_state import stored_json
 from tests.shell import run_passby
 
 from passby.node.api.client import Client
@@ -138,7 +138,7 @@ def test_a_community_that_was_left_is_not_dialled_after_a_restart(
         assert len(cy.says(capsys, "peers")["peers"]) == 1
         cy.says(capsys, "join", link)
         until(lambda: NAME in _peer_names(cy, capsys))
-        assert json.loads((cy.path / "left-communities.json").read_text()) == []
+        assert stored_json(cy.path / "left-communities.json") == []
 
 
 def _peer_names(node: Neighbour, capsys: Capture) -> list[str]:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace as replace_setting
+from tests.private_state import stored_bytes, with_database
 from tests.shell import run_passby
 
 from passby.node.clock import machine_clock
@@ -28,6 +29,7 @@ from passby.node.features.guest_hosting.limits import (
     check_space,
 )
 from passby.node.features.guest_hosting.signup import let_come
+from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.backup import Backup
 from passby.node.home.config import KEYS, Config, render
 from passby.node.home.initialize import create_home, create_home_for
@@ -55,6 +57,7 @@ def test_a_home_from_elsewhere_brings_no_program_folder_or_address_along(tmp_pat
     )
     home, _ = create_home(tmp_path / "eva", brought, now_ms=1)
     home.sources_path.write_text("{}")
+    PrivateFile(with_database(home.path) / "sources.json", list[str], []).write(["file:/etc"])
     enforce_settings(home, NEIGHBOUR)
     held = home.config()
     assert (held.name, held.place) == ("Eva", "the blue door")
@@ -63,6 +66,7 @@ def test_a_home_from_elsewhere_brings_no_program_folder_or_address_along(tmp_pat
     assert (held.notify_command, held.stock_folder, held.page_home) == (None, None, "off")
     assert not held.public_discovery
     assert not home.sources_path.exists()
+    assert not stored_bytes(home.sources_path)
     assert home.config_path.read_text() == render(held)
 
 

@@ -6,6 +6,7 @@ import trio
 from tests.node.features.live_position.phones import location, web_client
 from tests.node.features.live_position.test_motion import METRE
 from tests.node.features.routes.travellers import OFF_ROUTE, ROADSIDE, now_ms, story
+from tests.private_state import stored_bytes
 
 from passby.node.features.live_position.owntracks import MESSAGES_BURST
 from passby.node.features.rides.api import RidesFeature
@@ -35,7 +36,7 @@ async def test_owntracks_notifies_once_of_what_is_ahead_and_then_expires(driver,
     assert await driver.notified() == [ahead]
     assert len(searches) == 4
     assert len(set(searches)) == 1
-    assert not (driver.service.home / "rides.json").exists()
+    assert not stored_bytes(driver.service.home / "rides.json")
     assert (await driver.post(f"/v1/pickups/{ahead}/request", trip=searches[0]))["requested"]
 
     await trio.sleep(610)

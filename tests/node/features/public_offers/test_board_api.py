@@ -12,6 +12,7 @@ import pytest
 from PIL import Image
 from tests.node.web.browsers import CELL
 from tests.node.web.every_state import listed, lot
+from tests.private_state import stored_bytes
 
 from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
@@ -56,7 +57,7 @@ def test_the_board_follows_consent_edits_pauses_and_moderation(tmp_path: Path) -
         bo.post("/v1/join", {"address": hub.get("/v1/invitation")["url"]})
         boards = wait_for("the board's address", lambda: bo.get("/v1/board/own")["boards"])
         assert boards == ["https://market.example.org/board"]
-        assert private in (hub.home.path / "board.json").read_text()
+        assert private in stored_bytes(hub.home.path / "board.json").decode()
         assert hub.get("/v1/board")["offers"] == []
         bo.wait_for_offer(private)
         with pytest.raises(LocalError, match="listed on this device"):

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, join, joined
 from tests.polling import until
+from tests.private_state import stored_bytes
 
 from passby.node.home.backup import Backup
 from passby.node.home.data_directory import Home
@@ -100,7 +101,7 @@ def test_a_second_hand_owner_subscribes_orders_and_cancels(
     until(lambda: "reaches 158000 km" in refill()["text"])
 
     backup = Backup.of(Home.open(jonas.path), (), 0)
-    assert dict(backup.files)["refills.json"] == (jonas.path / "refills.json").read_bytes()
+    assert dict(backup.files)["refills.json"] == stored_bytes(jonas.path / "refills.json")
     run(jonas, "refill cancel brake fluid")
     assert refill()["state"] == "offered"
     run(ferit, "maker refill --stop brake fluid")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 
 from tests.node.features.routes.travellers import now_ms, story
+from tests.private_state import stored_bytes
 
 from passby.geo.cells import cell_at, topic_cell
 from passby.node.features.rides.live_areas import (
@@ -46,7 +47,7 @@ def test_jumps_wait_for_the_next_change_and_areas_linger():
 async def test_a_moving_ride_is_stored_only_if_it_has_listings(driver, seller):
     moving = {"places": [(51.5, 6.1)], "heading_deg": 90, "depart_ms": now_ms()}
     ride = await driver.post("/v1/rides", **moving)
-    assert not (driver.service.home / "rides.json").exists()
+    assert not stored_bytes(driver.service.home / "rides.json")
     assert set(ride["listens"]) == {
         f"{cell:x}" for cell in driver.service.participant.interest.route_cells
     }

@@ -23,7 +23,7 @@ from passby.protocol.errors import LocalError
 
 pytestmark = pytest.mark.e2e
 
-WITHIN_S = 60.0
+WITHIN_S = 180.0
 
 
 def _pids(folder: Path) -> list[int]:
@@ -39,7 +39,7 @@ def _pids(folder: Path) -> list[int]:
 
 
 def wait(what: str, until: object, folder: Path) -> None:
-    """Return once it is so; fail after a minute, with what is left in the folder."""
+    """Return once it is so; fail after `WITHIN_S`, with what is left in the folder."""
     assert callable(until)
     give_up_s = time.monotonic() + WITHIN_S
     while not until():

@@ -11,6 +11,7 @@ from typing import Final
 import pytest
 from tests.node.web.asking import asked_again_at
 from tests.node.web.browsers import Browser, listed, seen, words
+from tests.polling import wait_for_chain
 
 from passby.node.home.atomic_files import replace_private
 from passby.node.lab.demo.local_cluster import wait_for
@@ -73,6 +74,7 @@ def test_a_second_tap_says_nothing_twice(both: tuple[Browser, Browser]) -> None:
     assert (talk.count("Does it whistle?"), talk.count("Or sing?")) == (1, 1)
     lot = anna.home.get(path.replace("/thing/", "/v1/lots/"))
     assert lot["until_ms"] < time.time_ns() // 1_000_000 + 31 * 24 * HOUR_MS
+    wait_for_chain(anna.home, bo.home)
     asked = bo.post(f"{path}/ask").goes_to
     wait_for("the question", lambda: "Bo requested “Kettle”" in anna.read(path))
     assert {anna.post(f"{asked}/yes", once="4").status for _ in range(2)} == {303}

@@ -1,0 +1,27 @@
+"""What a user sees and can do after `state.db` was damaged."""
+
+import pytest
+from tests.node.cli.neighbours import Neighbour, refused, told
+
+pytestmark = pytest.mark.e2e
+
+
+def test_the_data_returns_and_the_last_backup_is_protected_until_the_user_decides(tmp_path, capsys):
+    anna, backup = Neighbour(tmp_path / "a", "Anna", "52.375,4.884"), tmp_path / "backup"
+    try:
+        assert anna.up()[0] == 0
+        told(anna, capsys, "config place add school 52.37,4.89")
+        told(anna, capsys, f"device backup {backup}")
+        anna.down()
+        (anna.path / "state.db").write_bytes(b"")
+        assert anna.up()[0] == 0
+        assert "school" in told(anna, capsys, "config place list")
+        assert "Recovered from a copy" in told(anna, capsys, "node repair list")
+        assert "Backups are paused" in anna.says(capsys, "status")["backup"]["text"]
+        assert "another name" in refused(anna, capsys, f"device backup {backup}")[1]
+        assert "already" in refused(anna, capsys, "node repair back state.db.damaged-1")[0]
+        told(anna, capsys, "node repair leave state.db.damaged-1")
+        told(anna, capsys, f"device backup {backup}")
+        assert "paused" not in anna.says(capsys, "status")["backup"]["text"]
+    finally:
+        anna.down()
