@@ -16,7 +16,7 @@ from rapidfuzz.distance import Indel
 from passby.geo.inverted_index import InvertedIndex
 from passby.geo.lexicon.classify import Lexicon
 from passby.geo.lexicon.similar_names import SimilarNames
-from passby.node.api import _stored_meanings
+from passby.node.api import _index_snapshot
 from passby.node.api.fuzzy_name_matching import TYPO_LENGTH_MIN, TYPO_SIMILARITY_MIN, plain_words
 from passby.node.nlu.action_ranking import THINGS_MAX
 from passby.node.nlu.clause_analysis import Clause, name_stems, stem
@@ -31,8 +31,7 @@ class ListingNameIndex:
     by meaning.
     """
 
-    def __init__(self, *, _memo: _stored_meanings.Memo | None = None) -> None:
-        self._memo = _memo
+    def __init__(self) -> None:
         self.known = KnownNames()
         """The names, in the form that the sentence parser uses."""
         self._by_word = InvertedIndex[str]()
@@ -53,7 +52,7 @@ class ListingNameIndex:
                 insort(self._sorted_words, word)
         for index, keys in self._keys(name):
             index.add(name, keys)
-        self._unclassified.update(_stored_meanings.variants(name))
+        self._unclassified.update(_variants(name))
 
     def remove(self, name: str) -> None:
         """Remove a name that is in the index."""
@@ -63,19 +62,19 @@ class ListingNameIndex:
         for word in _words(name):
             if word not in self._by_word:
                 del self._sorted_words[bisect_left(self._sorted_words, word)]
-        for variant in _stored_meanings.variants(name):
+        for variant in _variants(name):
             if variant not in self._by_variant:
                 self._unclassified.discard(variant)
                 if self._similar is not None:
                     self._similar.discard(variant)
 
-    def classify_pending(self, lexicon: Lexicon) -> Iterator[None]:
+    def classify_pending(
+        self, lexicon: Lexicon, *, _memo: _index_snapshot.Meanings | None = None
+    ) -> Iterator[None]:
         """Classify the queued names, or all names if `lexicon` is new. Yields after each."""
         if self._similar is None or self._similar.lexicon is not lexicon:
-            self._similar, self._unclassified = (
-                SimilarNames(lexicon, _memo=self._memo),
-                set(self._by_variant.keys()),
-            )
+            self._similar = SimilarNames(lexicon, _memo=_memo)
+            self._unclassified = set(self._by_variant.keys())
         while self._unclassified:
             self._similar.add(self._unclassified.pop())
             yield
@@ -129,10 +128,14 @@ class ListingNameIndex:
             (self._by_stem, name_stems(name)),
             (self._by_longest_stem, sorted(sorted(name_stems(name)), key=len)[-1:]),
             (self._by_last_stem, map(stem, name.split()[-1:])),
-            (self._by_variant, _stored_meanings.variants(name)),
+            (self._by_variant, _variants(name)),
         ]
 
 
 def _words(name: str) -> set[str]:
     words = plain_words(name)
     return {*words, *space_out(" ".join(words)).split()}
+
+
+def _variants(name: str) -> set[str]:
+    return {name, *name.split()[-1:]}

@@ -7,8 +7,10 @@ processes the queue in time slices, so indexing does not slow down publishing.
 
 from __future__ import annotations
 
+import logging
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import takewhile
 from typing import Final, Literal, NamedTuple
 
 import trio
@@ -17,7 +19,7 @@ from passby.geo.book_lots import BookLot, Side
 from passby.geo.inverted_index import InvertedIndex
 from passby.geo.order_book import Book
 from passby.ledger.open_lots import said_in
-from passby.node.api import _stored_meanings
+from passby.node.api import _index_snapshot
 from passby.node.api.fuzzy_name_matching import (
     ID_PREFIX_MIN,
     Candidate,
@@ -34,13 +36,20 @@ from passby.node.nlu.known_names import KnownNames
 from passby.node.participant import Participant
 from passby.node.storage import _derived
 from passby.protocol.entry import Entry
+from passby.protocol.errors import LocalError
 from passby.protocol.payloads import Offer
 from passby.protocol.units import Unit
 
 _QUIET_S: Final = 1.0
 """Seconds without a change before background indexing starts, so that it never slows an import."""
+_SAVE_AFTER_CHANGES: Final = 500
+"""Number of changes after which the index is saved while the node runs, in case it crashes."""
+_SAVED_LISTINGS_MIN: Final = 100
+"""Number of listings below which the index is not saved, because building it is quick."""
 _RIDE_WORDS: Final = "ride lift fahrt mitfahrt lift rit trajet viaje"
 """Extra search words, in several languages, that match a listing for seats in a car."""
+
+_log = logging.getLogger(__name__)
 
 
 def brief_candidate(node: Participant, lot: BookLot) -> Candidate:
@@ -94,11 +103,19 @@ class OwnListingIndex:
         self._ids_with_versions: set[str] = set()
         self._listings: dict[str, OwnListing] = {}
         self._oldest_first: list[OwnListing] = []
-        self._meanings = _stored_meanings.StoredMeanings(node.private.names_path)
-        self._names = ListingNameIndex(_memo=self._meanings.by_name)
+        self._names = ListingNameIndex()
         self._by_name = InvertedIndex[str]()
         self._by_keyword = InvertedIndex[str]()
         self._by_id_start = InvertedIndex[str]()
+        names_path = node.private.names_path
+        self._path = names_path and names_path.with_name(_index_snapshot.NAME)
+        self._lexicon: object = None
+        self._meanings: _index_snapshot.Meanings = {}
+        """The meanings of the names according to `_lexicon`."""
+        self._unchecked: set[bytes] = set()
+        """The loaded versions, until the order books are complete and show which have ended."""
+        self._unsaved = 0
+        node.chains.on_erased(self._delete_snapshot)
         node.market.on_added(self._on_added)
         node.market.on_removed(self._on_removed)
         # The market reports additions. It cannot report the loss of a paused offer that is in no
@@ -114,16 +131,53 @@ class OwnListingIndex:
 
     async def run(self) -> None:
         """Index changed listings ahead of the next query, until cancelled."""
-        await self.refresh()
         while True:
             self._wakeup = trio.Event()
             await trio.sleep(_QUIET_S)
             if not self._wakeup.is_set():
                 await self.refresh()
                 await self.refresh_meanings()
-                if self._node.market.is_whole:
-                    await self._meanings.save(self._by_name.keys())
-                    await self._wakeup.wait()
+                if self._unsaved >= _SAVE_AFTER_CHANGES:
+                    self.save()
+                await self._wakeup.wait()
+
+    def load(self) -> None:
+        """Start from the saved index, if there is one. This blocks, so call it before serving."""
+        classifier = self._node.market.meanings
+        snapshot = self._path and _index_snapshot.load(self._path, classifier.version())
+        if snapshot is None:
+            return
+        for fields in snapshot.versions:
+            self._add_version(OwnListing(*fields))
+        self._lexicon, self._meanings = classifier.names, snapshot.meanings
+        # Any names that were not classified yet are left to the background task.
+        known = self._names.classify_pending(classifier.names, _memo=self._meanings)
+        known_count = len(self._meanings)
+        list(takewhile(lambda _: len(self._meanings) == known_count, known))
+        self._unchecked, self._unsaved = set(self._versions), 0
+
+    def save(self) -> None:
+        """Save the index for the next start, if it has changed. A failure is only logged."""
+        if self._path is None or (not self._unsaved and not self._pending):
+            return
+        try:
+            for lot_id in self._pending.keys() & self._versions.keys():
+                self._read(lot_id)  # it may have been erased
+            if len(self._versions) < _SAVED_LISTINGS_MIN:
+                self._path.unlink(missing_ok=True)
+            elif self._unsaved:
+                classifier = self._node.market.meanings
+                meanings = self._meanings if self._lexicon is classifier.names else {}
+                snapshot = _index_snapshot.Snapshot(sorted(self._versions.values()), meanings)
+                _index_snapshot.save(self._path, snapshot, classifier.version())
+        except (OSError, LocalError) as error:
+            _log.warning("could not save the index of your listings: %s", error)
+        self._unsaved = 0
+
+    def _delete_snapshot(self, erased: Entry) -> None:
+        if self._path is not None and erased.author in self._node.circle.own:
+            self._path.unlink(missing_ok=True)
+            self._unsaved += 1
 
     # --- Queries -----------------------------------------------------------------------------
 
@@ -173,8 +227,12 @@ class OwnListingIndex:
         market = self._node.market
         if self._listings:
             await market.know_names()
-            await self._meanings.load(market.meanings)
-            await collect_in_slices(self._names.classify_pending(market.meanings.names))
+            if (lexicon := market.meanings.names) is not self._lexicon:
+                self._lexicon, self._meanings = lexicon, {}
+            names = await collect_in_slices(
+                self._names.classify_pending(lexicon, _memo=self._meanings)
+            )
+            self._unsaved += len(names)
 
     def updates(self) -> Iterator[None]:
         """Do the work of `refresh`, and yield after each listing."""
@@ -192,6 +250,7 @@ class OwnListingIndex:
 
     def _on_removed(self, lot_id: bytes) -> None:
         if lot_id in self._versions:
+            self._unchecked.discard(lot_id)
             self._queue(lot_id)
 
     def _on_entries_removed(self, entries: Sequence[Entry]) -> None:
@@ -201,7 +260,7 @@ class OwnListingIndex:
     def _invalidate(self, authors: Sequence[bytes]) -> None:
         if not self._node.circle.own.isdisjoint(authors):
             for lot_id in self._versions:
-                self._queue(lot_id)
+                self._on_removed(lot_id)
 
     def _queue(self, lot_id: bytes) -> None:
         self._pending[lot_id] = None
@@ -222,6 +281,18 @@ class OwnListingIndex:
         # After a restore, a pause can be known before its offer has been synced.
         self._pending.update(dict.fromkeys(paused_versions.difference(self._versions)))
         self._paused_versions = paused_versions
+        if self._unchecked:
+            # An entry never changes, so a loaded version needs reading only if it has ended.
+            current = paused_versions.union(
+                *(book.ids_by(device) for book in source[:2] for device in source[2])
+            )
+            for lot_id in self._unchecked:
+                if lot_id in current or not node.market.is_whole:
+                    self._pending.pop(lot_id, None)
+                else:
+                    self._pending[lot_id] = None
+            if node.market.is_whole:
+                self._unchecked.clear()
 
     def _read(self, lot_id: bytes) -> None:
         node = self._node
@@ -232,10 +303,12 @@ class OwnListingIndex:
             self._versions_by_id.remove(old, [old.candidate.id])
             self._choose_version(old.candidate.id)
         if lot is not None:
-            new = OwnListing(lot.at_ms, lot_id, lot.side, brief_candidate(node, lot))
-            self._versions[lot_id] = new
-            self._versions_by_id.add(new, [new.candidate.id])
-            self._choose_version(new.candidate.id)
+            self._add_version(OwnListing(lot.at_ms, lot_id, lot.side, brief_candidate(node, lot)))
+
+    def _add_version(self, version: OwnListing) -> None:
+        self._versions[version.entry] = version
+        self._versions_by_id.add(version, [version.candidate.id])
+        self._choose_version(version.candidate.id)
 
     def _choose_version(self, listing_id: str) -> None:
         versions = sorted(self._versions_by_id.get(listing_id))
@@ -246,6 +319,7 @@ class OwnListingIndex:
             current = next(filter(self._has_quantity, reversed(versions)), versions[0])
             listing = versions[0]._replace(candidate=current.candidate)
         if listing != (old := self._listings.get(listing_id)):
+            self._unsaved += 1
             if old is not None:
                 self._remove(old)
             if listing is not None:

@@ -16,6 +16,7 @@ from passby.node.cli import _final_flush, formatting
 from passby.node.cli.empty_market import discovery_facts, next_steps
 from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.trade_state_text import keep_facts, late_facts
+from passby.node.home.corrupt_files import all_aside
 from passby.protocol.errors import Exit, LocalError, NotRunningError, UsageError
 from passby.protocol.i18n import gettext as _
 
@@ -250,6 +251,9 @@ def _up_lines(session: Session, result: dict[str, Any]) -> list[str]:
     ]
     if result["read_only"]:
         lines += [clean(result["read_only"]), _read_only_line(session)]
+    if any(file.name != session.home.database_path.name for file in all_aside(session.home.path)):
+        command = session.line("node repair list")
+        lines.append(_("Some files need your attention: {command}", command=command))
     return lines
 
 

@@ -209,7 +209,7 @@ def trade_lines(session: Session, trade: TradeJson) -> list[str]:
                 *_step_facts(session, trade),
                 *keep_facts(session, trade),
                 *_code_facts(trade),
-                *_future_code_facts(session, trade),
+                *(() if trade.get("incomplete") else _future_code_facts(session, trade)),
                 *deposit_facts(session, trade),
                 (_("directions"), next(iter((trade.get("directions") or {}).values()), "")),
                 *other_day_facts(session, trade),

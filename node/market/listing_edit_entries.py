@@ -216,7 +216,8 @@ class Successors:
         self._indexed_seq = head
 
     def _index(self, record: Record) -> None:
-        payload = said_in(record)
+        # Decoding is slow, and most payloads lack this key.
+        payload = said_in(record) if b"replaces" in (record.payload or b"") else None
         if payload is not None and payload.replaces:
             self._successor_by_id[payload.replaces] = record.entry.id
             self._successor_by_id[payload.first or payload.replaces] = record.entry.id

@@ -43,7 +43,7 @@ def stage_undo(home: Path, new: Path) -> None:
     (new / _EXPORTED).mkdir(mode=0o700)
     for collection, data in _state_files.export(home).items():
         # The previous version has no use for these, and a later upgrade must not run an old action.
-        if collection.name in ("intents", "meanings", "salvaged"):
+        if collection.name in ("intents", "salvaged"):
             continue
         if len(data) > PRIVATE_FILE_MAX:
             raise RefusedError(

@@ -99,6 +99,8 @@ class PendingRatings:
             trade = fold_of(self._chains, bytes.fromhex(trade_id), self._clock())
             if self._must_wait(trade) or trade_id not in self._file.read():
                 return
+            if self._chains.author not in trade.parties():
+                return  # restored from a backup. Only the earlier device can sign it, so keep it
             await rate(self._chains, trade, *self._file.read()[trade_id])
         except RestoredError:
             raise

@@ -356,7 +356,7 @@ def trade_view(trade: TradeJson, now_ms: int, zone: tzinfo) -> TradeView:
         is_open=state in {*_BEFORE_HANDOVER, "IN_CUSTODY", "DELIVERED"},
         status=_status(trade, leg, now_ms),
         awaits_pickup=awaits_pickup(trade, now_ms),
-        schedule=_schedule_text(trade, leg, now_ms, zone),
+        schedule="" if trade.get("incomplete") else _schedule_text(trade, leg, now_ms, zone),
         stations=_progress_stages(trade, leg, now_ms, zone),
         turn=turn,
         waits=_waiting_text(trade, other)

@@ -68,6 +68,8 @@ async def running(home):
             service = wiring.make_service(
                 home, config, node, storage, runs, str, str, network, backups
             )
+            service.meant.own_index.load()
+            service.at_end.append(service.meant.own_index.save)
             await nursery.start(node.run)
             while not node.own_offers.have_moved:  # noqa: ASYNC110
                 await trio.sleep(0.01)

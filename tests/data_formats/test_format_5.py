@@ -19,6 +19,7 @@ from tests.data_formats.test_complete_backup import (
 from tests.data_formats.test_format_3 import add_data, assert_reports
 
 from passby.node.home._state_recovery import refresh_copy
+from passby.node.home.backup import Backup
 from passby.node.storage.database_migration import Upgrade
 
 pytestmark = pytest.mark.e2e
@@ -43,7 +44,7 @@ def write_sample(folder):
     Upgrade(node.home.path).run()
     Upgrade(node.home.path).forget()
     refresh_copy(node.home.path)
-    node.command("backup", "anna.backup")
+    (folder / "anna.backup").write_bytes(Backup.of(node.home, (), node.now_ms).seal())
 
     def anonymise(member):
         member.uid, member.gid, member.uname, member.gname = 0, 0, "", ""

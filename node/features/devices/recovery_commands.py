@@ -190,8 +190,8 @@ def _await_unfinished(session: Session, key: str) -> DeviceActivity:
             raise RefusedError(
                 "No neighbour has confirmed yet whether it has newer entries from that device.",
                 _(
-                    "Connect to a neighbour and try again, or remove the device based on"
-                    " the entries you have: {command}",
+                    "Connect to a neighbour and try again. Or remove the device based on"
+                    " the entries you have, and then repeat this command: {command}",
                     command=session.line(f"device remove {key[:12]}"),
                 ),
             )

@@ -22,7 +22,10 @@ def impact(home: Home, file: FileAside) -> str:
         return _after_salvage(home)
     collection = catalogue.in_file(file.name)
     if collection and database.is_in(home.path) and _state_files.read(file.path, collection)[1]:
-        return _("This file is readable, but using it would replace the data that you have now.")
+        return _(
+            "This file is intact. An older version of passby may have written it. Using it would"
+            " replace the data that you have now."
+        )
     return ""
 
 
@@ -34,7 +37,11 @@ def _after_salvage(home: Home) -> str:
             by_copy_time.setdefault(copied_ms, []).append(_(collection.description))
     sentences = []
     for copied_ms, names in by_copy_time.items():
-        what = ", ".join(names) if len(names) <= _NAMED_MAX else _("your private data")
+        what = (
+            ", ".join(names)
+            if len(names) <= _NAMED_MAX
+            else _("your messages, alerts and other private data")
+        )
         when = time.strftime("%Y-%m-%d %H:%M", time.localtime(copied_ms / 1000))
         sentences.append(
             _(
@@ -43,7 +50,11 @@ def _after_salvage(home: Home) -> str:
                 what=what,
             )
             if copied_ms
-            else _("Could not recover {what}. Restore a backup to get it back.", what=what)
+            else _(
+                "Could not recover {what}. Restore a backup in the web app, or into a new data"
+                " directory with `passby device restore`.",
+                what=what,
+            )
         )
     tasks = [lost.after_restore for lost in losses if not lost.may_roll_back]
     tasks += [lost.if_lost for lost in losses if lost.name == "taken"]

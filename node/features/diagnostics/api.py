@@ -127,7 +127,7 @@ class DiagnosticsFeature(NodeFeature):
         files = ", ".join(f"{fault['name']} ({fault['held']})" for fault in faults)
         return [
             _(
-                "Your node is running without these unreadable files: {files}. For fixes,"
+                "Your node could not use these files: {files}. For the effects and fixes,"
                 " run `passby node repair list`.",
                 files=files,
             )

@@ -11,6 +11,7 @@ from passby.node.home._state.collection import Scope
 from passby.node.home.corrupt_files import all_aside
 from passby.node.home.data_directory import Home
 from passby.node.manifest import manifests
+from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 
 
@@ -68,7 +69,11 @@ def unresolved_damage(home: Home) -> list[str]:
 
 def paused_by_damage(home: Home) -> str:
     """Return why the last backup must not be replaced, or "" if it may be."""
-    if damaged := unresolved_damage(home):
+    try:
+        damaged = unresolved_damage(home)
+    except LocalError as error:
+        return error.message
+    if damaged:
         return _(
             "Backups are paused to protect your last good one, until you repair or dismiss {file}.",
             file=damaged[0],

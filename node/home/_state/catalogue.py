@@ -78,6 +78,8 @@ _DECLARED: Final = (
         "ratings",
         "your ratings for unfinished trades",
         _one("trade.pending_ratings:_StoredRatings"),
+        after_restore="Your unpublished reviews are saved, but only the old device can publish"
+        " them.",
     ),
     Collection("news", "your notifications", _one("notifications.notice_store:_SavedNotices")),
     Collection("reminders", "your reminders", _many("features.reminders.api:Reminder")),
@@ -224,13 +226,6 @@ _DECLARED: Final = (
         may_roll_back=False,
     ),
     # Caches
-    Collection(
-        "meanings",
-        "the index of your listings' names",
-        _one("api._stored_meanings:Meaning"),
-        scope=Scope.CACHE,
-        key=lambda meaning: meaning.name.encode(),
-    ),
     Collection(
         "facts",
         "cached barcode lookups",

@@ -37,7 +37,7 @@ def run(
             progress(f"run {number} of {runs}")
             results.append([_measure(shop, Path(folder) / "copy") for shop in shops])
     figures: dict[str, Any] = {"listings": listings, "runs": runs}
-    for step in ("start", "sell"):
+    for step in ("start", "sell", "total"):
         ratios = [large[step] / empty[step] for empty, large in results]
         figures |= {
             f"{step}_empty_s": median(empty[step] for empty, _ in results),
@@ -63,7 +63,8 @@ def _measure(shop: Path, copy: Path) -> dict[str, float]:
     rollback_guard.begin(copy / rollback_guard.NAME)  # a copy would refuse to sign
     start_s = seconds("up", "--detach")
     try:
-        return {"start": start_s, "sell": seconds(*_SENTENCE)}
+        sell_s = seconds(*_SENTENCE)
+        return {"start": start_s, "sell": sell_s, "total": start_s + sell_s}
     finally:
         seconds("down")
         shutil.rmtree(copy)

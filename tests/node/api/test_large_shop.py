@@ -3,7 +3,6 @@
 import pytest
 from tests.crash.killed_actions import listing, price, running
 from tests.node.networks import eventually
-from tests.private_state import stored_bytes
 
 from passby.geo.lexicon.similar_names import SimilarNames
 from passby.node.clock import machine_clock
@@ -50,7 +49,6 @@ async def test_names_are_classified_again_only_if_the_lexicon_has_changed(home, 
         index = node.service.meant.own_index
         await index.refresh()
         await index.refresh_meanings()
-        await index._meanings.save(index._by_name.keys())
         return len(classified), len(index.similar_to("Leiter"))
 
     async with running(home) as (api, node):
@@ -60,7 +58,18 @@ async def test_names_are_classified_again_only_if_the_lexicon_has_changed(home, 
         assert await index_names(node) == (0, 110)
         node.market.correct("Qwxzkj", "food/preserves")
         assert await index_names(node) == (111, 110)
+    snapshot = home.path / "own-listings.index"
+    earlier = snapshot.read_bytes()
+    async with running(home) as (api, node):
+        await api.post(f"/v1/lots/{lots[0].hex()}/close", {})
+        await publish(api, node, [listing("Rope ladder"), listing("Loft ladder")])
+    snapshot.write_bytes(earlier)  # as after a crash
+    async with running(home) as (api, node):
+        assert await index_names(node) == (2, 111)
         await node.chains.erase(lots[109])
-        await index_names(node)
-        stored = stored_bytes(home.path / "meanings.json")
-        assert (b"108 step" in stored, b"109 step" in stored) == (True, False)
+        assert not snapshot.exists()
+    stored = snapshot.read_bytes()
+    assert (b"108 step" in stored, b"109 step" in stored) == (True, False)
+    snapshot.write_bytes(stored[:-9])
+    async with running(home) as (api, node):
+        assert await index_names(node) == (111, 110)
