@@ -144,7 +144,7 @@ class OwnListingIndex:
     def load(self) -> None:
         """Start from the saved index, if there is one. This blocks, so call it before serving."""
         classifier = self._node.market.meanings
-        snapshot = self._path and _index_snapshot.load(self._path, classifier.version())
+        snapshot = _index_snapshot.load(self._path, classifier.version()) if self._path else None
         if snapshot is None:
             return
         for fields in snapshot.versions:

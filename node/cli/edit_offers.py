@@ -244,6 +244,8 @@ _OPEN_END: Final = re.compile(
     r" (?:until i say so|until further notice|for now|for a while|bis auf weiteres|erstmal)$", re.I
 )
 """Matches a trailing phrase that leaves a pause open-ended, such as "until further notice"."""
+_SHOWN_MAX: Final = 100
+"""Maximum number of paused or resumed offers that are described, which takes a request each."""
 _DURING_WORDS: Final = frozenset({"over", "during", "über", "während"})
 _EVERYTHING: Final = frozenset(
     {"all", "everything", "all offers", "all my offers", "my offers", "alles", "alle"}
@@ -335,10 +337,14 @@ def _pause_or_resume(
         dict.fromkeys(offer["id"] for offer in targets if offer["id"] not in handled_ids)
     )
     results += map(send, lot_ids)
-    empty_message = [_("There is nothing to {step}.", step=step)]
-    session.out(
-        {"lots": results}, lambda: [_shown(session, result) for result in results] or empty_message
-    )
+
+    def lines() -> list[str]:
+        shown = [_shown(session, result) for result in results[:_SHOWN_MAX]]
+        if more := len(results) - len(shown):
+            shown.append(_("and {number} more", number=more))
+        return shown or [_("There is nothing to {step}.", step=step)]
+
+    session.out({"lots": results}, lines)
 
 
 @command(

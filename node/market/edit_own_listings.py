@@ -471,7 +471,8 @@ class OwnOffers:
         This maintains paused offers and offers replaced by an edit, and withdraws listings that
         another of the user's devices relisted first.
         """
-        async with self._chains.moving_stock:
+        # An interrupted resume must finish first, or its offers would be paused again.
+        async with self._intents.in_turn("pauses"), self._chains.moving_stock:
             await self._tidy()
 
     async def _tidy(self) -> None:

@@ -94,6 +94,7 @@ async def plan_actions(home):
             "wish": listing("Rope", side="request"),
         }
         ride_id = (await api.post("/v1/rides", ride))["id"]
+        rope = node.chains.heads[node.chains.author].id.hex()
         route = (await api.get("/v1/routes"))["routes"][0]["id"]
         await api.post(f"/v1/routes/{route}/publish", {"lot": listing("Glue", side="request")})
         book = await api.get("/v1/book", limit=200)
@@ -128,7 +129,7 @@ async def plan_actions(home):
         "remove a route": [(f"routes/{route}/remove", {})],
         "register serial numbers": [("mints", {"product": {"name": "Cup"}, "serials": ["C1"]})],
         "open a community": [("street", {"on": False}), ("street/link", {})],
-        "close a request along a ride": [(f"{lots['Rope']}/close", {})],
+        "close a request along a ride": [(f"lots/{rope}/close", {})],
         "publish along a route again": [
             (f"routes/{route}/publish", {"lot": listing("Glue", side="request")})
         ],
