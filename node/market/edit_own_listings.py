@@ -108,13 +108,19 @@ class OwnOffers:
     """Edits, pauses and relocates this device's offers and requests."""
 
     def __init__(
-        self, path: Path | None, lister: Lister, *, _runner: _intents.Intents | None = None
+        self,
+        path: Path | None,
+        lister: Lister,
+        *,
+        _runner: _intents.Intents | None = None,
+        _on_resumed: Callable[[], None] = lambda: None,
     ) -> None:
         self._intents = intents = _runner or _intents.Intents()
         self._edit = intents.follow_up("edit listing", PLACED_TYPES, self._finish_edit)
         self._resume = intents.action("resume offers", self._resume_all, "pauses")
         self._file = PrivateFile[OwnOfferNotes](path, OwnOfferNotes, OwnOfferNotes())
         self._node = lister
+        self._on_resumed = _on_resumed
         self._chains = lister.chains
         self._successors = Successors(lister.chains)
         self.have_moved = False
@@ -527,6 +533,7 @@ class OwnOffers:
         finally:
             if ended:
                 self._forget(paused=ended)
+                self._on_resumed()
 
     def _maintaining(self, first: bytes) -> _PauseUpdate:
         """Plan to withhold a paused offer's available stock, or to end a pause that is over."""

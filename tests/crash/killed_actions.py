@@ -5,6 +5,7 @@ After a restart, the user's data must equal that before the action or that after
 The node runs on the sample of data format 3, with real files and an in-memory network.
 """
 
+import gc
 import json
 import logging
 import os
@@ -173,29 +174,40 @@ async def act(home, requests, fatal=None):
     return writes.count
 
 
-async def user_data(home):
-    """Return the user's data and the types and stock of all own entries, without random ids."""
+async def user_data(home, expected):
+    """Return the data once it is among `expected`, or else once it has stopped changing."""
     async with running(home) as (api, node):
-        stored = _state_files.export(home.path)
-        own = node.chains.reader.log(node.chains.author, None, 10**6)
-        stocks = {record.entry.id: node.chains.reader.lot(record.entry.id) for record in own}
-        messages = [stored.message for stored in node.messenger.every()]
-        data = {
-            **{each.name: stored.get(each, b"").decode() for each in catalogue.user_data()},
-            "talk": sum(not is_between_devices(message) for message in messages),
-            # Recovery may repeat a request to the user's other device, which has no further effect.
-            "forwarded": len({str(each.body) for each in messages if is_between_devices(each)}),
-            "lowest": [
-                getattr(node.lowest_prices.of(lot), "minor", 0)
-                for lot, stock in stocks.items()
-                if stock and not stock.closed
-            ],
-            "entries": sorted(Counter(int(record.entry.body.type) for record in own).items()),
-            "stock": [(stock.remaining, stock.reserved) for stock in stocks.values() if stock],
-            "mints": len((await api.get("/v1/mints"))["mints"]),
-            "settings": home.config_path.read_text(),
-            "intents": len(stored.get(catalogue.COLLECTIONS["intents"], b"")),
-        }
+        history = [await snapshot(home, api, node)]
+        with trio.move_on_after(20):
+            while not (history[-1] in expected if expected else history[-5:] == history[-1:] * 5):
+                await node.chains.call(lambda _store: None)  # waits for the writer
+                await trio.sleep(0.05)
+                history.append(await snapshot(home, api, node))
+    return history[-1]
+
+
+async def snapshot(home, api, node):
+    """Return the user's data and the types and stock of all own entries, without random ids."""
+    stored = _state_files.export(home.path)
+    own = node.chains.reader.log(node.chains.author, None, 10**6)
+    stocks = {record.entry.id: node.chains.reader.lot(record.entry.id) for record in own}
+    messages = [stored.message for stored in node.messenger.every()]
+    data = {
+        **{each.name: stored.get(each, b"").decode() for each in catalogue.user_data()},
+        "talk": sum(not is_between_devices(message) for message in messages),
+        # Recovery may repeat a request to the user's other device, which has no further effect.
+        "forwarded": len({str(each.body) for each in messages if is_between_devices(each)}),
+        "lowest": [
+            getattr(node.lowest_prices.of(lot), "minor", 0)
+            for lot, stock in stocks.items()
+            if stock and not stock.closed
+        ],
+        "entries": sorted(Counter(int(record.entry.body.type) for record in own).items()),
+        "stock": [(stock.remaining, stock.reserved) for stock in stocks.values() if stock],
+        "mints": len((await api.get("/v1/mints"))["mints"]),
+        "settings": home.config_path.read_text(),
+        "intents": len(stored.get(catalogue.COLLECTIONS["intents"], b"")),
+    }
     return {name: re.sub(r'"[0-9a-f]{8,}"', "ID", str(value)) for name, value in data.items()}
 
 
@@ -224,12 +236,12 @@ def unlock(home):
         guard.renew(reader.head(home.ledger_key().public))
 
 
-def outcome(base, requests, fatal=None):
+def outcome(base, requests, fatal=None, expected=()):
     """Return the number of writes (None after a kill), and the user's data after a restart."""
     with tempfile.TemporaryDirectory(dir=base.path.parent) as folder:
         home = Home(shutil.copytree(base.path, Path(folder) / "home"))
         unlock(home)
-        return in_child(act, home, requests, fatal), in_child(user_data, home)
+        return in_child(act, home, requests, fatal), in_child(user_data, home, expected)
 
 
 def run(folder, seeds):
@@ -237,6 +249,7 @@ def run(folder, seeds):
     time.time_ns, time.time = lambda: sample.now_ms * 1_000_000, lambda: sample.now_ms / 1000
     unlock(sample.home)
     actions = trio.run(plan_actions, sample.home)  # also loads everything before the forks
+    gc.freeze()  # or each child would copy all pages
     attempt, results = partial(outcome, sample.home), Counter()
     _, untouched = attempt([])
     for position, (name, requests) in enumerate(actions.items()):
@@ -244,7 +257,7 @@ def run(folder, seeds):
         writes, after = attempt(requests)
         assert before != after, name
         for seed in range(position, seeds, len(actions)):
-            finished, data = attempt(requests, Random(seed).randint(1, writes))
+            finished, data = attempt(requests, Random(seed).randint(1, writes), (before, after))
             result = "not at all" if data == before else "completely" if data == after else "partly"
             results[result if finished is None else f"{result}, not killed"] += 1
             if result == "partly":

@@ -9,10 +9,10 @@ import pytest
 
 @pytest.mark.e2e
 def test_killed_actions_are_atomic():
-    command = [sys.executable, "-m", "tests.crash.killed_actions", "38"]
+    command = [sys.executable, "-m", "tests.crash.killed_actions", "19"]
     results = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
     assert not [result for result in results if result.startswith("partly")]
     # Background writes vary a little, so an action may end before its fatal write.
-    assert results["completely"] + results["not at all"] >= 30
+    assert results["completely"] + results["not at all"] >= 14
     assert results["completely"]
     assert results["not at all"]

@@ -15,7 +15,7 @@ from tests.node.web.browsers import Browser
 from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
-from passby.protocol.errors import RefusedError
+from passby.protocol.errors import LocalError
 
 pytestmark = pytest.mark.e2e
 
@@ -47,7 +47,7 @@ def test_the_founding_story_with_a_falling_price_a_photo_and_a_question(tmp_path
 
     def hub_has(step):
         def entries():
-            with suppress(RefusedError):  # the proposal has not arrived
+            with suppress(LocalError):  # the proposal has not arrived
                 return hub.node.get(f"/v1/trades/{trade}")["entries"]
 
         wait_for(step, lambda: step in str(entries()))
