@@ -111,7 +111,7 @@ def test_a_new_device_has_the_same_user_data_and_audits_clean(original, tmp_path
     node = SampleNode(tmp_path)
     shutil.copy(folder / "anna.backup", tmp_path)
     tasks = " ".join(node.restore()["set_up_again"])
-    for subject in ("browsers", "push notifications", "position", "mailbox", "link", "guests"):
+    for subject in ("browsers", "push", "position", "mailbox", "link", "guests", "backups"):
         assert subject in tasks
     with node.running():
         assert_same_responses(node, responses, DEVICE_ONLY + OF_THE_OLD_DEVICE)

@@ -37,6 +37,10 @@ def set_up_again(files: Iterable[tuple[str, bytes]]) -> list[str]:
             for name, collection in catalogue.COLLECTIONS.items()
             if collection.after_restore
         },
+        "vouches": _(
+            "Join your neighbours with a new invite, so that they trust this device and store its"
+            " backups."
+        ),
         "guests": _("Invite your guests again. Each of them restores their own backup."),
         "witness": _("Send your new witness key to everyone who has it in their witness policy."),
     }

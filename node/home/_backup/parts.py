@@ -116,6 +116,7 @@ def collect(
         parts[OTHER_CHAINS] = others.encode(room() // 2)  # with a margin for the encoding
     in_use = [used.name for used, data in state.items() if used.after_restore and _is_used(data)]
     in_use += ["guests"] * any(home.path.glob("guests/*/config.toml"))
+    in_use += ["vouches"] * (reader is not None and any(map(reader.vouched_by, own)))
     in_use += ["witness"] * bool(reader is not None and reader.all_witnessed())
     return parts | {NOTES: msgspec.json.encode(Notes(tuple(left_out), tuple(in_use)))}
 
