@@ -132,16 +132,10 @@ class LocalNode:
 
     def wait_for_state(self, trade: str, state: str) -> None:
         """Wait until this node reports that the trade is in `state`."""
-
-        def has_state() -> bool:
-            try:
-                return bool(self.get(f"/v1/trades/{trade}")["state"] == state)
-            except LocalError as error:
-                if error.exit_code != Exit.REFUSED:
-                    raise
-                return False  # the proposal has not arrived yet
-
-        wait_for(f"{state} at {self.name}'s node", has_state)
+        wait_for(
+            f"{state} at {self.name}'s node",
+            lambda: self.get(f"/v1/trades/{trade}")["state"] == state,
+        )
 
     def kill(self) -> None:
         """Kill the daemon with SIGKILL, to simulate a crash."""
@@ -219,14 +213,19 @@ def free_ports(count: int) -> list[int]:
 def wait_for(what: str, look: Callable[[], T | None], within_s: float = WAIT_WITHIN_S) -> T:
     """Poll `look` until it returns a truthy value, and return that value.
 
+    A refusal is retried too, because a node refuses to show an entry that has not arrived yet.
+
     Raises:
         LocalError: `within_s` seconds have passed. The message names the awaited event, `what`.
     """
     deadline_s = time.monotonic() + within_s
     while True:
-        result = look()
-        if result:
-            return result
+        try:
+            if result := look():
+                return result
+        except LocalError as error:
+            if error.exit_code != Exit.REFUSED or time.monotonic() > deadline_s:
+                raise
         if time.monotonic() > deadline_s:
             raise LocalError(f"This did not happen within {within_s:.0f} s: {what}.")
         time.sleep(POLL_S)

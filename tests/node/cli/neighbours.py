@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.polling import until, wait_for_chain
+from tests.polling import CommandError, until, wait_for_chain
 from tests.shell import run_passby
 
 from passby.node.api.client import Client
@@ -50,7 +50,8 @@ class Neighbour:
         capsys.readouterr()
         code = self.code(*words)
         shown = capsys.readouterr()
-        assert code == 0, shown.err
+        if code:
+            raise CommandError(code, shown.err)
         lines = [json.loads(line) for line in shown.out.splitlines()]
         return lines[0] if len(lines) == 1 else lines
 
@@ -65,7 +66,8 @@ class Neighbour:
 
     def shows(self, capsys: Capture, *words: str) -> str:
         capsys.readouterr()
-        assert run([*words, "--home", str(self.path)]) == 0
+        if code := run([*words, "--home", str(self.path)]):
+            raise CommandError(code, capsys.readouterr().err)
         return capsys.readouterr().out
 
     def down(self) -> None:

@@ -6,6 +6,7 @@ import re
 
 import pytest
 from tests.node.web.browsers import Browser, listed, seen
+from tests.polling import wait_for_chain
 
 from passby.node.lab.demo.local_cluster import wait_for
 
@@ -93,6 +94,7 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
     assert anna.post(f"{trade}/paid").status == 303
     assert "For Bo: Jigsaw" not in anna.read("/")
     assert "The item has been returned." in anna.read(trade)
+    wait_for_chain(anna.home, bo.home)  # or Bo's review would wait for the payment
     for one, other in ((anna, "Bo"), (bo, "Anna")):
         wait_for("the stars", lambda one=one, other=other: f"with {other}?" in one.read(trade))  # type: ignore[misc]
         assert one.post(f"{trade}/rate", stars="5", text="Any time.").status == 303
