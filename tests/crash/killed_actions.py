@@ -3,6 +3,7 @@
 Each seed picks an action, and one of its SQL statements or renames at which the node gets SIGKILL.
 After a restart, the user's data must equal that before the action or that after the whole action.
 The node runs on the sample of data format 3, with real files and an in-memory network.
+Two more arguments, such as `0 4`, select the first of four parts of the actions.
 """
 
 import gc
@@ -32,6 +33,7 @@ from passby.node.api.app import make_app
 from passby.node.api.in_process_client import LocalApi
 from passby.node.clock import machine_clock
 from passby.node.daemon import main, wiring
+from passby.node.features.rides.api import RidesFeature
 from passby.node.home import _state_files
 from passby.node.home._state import catalogue, database
 from passby.node.home.crash_log import DaemonRuns
@@ -76,6 +78,7 @@ async def running(home):
                 await trio.sleep(0.01)
             await node.part(Intents)._recovered.wait()
             await node.own_offers.tidy()
+            service.feature(RidesFeature).rides.refresh()
             yield LocalApi(make_app(service)), node
             nursery.cancel_scope.cancel()
         for close in service.at_end:
@@ -244,7 +247,7 @@ def outcome(base, requests, fatal=None, expected=()):
         return in_child(act, home, requests, fatal), in_child(user_data, home, expected)
 
 
-def run(folder, seeds):
+def run(folder, seeds, part=0, parts=1):
     sample = SampleNode(folder)
     time.time_ns, time.time = lambda: sample.now_ms * 1_000_000, lambda: sample.now_ms / 1000
     unlock(sample.home)
@@ -252,7 +255,7 @@ def run(folder, seeds):
     gc.freeze()  # or each child would copy all pages
     attempt, results = partial(outcome, sample.home), Counter()
     _, untouched = attempt([])
-    for position, (name, requests) in enumerate(actions.items()):
+    for position, (name, requests) in list(enumerate(actions.items()))[part::parts]:
         before = attempt(requests[:-1])[1] if requests[:-1] else untouched
         writes, after = attempt(requests)
         assert before != after, name
@@ -273,4 +276,4 @@ def run(folder, seeds):
 if __name__ == "__main__":
     logging.disable(logging.WARNING)  # each copy of the sample warns of its new witness key
     with tempfile.TemporaryDirectory(prefix="pb-") as scratch:
-        print(json.dumps(run(Path(scratch), int(sys.argv[1]))))
+        print(json.dumps(run(Path(scratch), *map(int, sys.argv[1:]))))

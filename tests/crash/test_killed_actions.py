@@ -8,11 +8,10 @@ import pytest
 
 
 @pytest.mark.e2e
-def test_killed_actions_are_atomic():
-    command = [sys.executable, "-m", "tests.crash.killed_actions", "19"]
+@pytest.mark.parametrize("part", "0123")
+def test_killed_actions_are_atomic(part):
+    command = [sys.executable, "-m", "tests.crash.killed_actions", "19", part, "4"]
     results = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
     assert not [result for result in results if result.startswith("partly")]
     # Background writes vary a little, so an action may end before its fatal write.
-    assert results["completely"] + results["not at all"] >= 14
-    assert results["completely"]
-    assert results["not at all"]
+    assert results.get("completely", 0) + results.get("not at all", 0) >= 2

@@ -161,6 +161,7 @@ class RoutesFeature(NodeFeature):
         return {"id": saved.id}
 
     async def _replace_route(self, saved: SavedRoute, edited: SavedRoute | None) -> None:
+        self._rides.refresh()  # recovery may come before the trips are first computed
         await self._withdraw_requests(saved, edited)
         routes = (edited if old.id == saved.id else old for old in self._file.read())
         self._file.write(tuple(filter(None, routes)))
