@@ -180,12 +180,11 @@ class Reachability:
             return
         if self._test_lock.locked() or not self._public_peers():
             return
-        async with self._test_lock:
-            if (await self.ask()).reached is None:
-                self._next_test_s = trio.current_time() + self._retry_delay_s
-                self._retry_delay_s = min(2 * self._retry_delay_s, REACH_AGAIN_MAX_S)
-            else:
-                self._next_test_s, self._retry_delay_s = now_s + REACH_EVERY_S, REACH_AGAIN_FIRST_S
+        if (await self.ask()).reached is None:
+            self._next_test_s = trio.current_time() + self._retry_delay_s
+            self._retry_delay_s = min(2 * self._retry_delay_s, REACH_AGAIN_MAX_S)
+        else:
+            self._next_test_s, self._retry_delay_s = now_s + REACH_EVERY_S, REACH_AGAIN_FIRST_S
 
     def _public_peers(self) -> list[PeerId]:
         peers = self._network.peers()
@@ -202,7 +201,16 @@ class Reachability:
         is one. Otherwise it is the previous result while such peers are connected, and an
         inconclusive result without them. A failed dial-back counts as no test if the peer's own
         network may have blocked it.
+
+        If a test is running, this shares its result, because a peer refuses a second one meanwhile.
         """
+        was_running = self._test_lock.locked()
+        async with self._test_lock:
+            if was_running and self.found is not None and self.found.reached is not None:
+                return self.found
+            return await self._test()
+
+    async def _test(self) -> ReachResult:
         listen_port = _port(self._network.addresses())
         port = self.port(4)
         peers = self._network.peers()

@@ -1,0 +1,26 @@
+"""`passby doctor` may ask for a reachability test while the automatic one is running."""
+
+import trio
+from tests.node.networks import Libp2pMaker
+from tests.node.street import street
+
+
+async def test_overlapping_tests_both_get_the_result(monkeypatch):
+    async with street(Libp2pMaker()) as lane:
+        ann, ben = await lane.settle("ann", "ben")
+        reachability, results, probe = ann.participant.reachability, [], ben.network.probe
+
+        async def slow_probe(address):
+            await trio.sleep(0.2)
+            await probe(address)
+
+        async def ask():
+            results.append((await reachability.ask()).reached)
+
+        monkeypatch.setattr(reachability, "_is_private", lambda _address: False)
+        monkeypatch.setattr(ben.network, "probe", slow_probe)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(ask)
+            nursery.start_soon(ask)
+    assert results[0] is not None
+    assert results[0] == results[1]
