@@ -30,17 +30,24 @@ IDLE_WITHIN_S: Final = 0.05
 The loop may never be idle, for example while the node is catching up on sync.
 """
 T = TypeVar("T")
-_slice_lock = trio.Lock()
+_slice_locks: Final = trio.lowlevel.RunVar[trio.Lock | None]("slice_lock", None)
+
+
+def _slice_lock() -> trio.Lock:
+    """Return the lock of this event loop. Hosted guests' loops share a process."""
+    if (lock := _slice_locks.get()) is None:
+        _slice_locks.set(lock := trio.Lock())
+    return lock
 
 
 @asynccontextmanager
 async def when_idle() -> AsyncIterator[None]:
     """Wait until all other tasks are blocked, then run the block as one time slice.
 
-    The wait for an idle loop is limited to `IDLE_WITHIN_S`. The block holds a global lock, so it
+    The wait for an idle loop is limited to `IDLE_WITHIN_S`. The block holds the loop's lock, so it
     should be short and should not await.
     """
-    async with _slice_lock:
+    async with _slice_lock():
         with trio.move_on_after(IDLE_WITHIN_S):
             await wait_all_tasks_blocked()
         yield

@@ -1,45 +1,22 @@
 """Logging configuration for the daemon: readable text on a terminal, and JSON lines elsewhere.
 
-To add structured fields to a record, pass them as `extra={"peer": peer}`. `_FIELDS` lists them.
+To add structured fields to a record, pass them as `extra={"peer": peer}`.
+`_log_format` lists them.
 """
 
 from __future__ import annotations
 
-import json
 import logging
 import os
 import sys
 import time
 from collections.abc import MutableMapping, Sequence
-from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
+from passby.node.daemon import _log_format
 from passby.node.daemon.log_files import LogWriter
 from passby.node.daemon.log_rate_limit import LogRateLimit
-
-_FIELDS: Final = ("kind", "peer", "address", "direction", "cause", "suppressed")
-_MESSAGE_MAX: Final = 2000
-"""Maximum characters of a message in a JSON line. A message may quote a peer's input."""
-_TRACEBACK_MAX: Final = 16_000
-"""Maximum characters of a traceback in a JSON line. The end is retained."""
-
-
-class _JsonFormatter(logging.Formatter):
-    def format(self, record: logging.LogRecord) -> str:
-        created = datetime.fromtimestamp(record.created, UTC)
-        line = {
-            "event": record.getMessage()[:_MESSAGE_MAX],
-            "level": record.levelname.lower(),
-            "logger": record.name,
-            "timestamp": created.isoformat().replace("+00:00", "Z"),
-        }
-        line |= {name: value for name in _FIELDS if (value := getattr(record, name, None))}
-        if record.stack_info:
-            line["stack_info"] = record.stack_info
-        if record.exc_info:
-            line["exception"] = self.formatException(record.exc_info)[-_TRACEBACK_MAX:]
-        return json.dumps(line)
 
 
 def _escaped(text: str) -> str:
@@ -71,24 +48,11 @@ def _terminal_formatter() -> logging.Formatter:
         foreign_pre_chain=[
             structlog.stdlib.add_log_level,
             structlog.stdlib.add_logger_name,
-            structlog.stdlib.ExtraAdder(_FIELDS),
+            structlog.stdlib.ExtraAdder(_log_format.FIELDS),
             structlog.processors.TimeStamper(fmt="iso"),
             structlog.processors.format_exc_info,
         ],
     )
-
-
-class _FileHandler(logging.Handler):
-    def __init__(self, writer: LogWriter) -> None:
-        super().__init__()
-        self._writer = writer
-        self.setFormatter(_JsonFormatter())
-
-    def emit(self, record: logging.LogRecord) -> None:
-        try:
-            self._writer.write(self.format(record))
-        except Exception:  # noqa: BLE001 - a logging call must never raise
-            self.handleError(record)
 
 
 class _RateLimitedHandler(logging.Handler):
@@ -117,10 +81,12 @@ def log_to_stderr(level: str, path: Path | None = None) -> None:
             stderr is redirected to this file, each record is written only once.
     """
     writer = None if path is None else LogWriter(path)
-    outputs: list[logging.Handler] = [] if writer is None else [_FileHandler(writer)]
+    outputs: list[logging.Handler] = [] if writer is None else [_log_format.FileHandler(writer)]
     if writer is None or not writer.is_stderr:
         stderr = logging.StreamHandler(sys.stderr)
-        stderr.setFormatter(_terminal_formatter() if sys.stderr.isatty() else _JsonFormatter())
+        stderr.setFormatter(
+            _terminal_formatter() if sys.stderr.isatty() else _log_format.JsonFormatter()
+        )
         outputs.append(stderr)
     logging.getLogger().handlers[:] = [_RateLimitedHandler(outputs)]
     set_log_level(level)
@@ -143,4 +109,4 @@ def log_fatal_error(path: Path, summary: str) -> None:
         record = logging.LogRecord(
             __name__, logging.ERROR, __file__, 0, "the node failed: %s", (summary,), None
         )
-        writer.write(_JsonFormatter().format(record))
+        writer.write(_log_format.JsonFormatter().format(record))

@@ -16,6 +16,7 @@ import trio
 
 from passby.geo.cells import parse_cell
 from passby.ledger.witness_policy import Policy
+from passby.node import _machine
 from passby.node.api.service import Service
 from passby.node.clock import Clock, machine_clock
 from passby.node.daemon import _photo_wiring
@@ -261,6 +262,8 @@ def make_news(config: Config, service: Service) -> NotificationProducer:
 
 BOOTSTRAP_RETRY_MAX_S: Final = 30
 """Maximum backoff in seconds between attempts to connect to a bootstrap address."""
+_SERVER_FILES_MAX: Final = 4096
+"""Open files of a community node, whose connections alone can exceed the usual 1,024."""
 
 log = logging.getLogger(__name__)
 
@@ -279,6 +282,10 @@ def serve_others(node: Participant, network: RelayingNetwork, config: Config) ->
     """
     node.own_witness.is_on = config.witness
     node.is_told_of = config.tell
+    is_server = config.relay_for == "anybody" or config.guests != "off"
+    network.gate.capacity.update(scale=_machine.scale() if is_server else 1)
+    if is_server:
+        _machine.allow_open_files(_SERVER_FILES_MAX)
 
     def is_trusted(peer: PeerId) -> bool:
         author = node.peer_identities.of(peer)

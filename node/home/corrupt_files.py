@@ -50,7 +50,7 @@ def runs_on(home: Path) -> Iterator[None]:
 
 def is_run_here(path: Path) -> bool:
     """Return whether this process runs the node whose data directory contains `path`."""
-    return any(path.is_relative_to(home) for home in _running_homes)
+    return any(path.is_relative_to(home) for home in _running_homes.copy())
 
 
 def read_or_begin(path: Path, read: Callable[[], T]) -> T:

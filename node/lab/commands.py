@@ -131,7 +131,7 @@ _REQUIRED_FILES: Final = {
 @click.option(
     "--guests",
     "guest_count",
-    type=click.IntRange(2, 50),
+    type=click.IntRange(2, 500),
     default=50,
     show_default=True,
     help="For `guests`: number of guests hosted on one machine.",
@@ -159,8 +159,8 @@ _REQUIRED_FILES: Final = {
     "other_python",
     type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path),
     metavar="PYTHON",
-    help="For `mesh`, `growth` and `import`: also measure the passby release that is installed for"
-    " this Python.",
+    help="For `mesh`, `growth`, `guests` and `import`: also measure the passby release that is"
+    " installed for this Python.",
 )
 @click.option(
     "--no-js",
@@ -238,7 +238,7 @@ def bench_command(
     benchmarks: dict[str, Callable[..., dict[str, Any]]] = {
         "answers": api_latency.run,
         "growth": partial(growth.run, runs=runs, only=only, keep=keep, other_python=other_python),
-        "guests": partial(guest_hosting.run, count=guest_count),
+        "guests": partial(guest_hosting.run, count=guest_count, _other_python=other_python),
         "ledger": ledger.run,
         "restart": partial(_restart.run, runs=runs, keep=keep),
         "sync": sync.run,

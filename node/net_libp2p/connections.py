@@ -199,7 +199,8 @@ class Connections:
             link.classified.is_set() and not link.is_neighbour for link in self.all.values()
         )
         relaying = self._observer._relaying_peers() if has_infrastructure else ()
-        for peer in surplus_links(self.all, trio.current_time(), counts, relaying):
+        now_s, limit = trio.current_time(), self._swarm.connection_config.max_connections
+        for peer in surplus_links(self.all, now_s, counts, relaying, _connections_max=limit):
             self.all[peer].close_cause = "surplus"
             self._spawn(self.hang_up, peer, "surplus")
 

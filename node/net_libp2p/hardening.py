@@ -364,6 +364,12 @@ class GuardedSwarm(Swarm):  # type: ignore[misc]  # libp2p's classes are untyped
             return
         await connection.event_closed.wait()
 
+    def _limit_connections(self, count: int) -> None:
+        """Change the maximum number of connections, even while the swarm is running."""
+        self.connection_config.max_connections = self.connection_config.high_watermark = count
+        self._inbound_limiter.total_tokens = count
+        self.upgrader.muxer_multistream.peers_max = count
+
     @contextmanager
     def _track_handshake(self, owner: str) -> Iterator[None]:
         """Track an inbound handshake from `owner`, cancelling an older one if a limit is reached.
@@ -400,6 +406,7 @@ class GuardedMuxers(MuxerMultistream):  # type: ignore[misc]  # libp2p's classes
 
         Its arguments are the peer id and, for a direct inbound connection, the IP address.
         """
+        self.peers_max = limits.CONNECTIONS_MAX
         self._muxers_by_peer: dict[ID, WeakSet[GuardedYamux]] = {}
 
     async def new_conn(self, conn: Any, peer_id: ID) -> GuardedYamux:
@@ -413,7 +420,7 @@ class GuardedMuxers(MuxerMultistream):  # type: ignore[misc]  # libp2p's classes
             raise trio.BrokenResourceError(f"{peer_id} is kept out")
         await self._selector.select(conn, conn.is_initiator, self.negotiate_timeout)
         muxer = GuardedYamux(conn, peer_id, is_initiator=conn.is_initiator)
-        while len(self._muxers_by_peer) > limits.CONNECTIONS_MAX:
+        while len(self._muxers_by_peer) > self.peers_max:
             del self._muxers_by_peer[next(iter(self._muxers_by_peer))]
         self._muxers_by_peer.setdefault(peer_id, WeakSet()).add(muxer)
         return muxer

@@ -66,6 +66,8 @@ def surplus_links(
     now_s: float,
     connections: Mapping[PeerId, int],
     relaying: Collection[PeerId],
+    *,
+    _connections_max: int = limits.CONNECTIONS_MAX,
 ) -> list[PeerId]:
     """Return the peers to disconnect so that infrastructure stays within its limits.
 
@@ -75,6 +77,7 @@ def surplus_links(
         connections: the number of connections to each peer.
         relaying: the peers that take part in a reservation or a circuit with this node.
             They are dropped only to make room for neighbours, and last.
+        _connections_max: this node's limit on connections.
     """
     staying = {peer: link for peer, link in links.items() if link.close_cause == "lost"}
     others = {peer: link for peer, link in staying.items() if not link.is_neighbour}
@@ -93,7 +96,7 @@ def surplus_links(
         ]
     )
     excess = sum(connections.get(peer, 0) for peer in staying if peer not in surplus)
-    excess -= limits.CONNECTIONS_MAX - CONNECTIONS_HEADROOM
+    excess -= _connections_max - CONNECTIONS_HEADROOM
     # The newest unidentified peers are spared, because they may be the neighbours.
     unidentified = [
         peer

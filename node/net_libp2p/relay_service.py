@@ -36,6 +36,7 @@ from multiaddr import Multiaddr
 
 from passby.node.net_libp2p import limits
 from passby.node.net_libp2p.circuit import STOP, RelayStream, peer_in
+from passby.node.network import _capacity
 from passby.node.network.interface import PeerId, RelayUse, Stream
 from passby.node.network.limited_streams import byte_limit_of
 from passby.node.network.limits import ASK_WITHIN_S, STREAM_READ_MAX
@@ -118,6 +119,10 @@ class RelayService:
         """The (source, target) pair of each circuit that this node is relaying."""
         self._bytes_relayed = 0
         """Total bytes relayed in both directions since the node started."""
+        self.capacity = _capacity.Capacity()
+
+    def _places_max(self) -> int:
+        return self.capacity.with_guests(RELAY_PLACES_MAX)
 
     async def hop(self, stream: Stream) -> None:
         """Handle a `hop` stream: a request for a reservation, or for a circuit to a target."""
@@ -147,7 +152,7 @@ class RelayService:
             holder for holder in self._granted if not self._has_reservation(holder)
         ]:
             del self._granted[expired_peer]
-        if peer not in self._granted and len(self._granted) >= RELAY_PLACES_MAX:
+        if peer not in self._granted and len(self._granted) >= self._places_max():
             await _send_status(relay_stream, RESERVATION_REFUSED)
             return
         self._granted[peer] = (since_s, now_s + RELAY_PLACE_S)
@@ -178,7 +183,7 @@ class RelayService:
     def use(self) -> RelayUse:
         """Return the peers that hold a relay reservation on this node, and the bytes relayed."""
         peers = tuple(peer for peer in self._granted if self._has_reservation(peer))
-        return RelayUse(peers, RELAY_PLACES_MAX, self._bytes_relayed)
+        return RelayUse(peers, self._places_max(), self._bytes_relayed)
 
     def joins(self, one: PeerId, other: PeerId) -> bool:
         """Return whether this node is relaying a circuit between two peers."""
@@ -223,7 +228,7 @@ class RelayService:
         source_count = sum(circuit_source == source for circuit_source, _ in self._circuits)
         target_count = sum(circuit_target == target for _, circuit_target in self._circuits)
         if (
-            len(self._circuits) >= RELAY_CIRCUITS_MAX
+            len(self._circuits) >= self.capacity.for_neighbours(RELAY_CIRCUITS_MAX)
             or source_count >= limits.RELAY_CIRCUITS_PER_SOURCE_MAX
             or target_count >= RELAY_CIRCUITS_PER_TARGET_MAX
             or not self._connect_buckets.take(source, trio.current_time())

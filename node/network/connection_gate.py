@@ -20,6 +20,7 @@ import trio
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock, machine_clock
 from passby.node.home.atomic_files import PrivateFile
+from passby.node.network import _capacity
 from passby.node.network.blocklist import Blocklist
 from passby.node.network.counts import NetworkCounts
 from passby.node.network.subnets import Address, is_private_address, owner_of, subnet_of
@@ -332,6 +333,7 @@ class Gate:
         self.blocked = blocked or Blocklist()
         self.avoided: frozenset[str] = frozenset()
         """The peers that this node does not dial by itself. They may still dial in."""
+        self.capacity = _capacity.Capacity()
         self.tunnel_peers: set[str] = set()
         """The other ends of this node's tunnels. They are never evicted, and never penalised for
         opening too many streams, because any visitor can make them do that."""

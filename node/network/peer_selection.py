@@ -185,6 +185,11 @@ class PeerFinder:
     def _wake(self) -> None:
         self._wakeup.set()
 
+    def _neighbours(self) -> dict[PeerId, PeerConnection]:
+        """Return the connected peers, except for hosted guests, who lead to no other peers."""
+        guests = self._network.gate.capacity.guests
+        return {peer: link for peer, link in self._network.peers().items() if peer not in guests}
+
     def greet(self) -> None:
         """Signal that a peer has connected, so that `run_greetings` exchanges addresses with it."""
         self._peer_arrived.set()
@@ -197,8 +202,8 @@ class PeerFinder:
         while True:
             await self._peer_arrived.wait()
             self._peer_arrived = trio.Event()
-            for _peer in self._network.peers().keys() - self._last_exchange_s.keys():
-                await self._exchange_with_one_peer(self._network.peers())
+            for _peer in self._neighbours().keys() - self._last_exchange_s.keys():
+                await self._exchange_with_one_peer(self._neighbours())
 
     async def run(self) -> None:
         """Dial the saved long-standing peers (anchors), then discover peers until cancelled."""
@@ -216,7 +221,7 @@ class PeerFinder:
                     await self._wakeup.wait()
                 self._wakeup = trio.Event()
         finally:
-            self._record_outbound_peers(self._network.peers())
+            self._record_outbound_peers(self._neighbours())
             self._known.save()
 
     async def look(self) -> None:
@@ -225,11 +230,11 @@ class PeerFinder:
         Records the connected peers, asks one of them for addresses, checks reachability if that is
         due, and dials one candidate if more peers are needed.
         """
-        connected = self._network.peers()
+        connected = self._neighbours()
         self._record_outbound_peers(connected)
         await self._exchange_with_one_peer(connected)
         await self._reach.look()
-        connected = self._network.peers()
+        connected = self._neighbours()
         if wants_more(connected):
             places = {
                 place_of(peer, connection.addresses) for peer, connection in connected.items()

@@ -21,7 +21,7 @@ from __future__ import annotations
 import fcntl
 import logging
 import os
-import select
+import selectors
 import signal
 import struct
 import subprocess
@@ -165,7 +165,7 @@ class BulkProcess:
         data = memoryview(_length.pack(len(message)) + message)
         while data:
             # Use a timeout, so that a stuck helper cannot block the writer for ever.
-            if not select.select([], [self._to], [], BULK_ANSWER_S)[1]:
+            if not _is_ready(self._to, selectors.EVENT_WRITE, BULK_ANSWER_S):
                 raise EOFError("it does not read")
             data = data[os.write(self._to.fileno(), data) :]
 
@@ -212,7 +212,14 @@ class BulkProcess:
 
 
 def _is_readable(pipe: BinaryIO, within_s: float) -> bool:
-    return bool(select.select([pipe], [], [], within_s)[0])
+    return _is_ready(pipe, selectors.EVENT_READ, within_s)
+
+
+def _is_ready(pipe: BinaryIO, event: int, within_s: float) -> bool:
+    # select(2) cannot watch descriptors above 1,023, which a node with many peers has.
+    with selectors.PollSelector() as selector:
+        selector.register(pipe, event)
+        return bool(selector.select(within_s))
 
 
 # --- the helper process ------------------------------------------------------------------

@@ -14,6 +14,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, closing, suppress
+from contextvars import copy_context
 from pathlib import Path
 from queue import Empty, SimpleQueue
 from typing import Any, Final, TypeVar
@@ -174,16 +175,26 @@ class SqliteStorage(Storage):
     """A ledger file with its writer thread. Create one with `open_storage`."""
 
     def __init__(
-        self, path: Path, own: bytes, guard_path: Path, machine: str, system: str | None = None
+        self,
+        path: Path,
+        own: bytes,
+        guard_path: Path,
+        machine: str,
+        system: str | None = None,
+        *,
+        _is_compact: bool = False,
     ) -> None:
         self._path = path
+        self._is_compact = _is_compact
         self._own = own
         self._guard = RollbackGuard(guard_path, machine, system, syncs=False)
         self._guard_due_s = -math.inf
         self._token = trio.lowlevel.current_trio_token()
         self._write_slots = trio.Semaphore(WRITES_WAITING_MAX)
         self._queue: SimpleQueue[AnyWriterTask[Any] | None] = SimpleQueue()
-        self._thread = threading.Thread(target=self._run, name="passby-storage", daemon=True)
+        self._thread = threading.Thread(
+            target=copy_context().run, args=(self._run,), name="passby-storage", daemon=True
+        )
         self._opened = trio.Event()
         self._failure: Exception | None = None
         self._stopping = False
@@ -243,6 +254,8 @@ class SqliteStorage(Storage):
         if self._failure is not None:
             raise self._failure
         self._reader = TolerantReader.open(self._path)
+        if self._is_compact:
+            self._reader._use_small_buffers()  # noqa: SLF001 - not a public name
 
     async def stop(self) -> None:
         """Finish the queued writes, stop the writer thread and close the ledger."""
@@ -265,7 +278,10 @@ class SqliteStorage(Storage):
         guard = self._guard
         try:
             store.repair_heads()
-            self._writer = Writer(store, guard, self._own, self._helper)
+            if self._is_compact:
+                store._use_small_buffers()  # noqa: SLF001 - not a public name
+            helper = None if self._is_compact else self._helper
+            self._writer = Writer(store, guard, self._own, helper)
         except Exception as error:  # noqa: BLE001 - re-raised by `start`
             self._open_failed(error)
         else:
@@ -348,6 +364,7 @@ async def open_storage(
     guard_path: Path | None = None,
     machine: str | None = None,
     system: str | None = None,
+    _is_compact: bool = False,
 ) -> AsyncIterator[SqliteStorage]:
     """Open the ledger at `path` and run its writer thread. Queued writes finish on exit.
 
@@ -358,6 +375,7 @@ async def open_storage(
             of backups.
         machine: an id of this machine. Detected by default; tests pass their own.
         system: an id of the machine's current boot. Detected by default; tests pass their own.
+        _is_compact: use small buffers and no bulk process, for one of many nodes on a machine.
     """
     storage = SqliteStorage(
         path,
@@ -365,6 +383,7 @@ async def open_storage(
         guard_path if guard_path is not None else path.parent / GUARD_NAME,
         machine if machine is not None else machine_id(),
         system,
+        _is_compact=_is_compact,
     )
     try:
         await storage.start()

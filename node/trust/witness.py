@@ -122,6 +122,7 @@ class OwnWitness:
         self._checkpoints = checkpoints
         self._key = key
         self._on_cosigned = note
+        self._capacity = network.gate.capacity
         self.is_on = True
         """Whether this node cosigns checkpoints."""
         self.is_known: Callable[[bytes], bool] = lambda _author: False
@@ -151,7 +152,7 @@ class OwnWitness:
         served = self.served()
         if author in self._served_s or author == self._chains.author:
             return True
-        if len(served) >= WITNESS_CHAINS_MAX:
+        if len(served) >= self._capacity.with_guests(WITNESS_CHAINS_MAX):
             stranger = next(
                 (candidate for candidate in served if not self.is_known(candidate)), None
             )

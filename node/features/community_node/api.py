@@ -132,7 +132,9 @@ class CommunityNodeFeature(NodeFeature):
             "most": {
                 "relay": relayed.most,
                 "mailbox": MAIL_OWNERS_MAX,
-                "witness": WITNESS_CHAINS_MAX,
+                "witness": self._service.participant.network.gate.capacity.with_guests(
+                    WITNESS_CHAINS_MAX
+                ),
             },
             "disk_bytes": sum(message.size for message in mail)
             + sum(backup.size for backup in backups)

@@ -12,7 +12,10 @@ import gc
 import sys
 import threading
 from pathlib import Path
-from typing import NoReturn
+from typing import Final, NoReturn
+
+_FILES_MAX: Final = 4096
+"""Open files of the gateway, which needs two for each page that a guest has open."""
 
 
 def main(home: str, neighbour: str) -> None:
@@ -25,7 +28,9 @@ def main(home: str, neighbour: str) -> None:
     # Forked children share the memory of these imports (copy-on-write) as long as nothing writes to
     # it, so keep the garbage collector away from it.
     gc.disable()
+    from passby.node import _machine
     from passby.node.daemon.logging_setup import log_to_stderr
+    from passby.node.daemon.memory_tuning import loading_little
     from passby.node.features.guest_hosting.fork_server import ForkServer, load_all
     from passby.node.features.guest_hosting.gateway_process import (
         answer_browsers,
@@ -35,7 +40,9 @@ def main(home: str, neighbour: str) -> None:
     from passby.node.home.data_directory import Home
     from passby.node.home.tls_certificate import guests_origin
 
-    load_all()
+    with loading_little():
+        load_all()
+    _machine.allow_open_files(_FILES_MAX)
     config = Home.open(Path(home)).config()
     log_to_stderr(config.log_level, Home(Path(home)).log_path)
     guests = Guests(Path(home))

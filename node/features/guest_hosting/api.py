@@ -2,8 +2,8 @@
 
 A *guest* is such a user, and the *operator* is the owner of the hosting node. The main modules are:
 
-- `fork_server`: the process from which the gateway and every guest's node are forked. A guest's
-  node is an ordinary node with restricted settings.
+- `fork_server`: the process from which the gateway and the `_workers` are forked. A guest's node is
+  an ordinary node with restricted settings, in a thread of a worker.
 - `gateway`: the web server that routes each browser request to the right guest's node.
 - `guest_store`: the guests' data directories and sign-up links on disk.
 - `signup`: the pages and routes with which a person becomes a guest.

@@ -186,7 +186,8 @@ def host_status(session: Session) -> None:
 
 
 def _status(session: Session) -> dict[str, Any]:
-    from passby.node.features.guest_hosting.limits import GUESTS_MAX, memory_of, room_at, why_full
+    from passby.node.features.guest_hosting import _capacity
+    from passby.node.features.guest_hosting.limits import memory_of, room_at, why_full
 
     config, guests = session.home.config(), _guests(session)
     resources = room_at(session.home.path)
@@ -198,7 +199,7 @@ def _status(session: Session) -> dict[str, Any]:
         "link": guests_origin(config),
         "running": guests.launcher() is not None,
         "guests": len(pids),
-        "guests_max": GUESTS_MAX,
+        "guests_max": _capacity.guests_max(guests),
         "up": sum(pid is not None for pid in pids),
         "memory": sum(map(memory_of, processes)),
         "load": resources.load,
@@ -361,14 +362,16 @@ def _base(session: Session) -> str:
 @host_command.add("list", "passby community host list", "passby community host list --json")
 def host_list(session: Session) -> None:
     """List your guests and pending invites."""
+    from passby.node.features.guest_hosting import _capacity
     from passby.node.features.guest_hosting.limits import folder_size, memory_of
 
     guests = _guests(session)
+    memory = _capacity.memory_by_guest(guests)
     records: list[dict[str, Any]] = []
     for name in guests.names():
         home = guests.home(name)
         pid = home.daemon_pid()
-        usage = {"memory": memory_of(pid or 0), "disk": folder_size(home.path)}
+        usage = {"memory": memory.get(name, 0), "disk": folder_size(home.path)}
         records.append({"name": name, "state": "off" if pid is None else "up", **usage})
     records += [
         {"name": invitation.name, "state": "invited", "until_ms": invitation.until_ms}

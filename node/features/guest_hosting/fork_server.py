@@ -1,14 +1,15 @@
-"""The process from which all guests' nodes are forked, so that they share its loaded code.
+"""The process from which the guests' workers are forked, so that they share its loaded code.
 
 Forking is safe only in a process with one thread, no event loop and no open database. The fork
-server therefore does very little: it scans the guests directory, starts the nodes that are not
-running, and reaps the ones that have exited. Its first child is the web gateway, which is restarted
-like any other child if it dies.
+server therefore does very little: it scans the guests directory, has a worker start each node that
+is not running, and reaps the workers that have exited. Its first child is the web gateway, which is
+also restarted if it dies.
 """
 
 from __future__ import annotations
 
 import logging
+import math
 import os
 import pkgutil
 import select
@@ -16,12 +17,21 @@ import signal
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from importlib import import_module
 from typing import Final, NoReturn
 
 from passby.geo.lexicon.classify import shipped_names
-from passby.node.features.guest_hosting.guest_process import run_guest
+from passby.node.features.guest_hosting import _capacity
+from passby.node.features.guest_hosting._workers import (
+    channel as _channel,
+)
+from passby.node.features.guest_hosting._workers import (
+    placement as _placement,
+)
+from passby.node.features.guest_hosting._workers import (
+    worker as _worker,
+)
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import (
     AGAIN_FIRST_S,
@@ -45,10 +55,10 @@ _STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 @dataclass
 class _Child:
-    """The state of one supervised child process.
+    """The state of the gateway or of one guest's node.
 
     Attributes:
-        pid: the process ID, or 0 while the child is not running.
+        pid: the ID of its process, or 0 while the child is not running.
         at_s: the monotonic time at which the child was started or, while it is not running, at
             which it is due to start.
         wait_s: the delay before the next restart if the child exits early again.
@@ -58,9 +68,26 @@ class _Child:
     at_s: float = 0.0
     wait_s: float = AGAIN_FIRST_S
 
+    def schedule_restart(self, now_s: float) -> None:
+        """Record that the child has ended, and schedule its restart with exponential backoff."""
+        if now_s - self.at_s > STEADY_AFTER_S:
+            self.wait_s = AGAIN_FIRST_S
+        self.pid, self.at_s = 0, now_s + self.wait_s
+        self.wait_s = min(2 * self.wait_s, AGAIN_MAX_S)
+
+
+@dataclass
+class _Worker:
+    """A running worker process, and the guests that it has reported as hung."""
+
+    pid: int
+    channel: _channel.Channel
+    started_s: float
+    stuck: set[str] = field(default_factory=set)
+
 
 class ForkServer:
-    """Supervisor that forks the gateway and each guest's node, and restarts them when they exit.
+    """Supervisor that starts the gateway and each guest's node, and restarts them when they exit.
 
     Args:
         guests: the guests whose nodes to run.
@@ -84,6 +111,11 @@ class ForkServer:
         self._run_gateway = answer_browsers
         self._operator_pipe = operator
         self._children = {_GATEWAY: _Child()}
+        self._workers: dict[int, _Worker] = {}
+        """The worker of each group of guests."""
+        self._placement = _placement.Placement(
+            math.ceil(_capacity.guests_max(guests) / _placement.GUESTS_PER_WORKER)
+        )
         self._stopping = False
 
     def run(self) -> None:
@@ -101,7 +133,9 @@ class ForkServer:
             self._reap_children()
             self._reconcile_children()
             wait_s = self._start_whoever_is_due()
-            ready, _, _ = select.select([wakeup_read_fd, self._operator_pipe], [], [], wait_s)
+            channels = [worker.channel.fileno() for worker in self._workers.values()]
+            watched = [wakeup_read_fd, self._operator_pipe, *channels]
+            ready, _, _ = select.select(watched, [], [], wait_s)
             if wakeup_read_fd in ready:
                 os.read(wakeup_read_fd, 4096)
             if self._operator_pipe in ready and not os.read(self._operator_pipe, 4096):
@@ -112,8 +146,9 @@ class ForkServer:
         self._stopping = True
 
     def _reap_children(self) -> None:
-        """Reap exited children, and schedule their restart with exponential backoff."""
-        now_s = time.monotonic()
+        """Find the nodes and processes that have ended, and schedule their restart."""
+        for worker in self._workers.values():
+            self._read_reports(worker)
         while True:
             try:
                 pid, status = os.waitpid(-1, os.WNOHANG)
@@ -121,28 +156,48 @@ class ForkServer:
                 return
             if not pid:
                 return
-            for name, child in self._children.items():
-                if child.pid != pid:
-                    continue
-                if now_s - child.at_s > STEADY_AFTER_S:
-                    child.wait_s = AGAIN_FIRST_S
-                exit_code = os.waitstatus_to_exitcode(status)
-                log.warning("%s ended (%s)", name or "the way in for browsers", exit_code)
-                child.pid, child.at_s = 0, now_s + child.wait_s
-                child.wait_s = min(2 * child.wait_s, AGAIN_MAX_S)
+            self._on_exit(pid, os.waitstatus_to_exitcode(status))
+
+    def _read_reports(self, worker: _Worker) -> None:
+        for kind, name in worker.channel.received():
+            if kind is _channel.Kind.STUCK:
+                worker.stuck.add(name)
+            else:
+                log.warning("%s ended", name)
+                self._children[name].schedule_restart(time.monotonic())
+
+    def _on_exit(self, pid: int, exit_code: int) -> None:
+        for group, worker in list(self._workers.items()):
+            if worker.pid == pid:
+                self._read_reports(worker)
+                self._workers.pop(group).channel.close()
+                # SIGKILL usually means a lack of memory, which a split would worsen.
+                if exit_code not in {0, -signal.SIGTERM, -signal.SIGKILL}:
+                    self._placement.split(group, worker.stuck)
+        for name, child in self._children.items():
+            if child.pid == pid:
+                if not self._stopping:
+                    log.warning("%s ended (%s)", name or "the gateway", exit_code)
+                child.schedule_restart(time.monotonic())
 
     def _reconcile_children(self) -> None:
         to_run = {_GATEWAY, *self._guests.to_run()}
-        for name in to_run - self._children.keys():
+        for name in sorted(to_run - self._children.keys()):
             self._children[name] = _Child()
         for name in self._children.keys() - to_run:
-            if pid := self._children[name].pid:
-                _send_signal(pid, signal.SIGTERM)
+            if self._children[name].pid:
+                self._workers[self._placement.group_of(name)].channel.send(_channel.Kind.STOP, name)
             else:
                 del self._children[name]
+                self._placement.remove(name)
+        for group, worker in self._workers.items():
+            if not self._placement.members(group):
+                _send_signal(worker.pid, signal.SIGTERM)
+            elif time.monotonic() - worker.started_s > STEADY_AFTER_S:
+                self._placement.mark_stable(group)
 
     def _start_whoever_is_due(self) -> float:
-        """Start the child processes that are due, and return the seconds until the next check."""
+        """Start the children that are due, and return the seconds until the next check."""
         now_s = time.monotonic()
         starting = sum(self._is_starting(name, now_s) for name in self._children)
         wait_s: float = LOOK_EVERY_S
@@ -154,7 +209,7 @@ class ForkServer:
             elif name and starting >= STARTING_AT_ONCE:
                 return min(wait_s, 0.1)
             else:
-                child.pid = self._fork(name)
+                child.pid = self._start_guest(name) if name else _fork(self._run_gateway)
                 child.at_s = now_s if child.pid else now_s + LOOK_EVERY_S
                 starting += bool(name and child.pid)
         return wait_s
@@ -164,28 +219,33 @@ class ForkServer:
         is_new = bool(name and child.pid) and now_s - child.at_s < READY_WITHIN_S
         return is_new and not self._guests.home(name).socket_path.exists()
 
-    def _fork(self, name: str) -> int:
-        """Fork a child and return its PID, or 0 if the fork failed for lack of resources."""
-        # Block shutdown signals until the child has reset its handlers. The handlers that it
-        # inherits from this process would swallow them.
-        signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
-        try:
-            pid = os.fork()
-        except OSError as error:  # the running children are not affected
-            log.warning("%s cannot start now: %s", name or "the way in for browsers", error)
-            pid = -1
-        if pid == 0 and name:
-            run_guest(self._guests.home(name), self._operator_address, self._origin)
-        elif pid == 0:
-            self._run_gateway()
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
-        return max(pid, 0)
+    def _start_guest(self, name: str) -> int:
+        """Have a guest's worker start its node. Return the worker's PID, or 0 on failure."""
+        group = self._placement.group_of(name)
+        worker = self._workers.get(group) or self._start_worker(group)
+        home = self._guests.home(name)
+        if home.daemon_pid() is None:
+            with suppress(OSError):  # after a crash, the old socket would mislead `_is_starting`
+                home.socket_path.unlink()
+        return worker.pid if worker and worker.channel.send(_channel.Kind.START, name) else 0
+
+    def _start_worker(self, group: int) -> _Worker | None:
+        ours, theirs = _channel.Channel.pair()
+        pid = _fork(
+            lambda: _worker.run_worker(self._guests, self._operator_address, self._origin, theirs)
+        )
+        theirs.close()
+        if not pid:
+            ours.close()
+            return None
+        self._workers[group] = _Worker(pid, ours, time.monotonic())
+        return self._workers[group]
 
     def _stop_all(self, wakeup_read_fd: int) -> None:
         """Send SIGTERM to all children and wait, killing any left after `LEAVE_WITHIN_S`."""
         deadline_s = time.monotonic() + LEAVE_WITHIN_S
         self._signal_all(signal.SIGTERM)
-        while any(child.pid for child in self._children.values()):
+        while self._pids():
             remaining_s = deadline_s - time.monotonic()
             if remaining_s <= 0:
                 self._signal_all(signal.SIGKILL)
@@ -195,9 +255,28 @@ class ForkServer:
             self._reap_children()
 
     def _signal_all(self, signum: signal.Signals) -> None:
-        for child in self._children.values():
-            if child.pid:
-                _send_signal(child.pid, signum)
+        for pid in self._pids():
+            _send_signal(pid, signum)
+
+    def _pids(self) -> set[int]:
+        workers = (worker.pid for worker in self._workers.values())
+        return {self._children[_GATEWAY].pid, *workers} - {0}
+
+
+def _fork(run: Callable[[], NoReturn]) -> int:
+    """Call `run` in a new process. Return its PID, or 0 if resources are lacking."""
+    # Block shutdown signals until the child has reset its handlers. The handlers that it inherits
+    # from this process would swallow them.
+    signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
+    try:
+        pid = os.fork()
+    except OSError as error:  # the running children are not affected
+        log.warning("cannot start a process now: %s", error)
+        pid = -1
+    if pid == 0:
+        run()
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
+    return max(pid, 0)
 
 
 def _send_signal(pid: int, number: signal.Signals) -> None:

@@ -28,12 +28,11 @@ from passby.node.api.client import Client
 from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
 from passby.node.features.community_node.offer_moderation import is_taken_down
-from passby.node.features.guest_hosting import _sign_out
+from passby.node.features.guest_hosting import _capacity, _sign_out
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import (
     DISK_LOOK_S,
     GUEST_DISK_MAX,
-    GUESTS_MAX,
     REQUESTS_AT_ONCE,
     REQUESTS_PER_MINUTE,
     folder_size,
@@ -139,7 +138,7 @@ class GuestGateway:
             ]
         )
         self._guest_rate_limits: Buckets[str] = Buckets(
-            REQUESTS_PER_MINUTE / 60, REQUESTS_AT_ONCE, 2 * GUESTS_MAX
+            REQUESTS_PER_MINUTE / 60, REQUESTS_AT_ONCE, 2 * _capacity.GUESTS_CEILING
         )
         is_behind_proxy = bool(names.link) and names.certificate is None
         self._anonymous_rate_limits = SignupRateLimiter(guests, is_led=is_behind_proxy)

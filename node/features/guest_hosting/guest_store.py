@@ -6,6 +6,7 @@
       .invited/NAME.json    mode 0600, a sign-up link that has not been used yet
       .https/               the ACME account key and the certificate for `guests_domain`
       .coming/NAME/         a data directory that is being created
+      .uploads/             temporary files of the guests' nodes
       .leaving/NAME         marks a guest whose node must not be started again
       .left/NAME-MOMENT/    a removed guest's data directory, until the operator deletes it
 
@@ -32,9 +33,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from passby.node.features.guest_hosting import _capacity
 from passby.node.features.guest_hosting.limits import (
     GUEST_OFFERS_MAX,
-    GUESTS_MAX,
     INVITED_FOR_MS,
     NAME_MAX,
 )
@@ -120,7 +121,7 @@ class Guests:
 
         Raises:
             UsageError: the name is not valid.
-            RefusedError: a guest with this name exists, or `GUESTS_MAX` is reached.
+            RefusedError: a guest with this name exists, or the machine is full.
             LocalError: the link cannot be written to disk.
         """
         name = _validate_name(name)
@@ -129,9 +130,9 @@ class Guests:
         other_names = {*self.names(), *(invitation.name for invitation in self.invited(now_ms))} - {
             name
         }
-        if len(other_names) >= GUESTS_MAX:
+        if len(other_names) >= (most := _capacity.guests_max(self)):
             raise RefusedError(
-                _("One computer can host at most {most} guests.", most=GUESTS_MAX),
+                _("One computer can host at most {most} guests.", most=most),
                 _("Ask another neighbour to host additional guests."),
             )
         key = secrets.token_urlsafe(24)

@@ -10,19 +10,20 @@ import shutil
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from passby.node import _machine
 from passby.node.home import _backup
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 
 GUESTS_MAX: Final = 50
-"""Maximum number of guests on one machine. At 40 MiB each, they need 2 GiB of extra memory."""
+"""Deprecated and unused. The limit depends on the machine's memory and cores."""
 LOAD_MAX: Final = 5.0
-"""One-minute load average at which the machine is too busy for a new guest: pages are slow.
+"""One-minute load average at which two cores are too busy for a new guest. More cores raise it.
 
 Applies to open sign-up, and to `passby community host add` without `--anyway`.
 """
 MEMORY_LEFT_MIN: Final = 200 * 2**20
-"""Minimum free memory in bytes for accepting a new guest: four times what one guest needs."""
+"""Minimum free memory in bytes for accepting a new guest, who may need a new worker."""
 DISK_LEFT_MIN: Final = 2**30
 """Minimum free disk space in bytes for accepting a new guest."""
 INVITED_FOR_MS: Final = 7 * 24 * 3600 * 1000
@@ -139,16 +140,19 @@ class MachineResources(NamedTuple):
 
 def room_at(path: Path) -> MachineResources:
     """Measure the load average, free memory, and free space on the disk that holds `path`."""
-    return MachineResources(os.getloadavg()[0], _free_memory(), shutil.disk_usage(path).free)
+    return MachineResources(
+        os.getloadavg()[0], _machine.free_memory_bytes(), shutil.disk_usage(path).free
+    )
 
 
 def check_load(room: MachineResources) -> None:
     """Check that the machine's load is low enough to invite another guest.
 
     Raises:
-        RefusedError: the load average is `LOAD_MAX` or higher.
+        RefusedError: the load average is too high. See `LOAD_MAX`.
     """
-    if room.load >= LOAD_MAX:
+    # The load average covers the whole machine, even inside a container.
+    if room.load >= LOAD_MAX * max((os.cpu_count() or 1) / 2, 1):
         raise RefusedError(
             _("This server is too busy to host another guest right now."),
             _("Try again later, or add --anyway."),
@@ -158,7 +162,7 @@ def check_load(room: MachineResources) -> None:
 def why_full(room: MachineResources) -> str | None:
     """Return why the machine lacks the memory, disk or CPU for a new guest, or None.
 
-    The number of guests (`GUESTS_MAX`) is not checked.
+    The number of guests is not checked.
     """
     try:
         check_space(room)
@@ -212,10 +216,6 @@ def folder_size(path: Path) -> int:
             except OSError:  # deleted since the directory was listed
                 continue
     return total
-
-
-def _free_memory() -> int:
-    return _proc_field_bytes(Path("/proc/meminfo").read_text("ascii"), "MemAvailable:")
 
 
 def _proc_field_bytes(text: str, field: str) -> int:

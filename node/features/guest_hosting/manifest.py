@@ -16,11 +16,18 @@ if TYPE_CHECKING:
 
 
 def _services() -> Sequence[type[NodeFeature]]:
+    from passby.node.features.guest_hosting._guest_peers import GuestPeersFeature
     from passby.node.features.guest_hosting._tunnel.api import TunnelFeature, TunnelFrontFeature
     from passby.node.features.guest_hosting.api import GuestBackupsFeature
     from passby.node.features.guest_hosting.hosting_api import HostingFeature
 
-    return [GuestBackupsFeature, HostingFeature, TunnelFeature, TunnelFrontFeature]
+    return [
+        GuestBackupsFeature,
+        GuestPeersFeature,
+        HostingFeature,
+        TunnelFeature,
+        TunnelFrontFeature,
+    ]
 
 
 def _web() -> WebUi:

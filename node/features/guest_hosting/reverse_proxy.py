@@ -6,6 +6,8 @@ import logging
 from collections import defaultdict
 from collections.abc import AsyncIterator, Mapping
 from contextlib import contextmanager, suppress
+from functools import lru_cache
+from pathlib import Path
 from typing import Any, Final, NamedTuple, cast
 
 import httpcore
@@ -15,13 +17,13 @@ from starlette.types import Message, Receive, Scope, Send
 
 from passby.node.api import admin_endpoints
 from passby.node.clock import machine_clock
+from passby.node.features.guest_hosting import _capacity
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import (
     ANSWER_WITHIN_S,
     ANSWERS_AT_ONCE,
     FORM_TRIES_EVERY_S,
     FORM_WAITS_S,
-    GUESTS_MAX,
 )
 from passby.node.features.guest_hosting.node_transport import NodeTransport
 from passby.node.home.browser_sessions import BrowserSession, BrowserSessions
@@ -59,12 +61,15 @@ class ReverseProxy:
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
-        self._pool = httpcore.AsyncConnectionPool(
-            max_connections=GUESTS_MAX * ANSWERS_AT_ONCE, max_keepalive_connections=GUESTS_MAX
+        # Each guest has its own pool, because a pool scans all its connections for each request.
+        self._pools: defaultdict[str, httpcore.AsyncConnectionPool] = defaultdict(
+            lambda: httpcore.AsyncConnectionPool(max_connections=None, max_keepalive_connections=2)
         )
         # POST requests never reuse a connection, so a node that is down is detected before any of
         # the body is consumed, and the request can be retried.
-        self._post_pool = httpcore.AsyncConnectionPool(None, max_keepalive_connections=0)
+        self._post_pool = httpcore.AsyncConnectionPool(
+            max_connections=None, max_keepalive_connections=0
+        )
         self._addresses: dict[str, str] = {}
         self._active_requests: dict[str, int] = {}
         self._upload_locks: defaultdict[str, trio.Lock] = defaultdict(trio.Lock)
@@ -124,7 +129,9 @@ class ReverseProxy:
             NotRunningError: the node is not running, or the connection failed.
         """
         pool, retry_for_s = (
-            (self._post_pool, FORM_WAITS_S) if scope["method"] == "POST" else (self._pool, 0)
+            (self._post_pool, FORM_WAITS_S)
+            if scope["method"] == "POST"
+            else (self._pools[guest], 0)
         )
         deadline_s = trio.current_time() + retry_for_s
         body_started = False
@@ -234,6 +241,12 @@ class KnownGuest(NamedTuple):
     cookie: str
 
 
+@lru_cache(maxsize=2 * _capacity.GUESTS_CEILING)
+def _cookie_name(home: Path, _configured_at_ns: int) -> str:
+    """Return a guest's cookie name. The time distinguishes a later guest with the same name."""
+    return cookie_of(Home(home).ledger_key().public)
+
+
 class GuestSessions:
     """Maps a browser's session cookies to the guest who is signed in."""
 
@@ -287,9 +300,10 @@ class GuestSessions:
         }
 
     def _load_guest(self, name: str) -> KnownGuest:
+        home = self._guests.home(name)
         try:
-            return KnownGuest(name, cookie_of(self._guests.home(name).ledger_key().public))
-        except LocalError:  # nobody can sign in to a damaged data directory
+            return KnownGuest(name, _cookie_name(home.path, home.config_path.stat().st_mtime_ns))
+        except (OSError, LocalError):  # nobody can sign in to a damaged data directory
             return KnownGuest(name, "")
 
     def _session(self, guest: KnownGuest, cookies: Mapping[str, str]) -> BrowserSession | None:

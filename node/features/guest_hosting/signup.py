@@ -40,14 +40,13 @@ from passby.node.api.admin import PlacesApi
 from passby.node.api.app import json_answer, refusal_answer
 from passby.node.api.route_registration import language_in, whole_body
 from passby.node.clock import machine_clock
+from passby.node.features.guest_hosting import _capacity
 from passby.node.features.guest_hosting.guest_store import Guests, InvitedGuest, guest_config
 from passby.node.features.guest_hosting.limits import (
     BROUGHT_MAX,
     COMING_FOR_MS,
     COMING_MAX,
     DEALINGS_READ_MAX,
-    GUESTS_MAX,
-    KEPT_FREE,
     STRANGERS_AT_ONCE,
     STRANGERS_KNOWN_MAX,
     STRANGERS_PER_MINUTE,
@@ -520,7 +519,7 @@ def let_come(guests: Guests, name: str, now_ms: int) -> str:
         invitation for invitation in invitations if invitation.until_ms <= now_ms + COMING_FOR_MS
     ]
     taken = {*guests.names(), *(invitation.name for invitation in invitations)}
-    if len(expiring_soon) >= COMING_MAX or len(taken) >= GUESTS_MAX - KEPT_FREE:
+    if len(expiring_soon) >= COMING_MAX or len(taken) >= _capacity.open_places(guests):
         raise RefusedError(
             _("This server can't accept new guests right now."), _("Try again in an hour.")
         )

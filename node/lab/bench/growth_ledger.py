@@ -73,13 +73,15 @@ class _Person(msgspec.Struct, frozen=True):
     cell: int
 
 
-def shop_records(shop: Identity, size: Size, now_ms: int) -> list[Record]:
+def shop_records(
+    shop: Identity, size: Size, now_ms: int, *, _per_neighbour: int = LISTINGS_PER_NEIGHBOUR
+) -> list[Record]:
     """Return the chains of `shop` and its neighbours, in an order in which they can be ingested.
 
     The open listings were published a day before `now_ms` and stay open for `OPEN_FOR_MS`.
     """
     with closing(MemoryStore()) as empty:
-        return _Neighbourhood(Overlay(empty), now_ms).write(shop, size)
+        return _Neighbourhood(Overlay(empty), now_ms).write(shop, size, _per_neighbour)
 
 
 class _Neighbourhood:
@@ -93,12 +95,12 @@ class _Neighbourhood:
         self._products = list(_products())
         self._records: list[Record] = []
 
-    def write(self, identity: Identity, size: Size) -> list[Record]:
+    def write(self, identity: Identity, size: Size, per_neighbour: int) -> list[Record]:
         shop = _Person(identity.key, cell_at(*CENTRE))
         self._append(shop, identity.genesis())
         shares = [
-            min(LISTINGS_PER_NEIGHBOUR, size.foreign_listings - start)
-            for start in range(0, size.foreign_listings, LISTINGS_PER_NEIGHBOUR)
+            min(per_neighbour, size.foreign_listings - start)
+            for start in range(0, size.foreign_listings, per_neighbour)
         ]
         neighbours = [self._neighbour(number) for number in range(len(shares))]
         first_ms = self._at_ms

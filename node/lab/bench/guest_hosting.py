@@ -1,104 +1,124 @@
 """Benchmark of a node that hosts many guests (`passby dev bench guests`).
 
+There are 2,000 listings of 100 neighbours nearby, which each guest fetches from the host. Every
+guest has an alert and a route, and has opened the app. Every tenth guest is *active*: it loads a
+page every few seconds through the gateway, and listens for live updates.
+
 Main output fields:
 
-- `memory_mib`: each guest's proportional set size (PSS), which divides shared pages among the
-  processes that use them.
+- `total_memory_mib`: the highest proportional set size (PSS) of all processes together, from the
+  start of the host. PSS divides shared pages among the processes that use them.
+- `memory_mib`: each guest's share of its process's PSS, at the end.
+- `active_page_ms`: the active guests' page times. `idle_page_ms` is the time of the first page of
+  guests who have been idle, while the active ones browse.
+- `notified_s`: the time from publishing an offer until the guests have a notification about it.
 - `seen_s`: the time from just before one guest publishes an offer until all other guests have it.
 - `idle_cpu`: the fraction of a core that one guest's node uses while no entries are written.
 - `operator_idle_cpu`: the same for the host's own node, to which all guests connect.
+- `other`: the same fields for the release that `--compare` names, with at most 50 guests.
 """
 
 from __future__ import annotations
 
-import secrets
+import math
 import statistics
 import time
-from collections.abc import Callable, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from passby.node.api.client import Client
-from passby.node.clock import machine_clock
-from passby.node.features.guest_hosting.guest_store import Guests, guest_config
-from passby.node.features.guest_hosting.limits import memory_of
-from passby.node.home.config import Config, with_value
-from passby.node.lab.bench.harness import CELL, LOT, as_ms, cpu_s
-from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
+from passby.node.features.guest_hosting.limits import folder_size, memory_of
+from passby.node.lab.bench import _guest_activity, _guest_host
+from passby.node.lab.bench.growth_nodes import Release
+from passby.node.lab.bench.harness import LOT, Progress, as_ms, cpu_s
+from passby.node.lab.demo.local_cluster import wait_for
 from passby.protocol.errors import LocalError
-from passby.protocol.keys import Certificate, SigningKey
 
 UP_WITHIN_S: Final = 600.0
 IDLE_S: Final = 30.0
 REST_S: Final = 20.0
 """Seconds to wait for start-up traffic, such as identifying new peers, to die down."""
 OFFERS: Final = 5
+_ACTIVE_EVERY: Final = 10
+_SETUP_THREADS: Final = 3
+_OTHER_GUESTS_MAX: Final = 50
+"""The limit of earlier releases."""
 
 
-def run(progress: Callable[[str], None], count: int) -> dict[str, Any]:
+def run(
+    progress: Callable[[str], None], count: int, *, _other_python: Path | None = None
+) -> dict[str, Any]:
     """Benchmark a node that hosts `count` guest nodes, and return the results."""
-    with TemporaryDirectory(prefix="passby-bench-") as folder:
-        port, gateway_port = free_ports(2)
-        operator = LocalNode(Path(folder) / "ada", "Ada", CELL, port, machine_clock())
-        text = operator.home.config_path.read_text("utf-8")
-        operator.home.write_config(with_value(text, "guests", f"127.0.0.1:{gateway_port}"))
-        guests = Guests(operator.home.path)
-        names = [f"Guest {number}" for number in range(1, count + 1)]
-        for name in names:
-            _register_guest(guests, name)
-        progress(f"{count} guests come")
-        started = time.monotonic()
-        operator.start()
-        try:
-            operator.wait_until_up()
-            nodes = [Client(guests.home(name), "") for name in names]
-            for node in nodes:
-                wait_for("a guest", partial(_has_mailbox, node), UP_WITHIN_S)
-            up_s = time.monotonic() - started
-            progress("what they take at rest")
-            time.sleep(REST_S)
-            pids = [guests.home(name).daemon_pid() or 0 for name in names]
-            idle = _idle_cpu([operator.pid or 0, *pids])
-            memory = sorted(memory_of(pid) / 2**20 for pid in pids)
-            progress("an offer of one")
-            propagation_times = [_propagation_s(nodes, number) for number in range(OFFERS)]
-            status_times = sorted(_status_s(node) for node in nodes)
-            return {
-                "guests": count,
-                "up_s": round(up_s, 1),
-                "memory_mib": {"p50": statistics.median(memory), "worst": memory[-1]},
-                "operator_memory_mib": memory_of(operator.pid or 0) / 2**20,
-                "idle_cpu": {"p50": statistics.median(idle[1:]), "worst": max(idle[1:])},
-                "operator_idle_cpu": idle[0],
-                "seen_s": {
-                    "p50": statistics.median(propagation_times),
-                    "worst": max(propagation_times),
-                },
-                "status_ms": {
-                    "p50": as_ms(statistics.median(status_times)),
-                    "worst": as_ms(status_times[-1]),
-                },
-            }
-        finally:
-            operator.stop()
+    results = _measure(progress, Release.current(), count)
+    if _other_python is not None:
+        other = Release.of_executable(_other_python)
+        results["other"] = _measure(progress, other, min(count, _OTHER_GUESTS_MAX))
+    return results
 
 
-def _register_guest(guests: Guests, name: str) -> None:
-    now_ms = machine_clock()
-    guest = guests.invited_by(guests.invite(name, now_ms), now_ms)
-    assert guest is not None
-    root = SigningKey(secrets.token_bytes(32))
-    config = guest_config(Config(name=name, cell=CELL), "")
-    guests.move_in(guest, Certificate.issue(root, guest.device(), now_ms), config, now_ms)
+def _measure(progress: Progress, release: Release, count: int) -> dict[str, Any]:
+    progress(f"starting {count} guests ({release.name})")
+    with _guest_host.running(release, count) as host:
+        nodes = [guest.client for guest in host.guests]
+        for node in nodes:
+            wait_for("a guest", partial(_is_ready, node), UP_WITHIN_S)
+        up_s = time.monotonic() - host.started_s
+        progress("adding alerts and routes")
+        with ThreadPoolExecutor(_SETUP_THREADS) as pool:
+            list(pool.map(_guest_activity.settle_in, host.guests))
+        progress("measuring idle guests")
+        time.sleep(REST_S)
+        sharing = Counter(guest.home.daemon_pid() or 0 for guest in host.guests)
+        operator_cpu, *worker_cpu = _idle_cpu([host.pid, *sharing])
+        progress("browsing")
+        active, idle = host.guests[::_ACTIVE_EVERY], host.guests[1::_ACTIVE_EVERY]
+        with _guest_activity.browsing(active) as active_s:
+            idle_s = _guest_activity.first_pages_s(idle)
+            notified_s = _guest_activity.notifications_s(host)
+        progress("publishing offers")
+        seen_s = [_propagation_s(nodes, number) for number in range(OFFERS)]
+        sizes = sharing.values()
+        return {
+            "guests": count,
+            "active_guests": len(active),
+            "guest_processes": len(sharing),
+            "up_s": round(up_s, 1),
+            "total_memory_mib": round(host.peak_memory / 2**20),
+            "memory_mib": _spread(memory_of(pid) / 2**20 / size for pid, size in sharing.items()),
+            "operator_memory_mib": memory_of(host.pid) / 2**20,
+            "disk_mib": _spread(folder_size(guest.home.path) / 2**20 for guest in host.guests),
+            "idle_cpu": _spread(cpu / size for cpu, size in zip(worker_cpu, sizes, strict=True)),
+            "operator_idle_cpu": operator_cpu,
+            "active_page_ms": _spread(map(as_ms, active_s)),
+            "idle_page_ms": _spread(map(as_ms, idle_s)),
+            "notified_s": {kind: _spread(times) for kind, times in notified_s.items()},
+            "seen_s": _spread(seen_s),
+            "status_ms": _spread(as_ms(_status_s(node)) for node in nodes),
+        }
 
 
-def _has_mailbox(node: Client) -> bool:
-    try:
-        return node.call("GET", "/v1/mailbox")["uses"] is not None
-    except LocalError:
-        return False
+def _spread(values: Iterable[float]) -> dict[str, float]:
+    ordered = sorted(values)
+    return {
+        "p50": statistics.median(ordered),
+        "p95": ordered[math.ceil(0.95 * len(ordered)) - 1],
+        "worst": ordered[-1],
+    }
+
+
+def _is_ready(node: Client) -> bool:
+    """Return whether a guest has its mailbox and all listings."""
+    with suppress(LocalError):
+        has_mailbox = node.call("GET", "/v1/mailbox")["uses"] is not None
+        if has_mailbox and node.call("GET", "/v1/status")["lots_open"] >= _guest_host.LISTINGS:
+            return True
+    time.sleep(1)  # polling must not slow the start down
+    return False
 
 
 def _idle_cpu(pids: Sequence[int]) -> list[float]:

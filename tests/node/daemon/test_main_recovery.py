@@ -31,5 +31,5 @@ def test_a_ledger_damaged_again_is_rebuilt_only_if_the_node_ran_long_enough_in_b
     monkeypatch.setattr(main, "monotonic", lambda: run_s * len(runs))
     unused = cast("Any", None)
     with pytest.raises(LedgerDamagedError, match="a bad page") if gives_up else nullcontext():
-        main._run_with_recovery(home, unused, unused, (), (), watcher=unused)
+        main._run_with_recovery(home, unused, unused, (), (), runtime=unused)
     assert len(list(tmp_path.glob("passby.db.damaged-?"))) == rebuilds

@@ -1,0 +1,134 @@
+"""Runs one guest's node in a thread of a worker, with a limit on its CPU time."""
+
+from __future__ import annotations
+
+import logging
+import os
+import threading
+import time
+from collections.abc import Callable
+
+import trio
+
+from passby.node.daemon._runtimes import ThreadRuntime
+from passby.node.daemon._thread_logs import ThreadLogs
+from passby.node.daemon.main import serve
+from passby.node.features.guest_hosting.guest_store import enforce_settings
+from passby.node.features.guest_hosting.limits import WORK_AT_ONCE_S, WORK_PIECE_S, WORK_SHARE
+from passby.node.home.data_directory import Home
+from passby.protocol.errors import LocalError
+
+_log = logging.getLogger(__name__)
+
+
+class CpuBudget:
+    """Token bucket that allows `WORK_SHARE` of one core, after a burst of `WORK_AT_ONCE_S`."""
+
+    def __init__(self, now_s: float) -> None:
+        self._left_s: float = WORK_AT_ONCE_S
+        self._charged_at_s = now_s
+
+    def charge(self, cpu_s: float, now_s: float) -> float:
+        """Count CPU time, and return the seconds to pause. Pauses are short, to stay connected."""
+        refill_s = WORK_SHARE * (now_s - self._charged_at_s)
+        self._left_s = max(min(self._left_s + refill_s, WORK_AT_ONCE_S) - cpu_s, -WORK_PIECE_S)
+        self._charged_at_s = now_s
+        return max(-self._left_s / WORK_SHARE, 0)
+
+
+class LoopMeter(trio.abc.Instrument):
+    """Pauses a guest's event loop when it has used up its CPU budget, and counts its rounds.
+
+    Helper threads and subprocesses count only for a guest that `is_alone` in its worker, because
+    their CPU time cannot be attributed otherwise.
+
+    Attributes:
+        busy_round: the number of the round that the loop is running, or None while it waits.
+    """
+
+    def __init__(
+        self, is_alone: Callable[[], bool], sleep: Callable[[float], None] = time.sleep
+    ) -> None:
+        self.busy_round: int | None = None
+        self._is_alone = is_alone
+        self._sleep = sleep
+        self._rounds = 0
+        self._checked_at_s = time.monotonic()
+        self._budget = CpuBudget(self._checked_at_s)
+        self._thread_s, self._process_s = 0.0, sum(os.times()[:4])
+        self._has_warned = False
+
+    def after_io_wait(self, timeout: float) -> None:  # noqa: ARG002 - trio's signature
+        self._rounds += 1
+        self.busy_round = self._rounds
+
+    def after_run(self) -> None:
+        self.busy_round = None
+
+    def before_io_wait(self, timeout: float) -> None:  # noqa: ARG002 - trio's signature
+        self.busy_round = None
+        now_s = time.monotonic()
+        if now_s - self._checked_at_s < WORK_PIECE_S:
+            return
+        thread_s, process_s = time.thread_time(), sum(os.times()[:4])
+        used_s = process_s - self._process_s if self._is_alone() else thread_s - self._thread_s
+        self._thread_s, self._process_s, self._checked_at_s = thread_s, process_s, now_s
+        if pause_s := self._budget.charge(used_s, now_s):
+            if not self._has_warned:
+                self._has_warned = True
+                _log.warning("this node has used up its share of the processor")
+            self._sleep(pause_s)
+            self._checked_at_s = time.monotonic()
+
+
+class GuestThread(threading.Thread):
+    """The thread of one guest's node. Its failures go to the guest's log, and end only the thread.
+
+    Args:
+        home: the guest's data directory.
+        operator_address: the multiaddr of the operator's node on this machine.
+        origin: the public HTTPS origin of the guests' web UI, if any.
+        logs: the worker's log handler.
+        meter: the instrument for the node's event loop.
+        on_ended: called in this thread once `has_ended` is set.
+    """
+
+    def __init__(
+        self,
+        home: Home,
+        operator_address: str,
+        origin: str | None,
+        logs: ThreadLogs,
+        meter: LoopMeter,
+        on_ended: Callable[[], None],
+    ) -> None:
+        super().__init__(name=f"guest {home.path.name}", daemon=True)
+        self.meter = meter
+        self.runtime = ThreadRuntime(home, meter)
+        self.has_ended = False
+        self.ran_out_of_memory = False
+        self._home = home
+        self._operator_address = operator_address
+        self._origin = origin
+        self._logs = logs
+        self._on_ended = on_ended
+
+    def run(self) -> None:
+        try:
+            with self._logs.routed_to(self._home.log_path):
+                self._serve()
+        finally:
+            self.has_ended = True
+            self._on_ended()
+
+    def _serve(self) -> None:
+        try:
+            home = Home.open(self._home.path)
+            enforce_settings(home, self._operator_address, self._origin)
+            self._logs.set_level(home.config().log_level)
+            serve(home, _runtime=self.runtime)
+        except LocalError as error:
+            _log.error("%s %s", error.message, error.hint)
+        except BaseException as error:  # noqa: BLE001 - must reach the guest's own log
+            self.ran_out_of_memory = bool(BaseExceptionGroup("", [error]).subgroup(MemoryError))
+            _log.exception("the node failed because of a bug")

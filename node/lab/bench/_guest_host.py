@@ -1,0 +1,116 @@
+"""Runs the host of the guest benchmark, and samples the memory of all its processes."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import subprocess
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from passby.geo.cells import cell_at, cell_text
+from passby.node.api.client import Client
+from passby.node.clock import machine_clock
+from passby.node.features.guest_hosting.guest_store import Guests
+from passby.node.features.guest_hosting.limits import memory_of
+from passby.node.home.data_directory import Home
+from passby.node.lab.bench.growth_ledger import Size, shop_records
+from passby.node.lab.bench.growth_nodes import Release
+from passby.node.lab.bench.harness import children
+from passby.node.lab.bench.large_ledger_startup import CENTRE
+from passby.node.lab.demo.local_cluster import free_ports, wait_for
+from passby.node.trust.own_device_identity import Identity
+from passby.protocol.entry import SALT_BYTES, encode_record
+from passby.protocol.keys import Certificate, SigningKey
+
+LISTINGS: Final = 2_000
+_LISTINGS_PER_NEIGHBOUR: Final = 20
+_SAMPLE_EVERY_S: Final = 3
+_SCRIPTS: Final = Path(__file__).parent
+
+
+@dataclass(frozen=True)
+class Guest:
+    home: Home
+    gateway: str
+    cookie: str
+
+    @property
+    def client(self) -> Client:
+        return Client(self.home, "")
+
+
+@dataclass
+class Host:
+    client: Client
+    pid: int
+    guests: list[Guest]
+    started_s: float = field(default_factory=time.monotonic)
+    peak_memory: int = 0
+    """The highest sample of all processes' proportional set size, in bytes."""
+
+
+@contextmanager
+def running(release: Release, count: int) -> Iterator[Host]:
+    """Start a host with `count` new guests and `LISTINGS` listings, without waiting for it."""
+    with TemporaryDirectory(prefix="passby-bench-") as folder, ExitStack() as stack:
+        home = Home(Path(folder) / "ada")
+        guests = _create(release, home, count)
+        log = stack.enter_context(home.log_path.open("ab"))
+        process = subprocess.Popen(  # noqa: S603  # passby itself
+            release.command("-m", "passby.node.cli", "--home", home.path, "up"),
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=log,
+            start_new_session=True,
+        )
+        stack.callback(_stop, process, Guests(home.path))
+        host, stopped = Host(Client(home, ""), process.pid, guests), threading.Event()
+        stack.callback(stopped.set)
+        threading.Thread(target=_sample_memory, args=(host, stopped), daemon=True).start()
+        yield host
+
+
+def _create(release: Release, home: Home, count: int) -> list[Guest]:
+    def run_script(name: str, *arguments: object) -> bytes:
+        command = release.command(_SCRIPTS / name, *map(str, arguments))
+        return subprocess.check_output(command)  # noqa: S603  # our own script
+
+    port, gateway_port = free_ports(2)
+    gateway, cell = f"127.0.0.1:{gateway_port}", cell_text(cell_at(*CENTRE))
+    cookies = json.loads(run_script("_guest_setup.py", home.path, cell, port, gateway, count))
+    records = home.path.with_name("records")
+    records.write_bytes(_neighbours_records())
+    run_script("growth_ingest.py", records, home.database_path)
+    return [Guest(Guests(home.path).home(name), gateway, cookies[name]) for name in cookies]
+
+
+def _neighbours_records() -> bytes:
+    now_ms = machine_clock()
+    root, key = (SigningKey(secrets.token_bytes(32)) for _ in range(2))
+    certificate = Certificate.issue(root, key.public, now_ms)
+    first = Identity(key, "Ben", certificate.raw, secrets.token_bytes(SALT_BYTES), b"")
+    size = Size(_LISTINGS_PER_NEIGHBOUR, LISTINGS - _LISTINGS_PER_NEIGHBOUR, trades=0)
+    records = shop_records(first, size, now_ms, _per_neighbour=_LISTINGS_PER_NEIGHBOUR)
+    return b"".join(map(encode_record, records))
+
+
+def _sample_memory(host: Host, stopped: threading.Event) -> None:
+    while not stopped.wait(_SAMPLE_EVERY_S):
+        host.peak_memory = max(host.peak_memory, _tree_memory(host.pid))
+
+
+def _tree_memory(pid: int) -> int:
+    return memory_of(pid) + sum(map(_tree_memory, children(pid)))
+
+
+def _stop(process: subprocess.Popen[bytes], guests: Guests) -> None:
+    process.terminate()
+    process.wait()
+    wait_for("the end of the guests' nodes", lambda: guests.launcher() is None)
