@@ -96,5 +96,5 @@ def pytest_unconfigure(config: pytest.Config) -> None:
 
 @pytest.fixture
 def public_trades(monkeypatch):
-    """Make the nodes in this process buy publicly, as they do from a seller with an old version."""
+    """Turn off private purchases for in-process nodes, as if every seller ran an old version."""
     monkeypatch.setattr("passby.node._trade_visibility.of_offers", lambda *_, **__: "public")

@@ -60,7 +60,7 @@ async def open_offer(service: Any) -> str:
 # --- The tables ----------------------------------------------------------------------------------
 
 
-async def test_every_former_attribute_of_a_service_resolves(service: Any) -> None:
+async def test_every_deprecated_attribute_of_the_service_class_still_resolves(service: Any) -> None:
     for name in service_parts():
         assert getattr(service, name) is not None, name
     assert call_adapters.feature(service, "things.Keeping") is call_adapters.feature(
@@ -68,7 +68,9 @@ async def test_every_former_attribute_of_a_service_resolves(service: Any) -> Non
     )
 
 
-async def test_every_former_attribute_of_a_participant_resolves(service: Any) -> None:
+async def test_every_deprecated_attribute_of_the_participant_class_still_resolves(
+    service: Any,
+) -> None:
     node = service.participant
     for name in PARTS:
         assert node.part(type(getattr(node, name))) is getattr(node, name), name
@@ -89,7 +91,10 @@ def test_the_table_of_call_adapters_uses_current_parameter_and_class_names() -> 
 
 
 class RecordingCaller:
-    """Calls methods of the proxy classes, and records the `[replaced_api_classes]` lines used."""
+    """Calls methods of the deprecated API classes, and records which ones were called.
+
+    The records have the form of the `[replaced_api_classes]` lines.
+    """
 
     def __init__(self, service: Any) -> None:
         self._service = service
@@ -211,7 +216,9 @@ async def test_every_method_of_the_replaced_api_classes_can_still_be_called(serv
 # --- Removed members -----------------------------------------------------------------------------
 
 
-async def test_a_participant_uses_the_components_of_its_service(service: Any) -> None:
+async def test_deprecated_participant_attributes_return_the_components_of_the_running_service(
+    service: Any,
+) -> None:
     node = service.participant
     assert node.things is call_adapters.feature(service, "items.ItemsFeature").things
     assert isinstance(node.changing_hands, call_adapters.OwnershipTransfers)
@@ -220,7 +227,7 @@ async def test_a_participant_uses_the_components_of_its_service(service: Any) ->
     node.makers.close()
 
 
-async def test_a_participant_without_a_service_creates_its_components() -> None:
+async def test_deprecated_participant_attributes_create_components_if_there_is_no_service() -> None:
     async with street(MemoryMaker()) as lane:
         (ann,) = await lane.settle("ann")
         assert ann.participant.changing_hands is ann.participant.changing_hands
@@ -456,7 +463,7 @@ def test_feature_modules_are_found_by_old_names(name: str, count: int, attribute
     assert all(hasattr(module, attribute) for module in modules)
 
 
-def test_feature_texts_are_generated_from_the_manifests() -> None:
+def test_the_legacy_feature_text_files_are_generated_from_the_manifests() -> None:
     rides = dict(feature_files.texts("commands.txt"))["passby.node.features.rides"]
     assert rides[1] == "Things and wishes: commands.commute after ride"
     for name, field in (("needs.txt", "requires"), ("backup.txt", "backup_files")):

@@ -39,7 +39,7 @@ def required_by(lines, environment, omitted):
     return {name for name, _ in seen}
 
 
-def test_the_runtime_group_is_what_passby_requires_on_the_supported_platforms():
+def test_the_pinned_runtime_dependencies_equal_those_required_on_supported_platforms():
     declared = [line.replace(UV_NOTICE, "") for line in PROJECT["dependencies"]]
     required = set()
     for system in ("linux", "darwin"):
@@ -67,7 +67,7 @@ def test_the_dev_group_has_everything_that_the_tools_require():
     assert required <= {*GROUPS["runtime"], *GROUPS["dev"]}
 
 
-def test_each_package_is_in_one_group():
+def test_each_pinned_package_is_in_exactly_one_dependency_group():
     assert sum(map(len, GROUPS.values())) == len(PINS)
 
 

@@ -20,7 +20,7 @@ def test_the_wait_to_skip_midnight_is_zero_except_in_the_minutes_around_midnight
     assert seconds_to_skip_midnight(now.timestamp()) == wait_s
 
 
-def test_a_node_can_be_given_any_local_hour():
+def test_the_local_hour_helper_can_set_any_hour_of_the_day():
     for hour in range(24):
         before_s = time.time()
         with local_hour(hour):

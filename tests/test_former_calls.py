@@ -53,7 +53,7 @@ def is_instance_attribute(owner: type, name: str) -> bool:
 
 
 @pytest.mark.parametrize("snapshot", SNAPSHOTS, ids=lambda path: path.stem)
-def test_every_earlier_signature_still_fits_or_has_an_adapter(snapshot: Path) -> None:
+def test_every_released_function_signature_still_works_or_has_an_adapter(snapshot: Path) -> None:
     lines = snapshot.read_text(encoding="utf-8").splitlines()
     assert len(lines) > 2000
     broken, reordered = [], set()

@@ -109,7 +109,7 @@ def test_third_party_files_match_their_licence_and_checksum_lists(listed: str) -
 
 
 def test_core_packages_never_read_the_clock() -> None:
-    """The import contracts forbid `time`, but not `datetime`, whose types are fine."""
+    """Scan for calls like `datetime.now`, because the import linter only forbids `time`."""
     clocks = {"now", "utcnow", "today"}
     asked = [
         f"{path.relative_to(ROOT)}:{at.lineno}"
@@ -145,7 +145,7 @@ def home(tmp_path: Path) -> str:
 
 
 def test_the_command_line_starts_without_the_heavy_packages(home: str) -> None:
-    """Imports within functions are fine, and invisible to the import contracts."""
+    """Check the imports at run time, because lazy imports inside functions are allowed."""
     imported = imported_by("status", "--home", home)
     assert "passby.node.api.client" in imported
     assert not (HEAVY | SLOW | {"msgspec"}) & imported

@@ -1,4 +1,4 @@
-"""The public interface grows only by decision, and loses no command, flag, setting or route."""
+"""Additions to the public interface need review, and no command, flag, setting or route is lost."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ Delete them from tests/public_names/reviewed.list."""
 
 
 def is_lost(entry: Entry, current: set[Entry]) -> bool:
-    """Return whether a promised entry that is not in `current` has stopped working."""
+    """Return whether a released public name that is missing from `current` no longer works."""
     if entry.kind != "member":
         return entry.kind in NEVER_REMOVED
     # The class may have been renamed, or the member may have moved to a base class.

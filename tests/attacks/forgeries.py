@@ -52,13 +52,13 @@ def genesis(key: SigningKey, at_ms: int) -> Record:
 
 
 def offer(key: SigningKey, first: Record, at_ms: int, name: str = "bait") -> Record:
-    """Return a valid offer that follows `first`."""
+    """Return a validly signed offer record that follows `first` in the author's chain."""
     body = offer_body(key.public, first.entry.id, at_ms, name)
     return Record(sign(key, body), SALT, payload(name))
 
 
 def record_of(raw: bytes) -> bytes:
-    """Encode arbitrary entry bytes as a record with the "bait" offer's payload."""
+    """Encode arbitrary entry bytes as a wire record, with the default test offer's payload."""
     carried = SALT + payload("bait")
     return encode_uvarint(len(raw)) + raw + encode_uvarint(len(carried)) + carried
 

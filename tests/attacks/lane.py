@@ -40,7 +40,7 @@ MIB = 2**20
 
 
 class Mallory:
-    """A peer that can open sync streams to Ann and send arbitrary bytes on them."""
+    """An attacker that opens sync streams to the victim and sends arbitrary bytes on them."""
 
     def __init__(self, network: Libp2pNetwork, victim: PeerId) -> None:
         self.network = network
@@ -71,7 +71,7 @@ class Mallory:
                 self._reader.feed(await self.stream.receive_some(self._reader.room))
 
     async def is_cut_off(self) -> None:
-        """Wait until Ann has closed the stream."""
+        """Wait until the victim has closed the stream."""
         if self.stream is not None:
             with trio.fail_after(60), suppress(RemoteError):
                 while await self.stream.receive_some():
@@ -79,7 +79,7 @@ class Mallory:
             self.stream = None
 
     async def names(self, author: bytes, seq: int, short_id: bytes = b"anything") -> None:
-        """Greet Ann and announce a head."""
+        """Open a sync session with the victim, and announce an author's chain head at `seq`."""
         await self.say(HELLO + encode_message(Heads((NamedHead(author, seq, short_id),))) + LISTED)
 
     async def hang_up(self) -> None:
@@ -89,7 +89,7 @@ class Mallory:
 
 
 class Lane:
-    """Ann, Ben and Mallory, with assertions about their state."""
+    """The victim (Ann), an honest peer (Ben) and the attacker (Mallory), with state checks."""
 
     def __init__(self, ann: Household, ben: Household, mallory: Mallory) -> None:
         self.ann = ann
@@ -98,13 +98,13 @@ class Lane:
 
     @property
     def score(self) -> float:
-        """Ann's peer score for Mallory, whether or not they are connected."""
+        """The victim's peer score for the attacker, whether or not they are connected."""
         network = self.ann.network
         assert isinstance(network, Libp2pNetwork)
         return network._standing.score(self.mallory.network.peer_id, trio.current_time())
 
     def forgive(self) -> None:
-        """Reset Mallory's score, so that the test can try more attacks."""
+        """Reset the attacker's peer score, so that the test can try more attacks."""
         network = self.ann.network
         assert isinstance(network, Libp2pNetwork)
         network._standing._faults.clear()
@@ -113,14 +113,14 @@ class Lane:
         await eventually(lambda: self.score < 0)
 
     async def lives_on(self) -> None:
-        """Check that new lots still propagate both ways between Ann and Ben."""
+        """Check that new listings still propagate both ways between the two honest nodes."""
         for one, other in ((self.ann, self.ben), (self.ben, self.ann)):
             lot = await one.list()
             await eventually(lambda lot=lot, other=other: other.has_lot(lot))
         assert self.ben.network.peer_id in self.ann.network.peers()
 
     def holds(self, author: bytes) -> int:
-        """Return how many of an author's entries Ann has stored."""
+        """Return how many of an author's entries the victim has stored."""
         return self.ann.participant.chains.head_seq(author)
 
 

@@ -58,7 +58,7 @@ class Pair:
         return int(self.ann.address.split("/")[4])
 
     def trade(self) -> None:
-        """Run a trade between the two, from the offer to the payment receipt."""
+        """Run a trade between the two honest nodes, from the offer to the payment receipt."""
         ann, ben = self.ann, self.ben
         (listed,) = ann.post("/v1/lots", {"lots": [EGGS]})["results"]
         lot = listed["id"]
@@ -77,11 +77,11 @@ class Pair:
             wait_for("the end", lambda node=node: _state(node, path) == "SETTLED")
 
     def peers(self) -> set[str]:
-        """Return the ids of Ann's connected peers."""
+        """Return the ids of the victim's connected peers."""
         return {peer["peer_id"] for peer in self.ann.get("/v1/peers")["peers"]}
 
     async def has_cut_off(self, *attackers: Libp2pNetwork) -> None:
-        """Wait until Ann has disconnected every attacker."""
+        """Wait until the victim has disconnected every attacker."""
         ids = {attacker.peer_id for attacker in attackers}
         with trio.fail_after(120):
             while ids & await trio.to_thread.run_sync(self.peers):  # noqa: ASYNC110  # by the API
@@ -172,7 +172,7 @@ def stranger(name: str, victim: PeerId | None = None) -> Libp2pNetwork:
 
 @asynccontextmanager
 async def attacker(both: Pair, name: str, *, hears: bool = True) -> AsyncIterator[Libp2pNetwork]:
-    """Connect a stranger to Ann, subscribed to her topic or not."""
+    """Yield an attacker connected to the victim. If `hears`, it also joins the gossip topic."""
     network = stranger(name, both.peer_id)
     async with network.run():
         if hears:

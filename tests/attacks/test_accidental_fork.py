@@ -1,4 +1,4 @@
-"""Not an attack: a device forks by accident, and its root key resolves the fork once."""
+"""Not an attack: a device forks its chain by accident, and its owner resolves the fork."""
 
 from __future__ import annotations
 
@@ -144,7 +144,7 @@ class ByHand:
 
 
 async def test_a_fork_resolution_that_arrives_with_a_conflicting_head_applies_at_once() -> None:
-    """The conflict is at a seq that is no longer stored by the time it is handled."""
+    """The resolution deletes the conflicting entry before the node handles the conflict."""
     anna = Person("anna")
     kept, laptop = anna.device("phone"), anna.device("laptop")
     kept.note()

@@ -42,7 +42,9 @@ def block(who: Household, whom: Household) -> Block:
 
 
 @pytest.mark.slow
-async def test_a_blocked_authors_lots_disappear_and_no_new_ones_are_stored(lane: Street) -> None:
+async def test_a_blocked_authors_listings_disappear_and_no_new_ones_are_stored(
+    lane: Street,
+) -> None:
     ann, bea, cat = await lane.settle("ann", "bea", "cat")
     old = await bea.list()
     await eventually(lambda: ann.has_lot(old) and cat.has_lot(old))
@@ -63,7 +65,7 @@ async def test_a_blocked_authors_lots_disappear_and_no_new_ones_are_stored(lane:
     await eventually(lambda: ann.has_lot(new) and ann.has_lot(old))
 
 
-async def test_a_book_snapshot_from_before_a_block_does_not_restore_blocked_lots(
+async def test_a_book_snapshot_from_before_a_block_does_not_restore_blocked_listings(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, bea = await lane.settle("ann", "bea")

@@ -1,4 +1,4 @@
-"""Anybody can issue statements about a private device, so each is verified only once."""
+"""Anybody can sign bogus revocations of an anonymous device, so each is verified only once."""
 
 from __future__ import annotations
 

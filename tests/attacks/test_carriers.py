@@ -1,4 +1,4 @@
-"""Attacks on deliveries: carriers that vanish, and takers that misuse others as carriers."""
+"""Attacks on deliveries: carriers that vanish, and buyers that misuse others as carriers."""
 
 from __future__ import annotations
 

@@ -27,7 +27,10 @@ def other_second_entry(house: Household) -> Record:
 
 
 async def write_second_entry(buyer: Household, *others: Household) -> None:
-    """Give a buyer an entry to contradict: a private purchase adds none to the device's chain."""
+    """Add a second entry to the buyer's chain, so that the test can fork the chain there.
+
+    A private purchase adds no entry to that chain.
+    """
     lot = await buyer.list(name="Spare tyre")
     await eventually(lambda: all(house.has_lot(lot) for house in others))
 

@@ -223,7 +223,7 @@ def agreed() -> Deal:
     return Deal.between(Party("ben"), [Party("anna")]).agree()
 
 
-def test_no_pair_of_an_honest_trade_proves_a_breach() -> None:
+def test_no_two_entries_of_an_honest_trade_make_a_valid_fraud_proof() -> None:
     deal = agreed()
     deal.handover(1)
     deal.goods(1)
@@ -249,7 +249,7 @@ def reached(signed: tuple[Entry, ...], entries: list[Entry]) -> list[Entry]:
     return list(found.values())
 
 
-def test_a_taker_cannot_frame_its_lister_with_an_altered_proposal() -> None:
+def test_a_buyer_cannot_frame_the_seller_with_an_altered_proposal() -> None:
     deal = agreed()
     release = deal.release(1, at_ms=HANDOVER_UNTIL + 1)
     assert not deal.fold(HANDOVER_UNTIL + 2).faults

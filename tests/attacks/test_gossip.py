@@ -26,7 +26,7 @@ FORGER = SigningKey(b"forger" + bytes(26))
 
 
 async def until_heard(here: Lane, data: bytes, holds: str) -> None:
-    """Publish until Ann has reacted, because the mesh takes a moment to form."""
+    """Publish until the victim has reacted, because the gossip mesh takes a moment to form."""
     with trio.fail_after(60):
         while True:
             # Bypass our own network's limits, as an attacker would.
@@ -37,7 +37,7 @@ async def until_heard(here: Lane, data: bytes, holds: str) -> None:
 
 
 async def known_forger(here: Lane) -> None:
-    """Give Ann the forger's genesis, so that the next entry does not leave a gap."""
+    """Give the victim the first entry of the forger's chain, so that the next leaves no gap."""
     await here.ann.participant.chains.admit([FIRST], SignatureCheck.EACH)
 
 

@@ -25,7 +25,7 @@ async def here() -> AsyncIterator[Street]:
 
 
 async def present(to: Household, said: bytes, by: Network) -> bytes:
-    """Send raw bytes to Ann and return her response, which is empty if she resets the stream."""
+    """Send raw bytes to the inviter. Return the response, which is empty after a stream reset."""
     await by.connect(to.address)
     stream = await by.open_stream(to.network.peer_id, JOIN_PROTOCOL)
     try:

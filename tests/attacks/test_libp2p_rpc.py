@@ -109,7 +109,7 @@ async def test_prunes_for_unknown_topics_are_not_stored() -> None:
         assert not [topic for topic in remembered if topic.startswith("made-up")]
 
 
-async def test_hundreds_of_messages_in_one_rpc_are_a_flood() -> None:
+async def test_an_rpc_with_hundreds_of_messages_is_penalised_as_a_flood() -> None:
     async with village() as here:
         whole = rpc_pb2.RPC()
         whole.ParseFromString(message())

@@ -125,7 +125,7 @@ async def test_a_completely_full_store_is_within_the_documented_footprint(tmp_pa
         tracemalloc.stop()
 
 
-def test_mail_for_staged_trades_is_evicted_before_a_real_pickup_address():
+def test_a_full_mailbox_evicts_mail_for_fake_trades_before_a_real_pickup_address():
     def usage(number, owner, size):
         return Usage(number.to_bytes(32), owner, owner, size, MailClass.KNOWN, Standing.NEW)
 

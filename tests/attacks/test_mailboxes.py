@@ -252,7 +252,7 @@ async def test_a_mailbox_sees_only_the_recipient_and_the_length(lane: Street) ->
 async def test_a_mailbox_address_must_match_its_peer_id_and_is_not_redialled_right_after_a_failure(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Otherwise a recipient could make a sender dial any address, as often as it likes."""
+    """A recipient must not be able to make a sender dial arbitrary addresses repeatedly."""
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))

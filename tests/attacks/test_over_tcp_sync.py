@@ -55,7 +55,7 @@ def both(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
 
 
 async def until_cut_off(network: Libp2pNetwork, both: Pair, attack: Attack) -> None:
-    """Repeat the attack in new sessions until Ann disconnects the attacker."""
+    """Repeat the attack in new sessions until the victim disconnects the attacker."""
     with trio.fail_after(PATIENCE_S):
         while network.peer_id in await trio.to_thread.run_sync(both.peers):
             mallory = Mallory(network, both.peer_id)

@@ -79,7 +79,9 @@ async def test_delivery_addresses_go_only_to_the_carrier_and_only_after_confirma
         assert place.encode()[:9] not in everything
 
 
-async def test_a_taker_cannot_obtain_an_address_through_its_own_steps_alone(lane: Street) -> None:
+async def test_a_buyer_cannot_obtain_the_sellers_address_without_the_sellers_acceptance(
+    lane: Street,
+) -> None:
     ann, eve = await lane.settle("ann", "eve")
     await with_places(ann)
     await ann.join(eve)
@@ -106,7 +108,7 @@ async def test_a_taker_cannot_obtain_an_address_through_its_own_steps_alone(lane
 
 @pytest.mark.slow
 async def test_a_queued_address_is_withdrawn_when_the_trade_ends(lane: Street) -> None:
-    """Otherwise a buyer could propose, go offline, let it lapse and still get the address."""
+    """A buyer must not get the seller's address by going offline until the trade expires."""
     ann, ben = await lane.settle("ann", "ben")
     await with_places(ann)
     await ann.join(ben)

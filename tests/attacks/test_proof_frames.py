@@ -66,7 +66,7 @@ def unsigned(entry: Entry) -> Entry:
 
 
 async def knows(here: Lane, records: list[Record]) -> None:
-    """Give a chain to Ann, and through her to Ben."""
+    """Store a chain on the victim's node, and wait until it has synced to the honest peer."""
     author, seq = records[-1].entry.author, records[-1].entry.seq
     here.ben.participant.following.add(author, machine_clock())
     await here.ann.participant.chains.admit(records, SignatureCheck.EACH)
@@ -144,7 +144,7 @@ async def test_a_fork_proof_goes_from_node_to_node_over_real_streams(tmp_path: P
         assert here.score == 0
 
 
-async def test_two_checkpoints_of_one_size_freeze_their_author_on_both_sides(
+async def test_a_proof_of_conflicting_checkpoints_freezes_their_author_on_both_honest_nodes(
     tmp_path: Path,
 ) -> None:
     one, _ = carl()

@@ -37,7 +37,7 @@ def view_of(
 
 
 @given(honest_pairs, ring_pairs, st.sampled_from(PEOPLE))
-def test_a_ring_with_one_real_trade_gains_nothing_from_its_internal_trades(
+def test_a_sybil_ring_with_one_real_trade_gains_no_trust_from_its_internal_trades(
     honest: list[tuple[bytes, bytes]], ring: list[tuple[bytes, bytes]], caught: bytes
 ) -> None:
     edge = (SYBILS[0], caught)
@@ -55,7 +55,7 @@ def test_a_ring_with_one_real_trade_gains_nothing_from_its_internal_trades(
 
 
 @given(honest_pairs, ring_pairs)
-def test_a_ring_without_any_real_trade_has_no_effect(
+def test_a_sybil_ring_without_any_real_trade_gains_no_trust(
     honest: list[tuple[bytes, bytes]], ring: list[tuple[bytes, bytes]]
 ) -> None:
     found = view_of([*honest, *ring], {sybil: [*HONEST, ME] for sybil in SYBILS})
@@ -64,7 +64,7 @@ def test_a_ring_without_any_real_trade_has_no_effect(
 
 
 @given(honest_pairs, ring_pairs, st.sampled_from(PEOPLE), st.integers(1, 5))
-def test_a_rings_ratings_raise_nobodys_trust_and_lower_no_honest_users(
+def test_ratings_by_a_sybil_ring_neither_raise_trust_nor_harm_honest_users(
     honest: list[tuple[bytes, bytes]],
     ring: list[tuple[bytes, bytes]],
     caught: bytes,

@@ -34,7 +34,7 @@ HOSTILE = [
 
 
 def ledger(name: str) -> MemoryStore:
-    """Return a ledger with one chain, whose author and lot are both called `name`."""
+    """Return a ledger with one chain, whose author and listing are both called `name`."""
     author, root = Author("hostile"), SigningKey(named("root"))
     certificate = Certificate.issue(root, author.public, NOW_MS).raw
     fact = certificate_commitment(SALT, certificate)

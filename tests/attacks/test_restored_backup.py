@@ -217,7 +217,7 @@ def test_backup_and_restore_from_the_command_line(tmp_path: Path, capsys: Captur
 
 
 # --- by copying the folder -----------------------------------------------------------------
-async def test_a_home_copied_byte_for_byte_refuses_to_append(tmp_path: Path) -> None:
+async def test_a_copied_data_directory_refuses_to_append_to_the_ledger(tmp_path: Path) -> None:
     home, _ = made(tmp_path / "home")
     await say(home)
     shutil.copytree(home.path, tmp_path / "copy")
@@ -277,7 +277,7 @@ async def test_a_node_that_lost_its_own_entries_appends_again_after_fetching_the
 
 # --- rollback of a whole disk or virtual machine, including the guard ---------------------------
 async def set_back(anna: Household, tmp_path: Path, *others: Household) -> list[bytes]:
-    """Roll Anna's machine back to before its last three entries, and return their lots."""
+    """Roll a node's ledger and rollback guard back by three listings, and return their ids."""
     database, guard = tmp_path / "anna.db", tmp_path / "anna.guard"
     await anna.list(name="Before")
     await anna.stop()

@@ -1,4 +1,4 @@
-"""Peers try to learn a lot's exact location, which its lister sent to one traveller."""
+"""Peers try to learn a listing's exact location, which its seller sent to one traveller."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _opens(data: bytes, eve: Household) -> bool:
         return False
 
 
-async def test_only_the_traveller_who_asked_can_read_a_lots_exact_location(
+async def test_only_the_traveller_who_asked_can_read_a_listings_exact_location(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     sent: list[bytes] = []

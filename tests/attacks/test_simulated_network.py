@@ -1,4 +1,4 @@
-"""The numbered attacks on a large in-memory network, whose trades must continue meanwhile."""
+"""The attacks numbered in README.md, on a large in-memory network that must keep trading."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ TORSION = bytes.fromhex("c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7
 
 
 class Town:
-    """Households in a ring with chords, each with four neighbours."""
+    """Test nodes connected in a ring with shortcuts, so that each has four peers."""
 
     def __init__(self, folk: list[Household]) -> None:
         self.folk = folk
@@ -211,7 +211,9 @@ async def test_attack_07_a_backdated_entry_is_proven_misbehaviour(town: Town) ->
 
 
 @pytest.mark.slow
-async def test_attack_13_a_withheld_tail_is_fetched_from_another_peer(town: Town) -> None:
+async def test_attack_13_entries_that_one_peer_withholds_are_fetched_from_another(
+    town: Town,
+) -> None:
     author = Author("cut short")
     author.genesis()
     for _ in range(9):

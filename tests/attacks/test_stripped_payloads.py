@@ -23,7 +23,7 @@ def record_of(household: Household, seq: int) -> Record:
     return found
 
 
-async def test_gossip_without_its_payload_is_rejected_and_does_not_hide_the_lot() -> None:
+async def test_gossip_without_its_payload_is_rejected_and_does_not_hide_the_listing() -> None:
     async with street(MemoryMaker()) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         lot = await ann.list()

@@ -105,7 +105,9 @@ def gossip(to: Household, record: Record, sender: str) -> GossipVerdict:
 
 
 @pytest.mark.slow
-async def test_a_flood_of_sybils_leaves_honest_lots_visible(both: Street, small_room: int) -> None:
+async def test_a_flood_of_sybils_leaves_honest_listings_visible(
+    both: Street, small_room: int
+) -> None:
     """Covers attack 15 in README.md: an attacker floods a cell with fake authors."""
     ann, ben, mallory = await both.settle("ann", "ben", "mallory")
     await ann.vouch(ben)
@@ -152,7 +154,7 @@ async def test_a_flood_does_not_evict_an_author_known_for_a_day(
 
 @pytest.mark.slow
 async def test_a_flood_through_sync_cannot_fill_the_disk(both: Street, small_room: int) -> None:
-    """Attack 31: any number of authors, with chains of any length."""
+    """Covers attack 31 in README.md: an attacker syncs many long chains of fake authors."""
     ann, mallory = await both.settle("ann", "mallory")
     before = peak_rss()
     elsewhere = cell_at(-33.87, 151.21)
@@ -288,7 +290,7 @@ async def test_a_buyer_gets_only_one_reservation_at_a_time_until_the_seller_vouc
     await ben.sees(trades[1], TradeState.CONFIRMED)
 
 
-async def test_a_stranger_whose_trade_has_ended_may_reserve_another_lot(lane: Street) -> None:
+async def test_a_stranger_whose_trade_has_ended_may_reserve_another_listing(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lots = [await ann.list(), await ann.list()]
     await eventually(lambda: all(ben.has_lot(lot) for lot in lots))
@@ -338,7 +340,7 @@ async def test_accepting_a_trade_raises_the_buyers_storage_quota_and_settling_it
 async def test_an_id_prefix_shared_by_thousands_of_keys_gives_a_short_error_message(
     lane: Street,
 ) -> None:
-    """Attack 19: of the keys that share a prefix, only a limited number are listed."""
+    """Covers attack 19 in README.md: an attacker generates many keys with the same prefix."""
     ann = await lane.open("ann")
     ground = [bytes.fromhex("abcd") + b"%030d" % number for number in range(5000)]
     with pytest.raises(RefusedError) as caught:
@@ -367,7 +369,7 @@ async def test_a_name_shared_by_many_authors_is_ambiguous(lane: Street) -> None:
 async def test_a_peer_that_forwards_part_of_a_chain_cannot_be_framed_by_its_author(
     lane: Street,
 ) -> None:
-    """A chain with a valid signature only at its end cannot be served to strangers in part."""
+    """If only a chain's last signature is valid, a peer must not serve just its first part."""
     ann, ben = await lane.settle("ann", "ben")
     sly = sybil("sly", 100)
     garbage = [

@@ -88,7 +88,7 @@ def test_the_maximum_timestamp_can_still_be_formatted() -> None:
     assert formatting.until(UINT64_MAX)
 
 
-async def test_a_reserve_that_would_bind_the_taker_for_ever_is_not_confirmed(
+async def test_a_buyer_does_not_confirm_a_reservation_with_an_unbounded_deadline(
     lane: Street,
 ) -> None:
     ben = await lane.open("ben")

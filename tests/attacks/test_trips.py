@@ -48,7 +48,7 @@ def marks(who: Household) -> Iterator[bytes]:
 async def test_a_trip_devices_traffic_contains_nothing_that_identifies_its_owner(
     maker: type[Maker],
 ) -> None:
-    """The device syncs its owner's chain, trades, chats and is asked for an invite."""
+    """Inspect an anonymous device's traffic as it syncs, trades, chats and handles invites."""
     tap = Tap()
     async with street(TappedMaker(maker(), tap)) as here:
         ann, ben = await here.settle("ann", "ben")

@@ -63,7 +63,7 @@ async def twin(lane: Street, liar: Household) -> Household:
 # --- a lister with two histories ---------------------------------------------------------
 
 
-async def test_a_lister_who_forks_in_a_partition_cannot_sell_twice_to_buyers_who_need_a_quorum(
+async def test_a_seller_who_forks_in_a_partition_cannot_sell_twice_to_buyers_who_need_a_quorum(
     lane: Street,
 ) -> None:
     liar, ben, cleo, *witnesses = await lane.settle("liar", "ben", "cleo", "w1", "w2", "w3")
@@ -93,7 +93,9 @@ async def test_a_lister_who_forks_in_a_partition_cannot_sell_twice_to_buyers_who
     assert not ben.trade(trades[ben]).confirms
 
 
-async def test_two_signed_trees_of_one_size_give_the_witness_a_fork_proof(lane: Street) -> None:
+async def test_two_conflicting_checkpoints_of_the_same_size_give_the_witness_a_fork_proof(
+    lane: Street,
+) -> None:
     liar, carl = await lane.settle("liar", "carl")
     await liar.list()
     await eventually(lambda: carl.participant.chains.head_seq(liar.author) == 2)
@@ -250,7 +252,7 @@ async def a_foreign_cosignature(stream: Stream, request: bytes) -> None:
 
 
 def forged_by(claimed: Household) -> Answer:
-    """Answer with a cosignature under the claimed key's name, signed by another."""
+    """Return a handler that forges a cosignature: the witness's key name, but another key."""
 
     async def answer(stream: Stream, request: bytes) -> None:
         verifier = claimed.participant.own_witness.verifier
@@ -338,7 +340,7 @@ async def test_paying_in_advance_during_an_eclipse_fails_with_no_quorum(lane: St
 
 
 @pytest.mark.slow
-async def test_an_old_cosigned_checkpoint_does_not_cover_a_later_reserve(
+async def test_a_cosigned_checkpoint_older_than_the_reservation_does_not_count_for_the_quorum(
     lane: Street,
 ) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")

@@ -63,7 +63,7 @@ def things(street: list[LocalNode], routes_and_refills: None) -> None:
 def measured(
     street: list[LocalNode], things: None, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """Give Anna a linked sensor, some discovered sensors and a rule with a proposal."""
+    """Give the first node sensors, and an inventory rule whose draft awaits approval."""
     anna, now_s = street[0], time.time()
     told = [
         {"n": "shelf", "u": "%", "v": 0.9 - hour / 200, "t": now_s + (hour - 150) * 3600}
@@ -149,7 +149,7 @@ def screens(home: LocalNode, most: int = 2) -> list[str]:
 def test_no_screen_has_an_accessibility_violation_or_overflows_horizontally(
     browser: Browser, street: list[LocalNode], theme: str, width: int
 ) -> None:
-    """axe-core takes a second per screen, so it checks each theme at only one width."""
+    """Run axe-core at only one width per theme, because it takes a second per screen."""
     faults: list[Any] = []
     with browsing(browser, street[0], color_scheme=theme) as page:
         home = page.url.rstrip("/")

@@ -1,4 +1,8 @@
-"""A phone away from home, at 390 px: a node behind NAT, Pebble, push and a sibling site."""
+"""A phone away from home uses its owner's node, which is behind NAT.
+
+The test covers certificates from Pebble (a test ACME server), push notifications, and isolation
+from another user's site under the same domain. The phone is 390 px wide.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +55,7 @@ OVERFLOW_COOKIES = """(domain) => {
 
 
 def _set_up_at_home(playwright: Playwright, world: Community, folder: Path) -> str:
-    """Fill in the form in a browser on Bo's computer, and return the link in the QR code."""
+    """Enable remote access in a browser on the owner's computer. Return the QR code's link."""
     program = shutil.which("chromium-headless-shell") or shutil.which("chromium")
     launcher = folder / "chromium-at-home"
     command = shlex.join(world.house.machine.command(str(program)))
@@ -100,7 +104,7 @@ def _approve_cleo(page: Page, world: Community) -> None:
 
 
 def _receive_push(phone: Page, world: Community, service: PushService) -> str:
-    """Subscribe, have Ada list an item on Bo's way, and return the path in the push message."""
+    """Subscribe to push, list an item on the user's route, and return the notification's path."""
     receiver = PushedBrowser(service, "phone")
     keys = receiver.address.keys
     address = {
@@ -122,7 +126,10 @@ def _receive_push(phone: Page, world: Community, service: PushService) -> str:
 
 
 def _visit_sibling(phone: Page, world: Community) -> None:
-    """Run a hostile script on Cleo's origin, without her node's Content Security Policy."""
+    """Attack the phone's session with a script on another user's subdomain.
+
+    The script runs without that site's Content Security Policy.
+    """
     victim, sibling = f"https://{world.bo.host}", f"https://{world.cleo.host}"
     (cookie,) = phone.context.cookies()
     wait_for("the token's copy", lambda: phone.evaluate("localStorage.getItem('passby-token')"))

@@ -30,7 +30,7 @@ def test_a_user_without_neighbours_is_welcomed_and_sees_no_error(
         expect(page.locator(".state .bar")).to_have_count(0)
 
 
-def test_a_bike_is_found_from_home_then_sorted_and_filtered(
+def test_a_search_from_the_home_page_can_be_sorted_and_filtered(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street

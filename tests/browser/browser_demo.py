@@ -1,4 +1,6 @@
-"""The demo's driver requests the brake fluid on a phone. This also takes the README's screenshot.
+"""In the built-in demo, a driver requests an offer on a phone.
+
+This also takes the README's screenshot.
 
 To update the image:
 

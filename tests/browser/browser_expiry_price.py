@@ -12,7 +12,7 @@ from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 SENTENCE = "half a quart of DOT 5.1 brake fluid for Volvo V70, expires in five weeks"
 
 
-def test_brake_fluid_is_published_at_the_suggested_price(
+def test_expiring_goods_are_published_at_the_suggested_falling_price(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street

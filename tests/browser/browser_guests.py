@@ -253,7 +253,7 @@ def test_a_guests_browser_stores_the_phrase_encrypted_and_keeps_unsent_messages(
 def test_every_browser_reminds_a_guest_until_the_recovery_phrase_is_confirmed(
     browser: Browser, hosts: tuple[Operator, Operator]
 ) -> None:
-    """An iPhone's Home Screen app starts with Safari's cookies, but without its storage."""
+    """Imitate an iPhone's Home Screen app, which gets Safari's cookies but not its storage."""
     reminder = "You haven't saved your recovery phrase yet."
     with phone(browser) as (safari, _), phone(browser) as (app, sent):
         words = move_in(safari, hosts[0].command("add", "Ida", "--anyway")["link"])
@@ -307,7 +307,11 @@ def agreed(page: Page, bos: Page, bo: LocalNode, thing: str) -> None:
 def test_every_guest_continues_an_open_trade_on_a_new_host_when_the_old_one_is_gone(
     browser: Browser, hosts: tuple[Operator, Operator], bo: LocalNode, tmp_path: Path
 ) -> None:
-    """Wim has only his phrase, Cem only a backup, Ola a second phone, and Lea deferred hers."""
+    """Four guests recover their accounts in different ways.
+
+    Wim has only his recovery phrase, Cem has only a backup, Ola has a second phone, and Lea has not
+    written her phrase down yet.
+    """
     eva = hosts[1]
     gone = Operator(tmp_path / "ivy")
     gone.start()

@@ -48,7 +48,7 @@ The video shows the image `inView`, and ZXing decodes its frames.
 
 @pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]:
-    """Anna and Ben, whose nodes also let phones sign in."""
+    """Yield two connected nodes, Anna's and Ben's, that phones can sign in to."""
     with neighbours(tmp_path_factory.mktemp("h"), "Anna", "Ben") as (anna, ben):
         ben.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
         yield [anna, ben]

@@ -1,4 +1,7 @@
-"""From the Settings form to a guest's first request over HTTPS, at 390 px, against Pebble."""
+"""A user turns on guest hosting in Settings, and a guest then requests an item over HTTPS.
+
+Certificates come from Pebble, a test ACME server. The screens are 390 px wide.
+"""
 
 from __future__ import annotations
 
@@ -143,7 +146,7 @@ def _sign_up_and_request(phone: Page, link: str) -> None:
     expect(phone).to_have_url(re.compile(f"^{ORIGIN}/trade/"))
 
 
-def test_from_the_settings_form_to_a_guests_first_request_over_https(
+def test_enabling_hosting_in_settings_lets_a_guest_request_an_item_over_https(
     request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
     if ran_in_private_network(request, tmp_path):

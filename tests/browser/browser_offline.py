@@ -31,7 +31,7 @@ SAVED: Final = """async () => {
 
 @pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]:
-    """Anna, who sells, and Bo, who buys."""
+    """Yield the connected nodes of a seller (Anna) and a buyer (Bo)."""
     with neighbours(tmp_path_factory.mktemp("o"), "Anna", "Bo") as both:
         both[0].post("/v1/settings", {"key": "place", "value": ADDRESS})
         yield both
@@ -359,7 +359,7 @@ def test_pickup_image_with_non_latin_text_and_message_queue_both_work_over_plain
         assert_accessible(page)
 
 
-def test_a_revoked_browser_blanks_every_tab_and_back_shows_nothing(
+def test_revoking_a_session_clears_every_tab_and_the_back_button_reveals_nothing(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street

@@ -32,7 +32,7 @@ def choose(page: Page, name: str) -> None:
     page.get_by_label("Add photos").set_input_files(PHOTOS / name)
 
 
-def test_after_consenting_to_the_download_three_taps_make_an_offer(
+def test_an_offer_is_created_from_a_photo_after_consenting_to_the_model_download(
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("HF_HUB_OFFLINE")

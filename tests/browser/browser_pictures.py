@@ -104,7 +104,9 @@ def click(page: Page, label: str) -> None:
     page.wait_for_load_state()
 
 
-def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) -> None:
+def test_the_web_app_tutorial_can_be_followed_and_its_screenshots_are_captured(
+    browser: Browser, tmp_path: Path, images: Path
+) -> None:
     """Follow docs/tutorial/web-app.md step by step, using the labels that it quotes."""
     photo = (files("passby.node.lab.demo") / "photos" / "frying-pan.jpg").read_bytes()
     with setup_page(browser, tmp_path / "anna") as anna, setup_page(browser, tmp_path / "bo") as bo:

@@ -96,7 +96,9 @@ def test_a_new_user_who_enters_an_invite_link_in_setup_sees_the_inviters_listing
             run_passby("--home", str(home), "down")
 
 
-def test_a_bike_is_offered_by_its_photo(browser: Browser, ada: Operator, bo: LocalNode) -> None:
+def test_a_photo_added_to_an_offer_appears_in_another_users_search_results(
+    browser: Browser, ada: Operator, bo: LocalNode
+) -> None:
     photo = BytesIO()
     Image.new("RGB", (800, 600), "#2060c0").save(photo, "JPEG")
     with browsing(browser, ada, **PHONE) as page:
@@ -155,7 +157,7 @@ def test_a_german_search_term_finds_english_listings_and_filters_apply_immediate
         expect(names.filter(has_text="Sofa")).to_have_count(0)
 
 
-def test_a_third_neighbour_asks_a_question_within_eight_clicks_of_the_invitation(
+def test_an_invited_user_can_ask_about_a_listing_within_eight_clicks(
     browser: Browser, ada: Operator
 ) -> None:
     offer(ada, "Wooden ladder")
@@ -176,7 +178,7 @@ def test_a_third_neighbour_asks_a_question_within_eight_clicks_of_the_invitation
         expect(page.get_by_role("link", name="Cleo")).to_be_visible()
 
 
-def test_a_drill_is_offered_with_its_history(
+def test_an_offered_inventory_item_shows_its_repair_history_to_other_users(
     browser: Browser, ada: Operator, bo: LocalNode
 ) -> None:
     with browsing(browser, ada, **PHONE) as page:
@@ -198,7 +200,9 @@ def test_a_drill_is_offered_with_its_history(
         )
 
 
-def test_a_private_alert_finds_a_match(browser: Browser, ada: Operator, bo: LocalNode) -> None:
+def test_a_search_alert_reports_a_matching_offer_without_publishing_a_request(
+    browser: Browser, ada: Operator, bo: LocalNode
+) -> None:
     with browsing(browser, bo, **PHONE) as page:
         find(page, "sewing machine")
         press(page, "Create an alert")

@@ -27,7 +27,10 @@ HERE: Final = ("--page", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0", "--n
 
 @contextmanager
 def two(folder: Path, *module: str) -> Iterator[tuple[Person, LocalNode]]:
-    """Run Anna, who has had only inbound connections, and Bo. `module` runs her node."""
+    """Run two connected nodes, Anna's and Bo's. Anna's has had only inbound connections.
+
+    `module` optionally names the Python module that starts Anna's node.
+    """
     with ExitStack() as ends:
         anna = ends.enter_context(living(folder, "Anna", *module))
         bo = ends.enter_context(living(folder, "Bo")).node

@@ -26,7 +26,7 @@ EAST: Final = (52.375, 4.9)
 
 @pytest.fixture
 def tiles(street: list[LocalNode]) -> Iterator[LocalTiles]:
-    """A new tile server, which Anna has not agreed to use."""
+    """Yield a local tile server, configured on the first node with map tiles still disabled."""
     with local_tiles() as server:
         street[0].post("/v1/settings", {"key": "map_tiles", "value": "false"})
         street[0].post("/v1/settings", {"key": "tile_server", "value": server.template})

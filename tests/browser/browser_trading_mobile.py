@@ -68,7 +68,7 @@ class Phone(NamedTuple):
 
 @pytest.fixture(scope="module")
 def both(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Phone]]:
-    """Anna, who has entered her bank account, and Bo, who has not."""
+    """Yield the phones of two connected users. Only the first, Anna, has set a bank account."""
     with neighbours(tmp_path_factory.mktemp("j"), "Anna", "Bo") as (anna, bo):
         anna.stop()
         anna.home.write_config(with_value(anna.home.config_path.read_text(), "pay_to", IBAN))

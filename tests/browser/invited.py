@@ -1,4 +1,4 @@
-"""From an invitation to the first question, on a phone with nothing installed.
+"""A new user opens an invitation in a phone's browser and asks a question about a listing.
 
 To time it: python -m tests.browser.invited
 """

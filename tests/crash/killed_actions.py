@@ -86,7 +86,10 @@ async def running(home):
 
 
 async def plan_actions(home):
-    """Prepare the sample, and return each action as its preparing requests and its own request."""
+    """Prepare the data directory, and return the API requests for each user action.
+
+    The last request of each list is the action itself. Any earlier ones set it up.
+    """
     async with running(home) as (api, node):
         await api.post("/v1/away/back", {})
         await api.post("/v1/lots", {"lots": [listing(f"Jar {number}") for number in range(70)]})

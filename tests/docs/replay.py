@@ -331,7 +331,7 @@ def _alike(shown: list[str], told: list[str]) -> bool:
 
 
 def _as_long(shown: list[str], told: list[str]) -> list[str]:
-    """Omit the same lines from the new output that the page's single `...` omitted."""
+    """Shorten the new output at the same place as the `...` line in the documented output."""
     cuts = [at for at, line in enumerate(shown) if line.strip() == CUT]
     if len(cuts) != 1:
         return told

@@ -141,7 +141,7 @@ def test_signatures_cannot_be_swapped_between_a_root_statement_and_search_counts
     ids=["certificate with a key as kind", "revocation with a key as kind", "kind as key", "extra"],
 )
 @pytest.mark.parametrize("parse", [parse_statement, Certificate.parse, parse_searches])
-def test_a_signed_mixture_of_both_formats_is_rejected(
+def test_a_signed_hybrid_of_a_root_statement_and_search_counts_is_rejected(
     parse: Callable[[bytes], object], array: list[Value]
 ) -> None:
     message = STATEMENT_PREFIX + encode(array)

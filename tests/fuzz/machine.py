@@ -80,7 +80,7 @@ def fuzz(
 
 
 def for_s(seconds: float) -> Callable[[Tally], bool]:
-    """Return a `goes_on` condition that holds for this many seconds."""
+    """Return a predicate that keeps the fuzzer running for this many seconds."""
     until_s = time.monotonic() + seconds
     return lambda tally: tally.runs % 16 != 0 or time.monotonic() < until_s
 

@@ -1,4 +1,4 @@
-"""Fuzz targets for private trades. The content is sealed first, so that the input reaches it."""
+"""Fuzz targets for private trades. Input is encrypted first, so that it gets past decryption."""
 
 from __future__ import annotations
 

@@ -144,7 +144,7 @@ def test_any_frame_of_any_kind_is_refused_or_parsed(kind: int, body: bytes) -> N
     ids=lambda data: data[:8].hex() or "empty",
 )
 def test_known_msgpack_attacks_are_refused_by_every_decoder(data: bytes) -> None:
-    """Deep nesting, false lengths, extensions, floats, non-canonical forms, bad keys and text."""
+    """Try deep nesting, false lengths, extensions, floats, non-canonical forms and bad strings."""
     with pytest.raises(RemoteError):
         decode(data, PAYLOAD_MAX)
     with pytest.raises(RemoteError):

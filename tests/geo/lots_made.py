@@ -1,4 +1,4 @@
-"""Builders and Hypothesis strategies for test lots."""
+"""Builders and Hypothesis strategies for test listings."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def hash_of(text: str) -> bytes:
 
 
 def lot(side: Side, name: str, **given: Any) -> BookLot:
-    """Return a lot that matches any other default lot, with the fields in `given` overridden."""
+    """Return a listing with defaults that match each other, overridden by the fields in `given`."""
     fields: dict[str, Any] = {
         "id": hash_of(name),
         "author": hash_of(f"author of {name}"),
@@ -96,7 +96,7 @@ def places(latitude: float = 52.375, longitude: float = 4.884) -> st.SearchStrat
 def lots(
     side: Side, number: st.SearchStrategy[int], where: st.SearchStrategy[int]
 ) -> st.SearchStrategy[BookLot]:
-    """Draw lots of `side`. Lots with the same number have the same id."""
+    """Draw listings of `side`. Listings with the same number have the same id."""
     is_offer = side == Side.OFFER
     late = st.integers(NOW_MS + 2 * DAY_MS, NOW_MS + 9 * DAY_MS)
     day = mostly(st.none() | late, times)

@@ -1,4 +1,4 @@
-"""Allocation among several bidders and lots, checked against brute force on small cases."""
+"""Allocation among several bidders and listings, checked against brute force on small cases."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_seats_and_boot_space_go_to_the_set_of_bids_with_the_highest_total_value
 
 
 @given(st.tuples(st.integers(0, 6), st.integers(0, 4)), bids, st.randoms())
-def test_a_share_does_not_depend_on_the_order_of_the_bids(
+def test_the_allocation_does_not_depend_on_the_order_of_the_bids(
     capacity: tuple[int, int], offered: list[AuctionBid], dice: Any
 ) -> None:
     shuffled = list(offered)
@@ -73,7 +73,7 @@ gains = st.lists(
 
 
 @given(st.integers(0, 8), gains)
-def test_a_request_is_filled_from_the_lots_with_the_highest_total_gain(
+def test_a_request_is_filled_from_the_listings_with_the_highest_total_gain(
     wanted: int, lots: dict[bytes, dict[int, int]]
 ) -> None:
     gained, plan = takes(wanted, lots)
@@ -89,7 +89,7 @@ def test_a_request_is_filled_from_the_lots_with_the_highest_total_gain(
     assert gained == max(tried)
 
 
-def test_a_request_for_six_is_split_across_three_lots() -> None:
+def test_a_request_for_six_units_is_split_across_three_listings() -> None:
     drawers = {hash_of(f"{at}"): {1: 5, 2: 9} for at in range(3)}
     gained, plan = takes(6, drawers)
     assert gained == 27
@@ -209,7 +209,7 @@ def test_a_request_below_one_offers_minimum_is_filled_from_other_offers() -> Non
     ),
     st.lists(st.integers(1, 9), min_size=1, max_size=4),
 )
-def test_every_suggestion_can_be_proposed_and_nothing_is_left_that_fits(
+def test_suggested_allocations_respect_order_sizes_and_leave_no_usable_stock_unassigned(
     lots: list[tuple[int, int, int]], wants: list[int]
 ) -> None:
     offers = [

@@ -1,4 +1,4 @@
-"""A lot's bid queue, and the strategy by which a buyer bids across lots."""
+"""A listing's bid queue, and the strategy by which a buyer bids across listings."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_a_first_come_queue_ignores_higher_bids() -> None:
     assert queue.floors(2) == {}
 
 
-def test_an_outbid_buyer_moves_to_the_next_best_lot_and_back_when_its_price_rises() -> None:
+def test_an_outbid_buyer_tries_the_next_best_listing_and_returns_if_outbid_there_too() -> None:
     seeker = BiddingStrategy(1)
     seeker.knows(NEAR, {1: 100})
     seeker.knows(FAR, {1: 70})
@@ -67,7 +67,7 @@ def test_an_outbid_buyer_moves_to_the_next_best_lot_and_back_when_its_price_rise
     assert seeker.moves(ANNA) == Moves([], {})
 
 
-def test_a_buyer_switches_to_a_much_better_lot_unless_already_committed() -> None:
+def test_a_buyer_switches_to_a_much_better_listing_unless_already_committed() -> None:
     seeker = BiddingStrategy(1)
     seeker.knows(FAR, {1: 60})
     seeker.moves(ANNA)

@@ -65,14 +65,14 @@ def test_a_stock_reduction_drops_the_bids_that_no_longer_fit() -> None:
     assert {word.who for word in lot.holds(3, 3)} == {ANNA, BEN}
 
 
-def test_no_auction_reopens_for_a_lot_that_has_ended() -> None:
+def test_no_auction_reopens_for_a_listing_that_has_ended() -> None:
     lot = counter()
     lot.bid(ANNA, 2, 50, 0)
     lot.work(100)
     assert lot.free(2, ENDS_MS) == []
 
 
-def test_bid_amounts_are_every_step_for_small_lots_and_halvings_for_large_ones() -> None:
+def test_biddable_amounts_are_all_multiples_for_small_stocks_and_halves_for_large_ones() -> None:
     assert amounts_of(2, 2, 7) == [2, 4, 6]
     assert amounts_of(3, 1, 2) == []
     assert amounts_of(1, 1, 946) == [1, 3, 7, 14, 29, 59, 118, 236, 473, 946]
@@ -80,7 +80,7 @@ def test_bid_amounts_are_every_step_for_small_lots_and_halvings_for_large_ones()
 
 
 @given(steps)
-def test_no_more_is_promised_or_held_than_the_lot_has(
+def test_an_auction_never_allocates_more_than_the_listings_stock(
     said: list[tuple[str, int, int, int, int]],
 ) -> None:
     lot, remaining, now_ms = counter(5), 5, 0

@@ -1,4 +1,4 @@
-"""The index prefilter may pass lots that do not match, but never drops one that does."""
+"""The index prefilter may pass listings that do not match, but never drops one that does."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def kept(there: BookLot, asker: BookLot) -> bool:
 
 
 @given(lots(Side.OFFER, st.just(0), st.just(HOME)), lots(Side.REQUEST, st.just(1), st.just(HOME)))
-def test_every_matching_lot_passes_the_filter(offer_: BookLot, request_: BookLot) -> None:
+def test_every_matching_listing_passes_the_filter(offer_: BookLot, request_: BookLot) -> None:
     if isinstance(fit(offer_, request_, NOW_MS), Match):
         assert kept(offer_, request_)
         assert kept(request_, offer_)
@@ -39,7 +39,7 @@ def test_the_prefilter_keeps_an_offer_and_a_request_with_equal_prices_however_hi
     assert kept(request(price=price), offer(price=price))
 
 
-def test_lots_that_are_too_expensive_or_in_another_unit_are_filtered_out() -> None:
+def test_listings_that_are_too_expensive_or_in_another_unit_are_filtered_out() -> None:
     cheap, dear = Price(100, 1, "EUR"), Price(102, 1, "EUR")
     assert not kept(offer(price=dear), request(price=cheap))
     assert not kept(request(price=cheap), offer(price=dear))
@@ -49,7 +49,7 @@ def test_lots_that_are_too_expensive_or_in_another_unit_are_filtered_out() -> No
 
 @pytest.mark.parametrize("side", Side)
 @given(data=st.data())
-def test_index_values_computed_from_rows_equal_those_computed_from_lots(
+def test_index_values_computed_from_rows_equal_those_computed_from_listings(
     side: Side, data: st.DataObject
 ) -> None:
     book = Book(side)

@@ -38,7 +38,7 @@ def test_an_empty_area_uses_the_topic_cell_and_reports_too_few_authors() -> None
     assert "only 0 of the 3" in told.reason
 
 
-def test_one_author_with_many_lots_counts_once() -> None:
+def test_one_author_with_many_listings_counts_once() -> None:
     counts = authors_by_cell([(HOME, author(1))] * 50)
     assert not coarsen(HOME, counts, 2).enough
 

@@ -52,7 +52,7 @@ def test_a_pentagon_cell_has_five_neighbouring_gossip_topics() -> None:
 
 
 @given(st.sampled_from([5, 8]).flatmap(cells))
-def test_a_wide_subscription_covers_the_topics_of_every_home_in_the_wide_cell(home: int) -> None:
+def test_homes_in_the_same_coarse_cell_get_the_same_wide_topic_subscription(home: int) -> None:
     wide = topics_around(home, wide=True)
     assert set(topics_around(home)) <= set(wide)
     assert len(wide) == 19 or any(
@@ -64,7 +64,9 @@ def test_a_wide_subscription_covers_the_topics_of_every_home_in_the_wide_cell(ho
 
 
 @given(cells(8), st.integers(0, 5))
-def test_rings_add_up_to_the_disk_and_never_overlap(cell: int, ring_k: int) -> None:
+def test_h3_rings_around_a_cell_are_disjoint_and_together_form_its_disk(
+    cell: int, ring_k: int
+) -> None:
     rings = [ring(cell, at) for at in range(ring_k + 1)]
     together = [at for one in rings for at in one]
     assert len(together) == len(set(together))
@@ -73,7 +75,7 @@ def test_rings_add_up_to_the_disk_and_never_overlap(cell: int, ring_k: int) -> N
 
 @pytest.mark.parametrize("resolution", [5, 7, 8])
 @given(data=st.data())
-def test_a_cover_misses_no_cell_that_reaches_into_the_circle(
+def test_the_cells_covering_a_circle_include_every_cell_that_overlaps_it(
     resolution: int, data: st.DataObject
 ) -> None:
     cell = data.draw(cells(resolution))
@@ -92,6 +94,6 @@ def test_a_cover_misses_no_cell_that_reaches_into_the_circle(
     assert all(distance_m(cell, at) <= farthest_m + 1 for at in found)
 
 
-def test_a_cover_of_half_the_world_is_refused() -> None:
+def test_no_covering_cells_are_computed_for_an_excessive_radius() -> None:
     assert cover(cell_at(52.375, 4.884, 8), 10_000_000) is None
     assert cover(cell_at(52.375, 4.884, 8), 39_000) is None

@@ -1,4 +1,4 @@
-"""Listing counts on the map: each open lot counts in one cell, even if its location is coarse."""
+"""The map counts each open listing in exactly one cell, even if its location is coarse."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ NOW_MS = 1_000
 
 
 def book_of(*lots: tuple[int, bytes, int, int]) -> Book:
-    """Return a book of lots, each given as (cell, author, remaining, expiry)."""
+    """Return a book of listings, each given as (cell, author, remaining, expiry)."""
     book = Book(Side.OFFER)
     for number, (cell, author, left, until_ms) in enumerate(lots, 1):
         said = Offer(

@@ -114,7 +114,7 @@ REFUSED: list[tuple[Mismatch, dict[str, Any], dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("why", "offer_", "request_"), FITTING, ids=[why for why, *_ in FITTING])
-def test_a_matching_pair_is_found_by_both_books(
+def test_a_matching_offer_and_request_find_each_other_in_the_order_books(
     why: str, offer_: dict[str, Any], request_: dict[str, Any]
 ) -> None:
     match = matched(offer_, request_)
@@ -128,7 +128,7 @@ def test_a_matching_pair_is_found_by_both_books(
 
 
 @pytest.mark.parametrize(("rule", "offer_", "request_"), REFUSED)
-def test_a_pair_that_fails_one_rule_is_found_by_neither_book(
+def test_an_offer_and_a_request_that_fail_one_matching_rule_do_not_find_each_other(
     rule: Mismatch, offer_: dict[str, Any], request_: dict[str, Any]
 ) -> None:
     assert held(offer_, request_) is rule
@@ -143,7 +143,7 @@ def test_every_mismatch_rule_has_a_test_case() -> None:
     assert {rule for rule, *_ in REFUSED} == set(Mismatch)
 
 
-def test_only_an_agreed_substitute_stands_in_for_a_product() -> None:
+def test_a_different_product_matches_only_if_it_is_an_agreed_substitute() -> None:
     agreed = {GTINS[0]: frozenset({GTINS[1]})}
     named, other = {"gtin": GTINS[0]}, {"gtin": GTINS[1], "category": "elsewhere"}
     assert matched(other, named, substitutes=agreed).by is Fit.SUBSTITUTE
@@ -199,7 +199,9 @@ def test_without_time_windows_the_handover_is_while_both_listings_are_open() -> 
 
 
 @given(lots(Side.OFFER, st.just(0), near_home()), lots(Side.REQUEST, st.just(1), near_home()))
-def test_the_reasons_add_up_to_the_points(offer_: Any, request_: Any) -> None:
+def test_the_components_of_a_match_explanation_add_up_to_its_score(
+    offer_: Any, request_: Any
+) -> None:
     match = fit(offer_, request_, NOW_MS, trust=0.7)
     if isinstance(match, Match):
         reasons = match.explain()

@@ -34,7 +34,7 @@ def test_whole_numbers_below_2_to_the_53_are_divided_exactly(one: int, other: in
 @given(
     offer=lots(Side.OFFER, st.just(0), places()), request_=lots(Side.REQUEST, st.just(1), places())
 )
-def test_vectorised_scores_equal_those_of_fit(
+def test_vectorised_match_scores_equal_the_scalar_scores(
     asking: Side, offer: BookLot, request_: BookLot
 ) -> None:
     there, lot = (offer, request_) if asking is Side.REQUEST else (request_, offer)

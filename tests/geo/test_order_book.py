@@ -149,7 +149,7 @@ TestTheBookAgreesWithADict.settings = settings(max_examples=examples(25), statef
 @pytest.mark.parametrize("around", sorted(AROUND))
 @given(data=st.data())
 @settings(max_examples=examples(40))
-def test_every_lot_within_the_radius_is_found(around: str, data: st.DataObject) -> None:
+def test_every_listing_within_the_radius_is_found(around: str, data: st.DataObject) -> None:
     where = places(*AROUND[around])
     book = Book(Side.OFFER)
     put_in = data.draw(st.lists(lots(Side.OFFER, NUMBERS, where), max_size=12, unique_by=by_id))
@@ -174,14 +174,14 @@ def by_id(lot: BookLot) -> bytes:
     return lot.id
 
 
-def test_all_nearby_lots_can_be_queried_at_once() -> None:
+def test_all_nearby_listings_can_be_queried_at_once() -> None:
     for book, lot in ((Book(Side.OFFER), offer()), (Book(Side.REQUEST), request())):
         book.insert(lot)
         for radius_m in (1_000, 10**7):
             assert book.ids_at(book.near([EVERYTHING], HOME, radius_m)) == [lot.id]
 
 
-def test_lookup_by_author_excludes_removed_lots() -> None:
+def test_lookup_by_author_excludes_removed_listings() -> None:
     book = Book(Side.OFFER)
     mine, gone, theirs = (offer(name, author=bytes([name < "t"]) * 32) for name in ("a", "b", "t"))
     for lot in (mine, gone, theirs):
@@ -191,7 +191,7 @@ def test_lookup_by_author_excludes_removed_lots() -> None:
     assert book.by(bytes([7]) * 32) == []
 
 
-def test_a_lot_removed_during_a_snapshot_is_not_found_by_its_gtin() -> None:
+def test_a_listing_removed_during_a_snapshot_is_not_found_by_its_gtin() -> None:
     book = Book(Side.REQUEST)
     for name in ("stays", "goes"):
         book.insert(request(name, gtin=GTINS[0]))
@@ -207,7 +207,7 @@ def test_a_lot_removed_during_a_snapshot_is_not_found_by_its_gtin() -> None:
 
 
 @given(st.lists(st.tuples(places(), st.sampled_from([5, 6, 7, 8, 9]), st.integers(0, 5))), places())
-def test_authors_within_a_cell_are_those_with_a_lot_published_inside_it(
+def test_authors_within_a_cell_are_those_with_a_listing_published_inside_it(
     listed: list[tuple[int, int, int]], around: int
 ) -> None:
     book = Book(Side.OFFER)
@@ -226,7 +226,7 @@ def test_authors_within_a_cell_are_those_with_a_lot_published_inside_it(
         assert book.authors_within(at) == within
 
 
-def test_the_slot_of_a_removed_lot_is_reused() -> None:
+def test_the_slot_of_a_removed_listing_is_reused() -> None:
     book = Book(Side.OFFER)
     for round_ in range(5):
         for number in range(100):
@@ -238,7 +238,7 @@ def test_the_slot_of_a_removed_lot_is_reused() -> None:
     assert len(book._buckets) == len(book._due) == len(book.authors) == len(book._labels) == 0
 
 
-def test_a_full_book_refuses_new_lots_but_still_replaces_existing_ones(
+def test_a_full_book_refuses_new_listings_but_still_replaces_existing_ones(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(book_module, "BOOK_LOTS_MAX", 2)
@@ -249,7 +249,7 @@ def test_a_full_book_refuses_new_lots_but_still_replaces_existing_ones(
     assert {lot.id: lot.remaining for lot in book} == {hash_of("a"): 7, hash_of("b"): 500}
 
 
-def test_a_lot_is_open_through_its_last_millisecond() -> None:
+def test_a_listing_is_open_through_its_last_millisecond() -> None:
     book = Book(Side.OFFER)
     book.insert(offer(until_ms=NOW_MS))
     assert book.expire(NOW_MS) == []
@@ -257,7 +257,7 @@ def test_a_lot_is_open_through_its_last_millisecond() -> None:
     assert book.expire(NOW_MS + HOUR_MS) == []
 
 
-def test_a_sold_out_lot_matches_again_when_stock_returns() -> None:
+def test_a_sold_out_listing_matches_again_when_stock_returns() -> None:
     book = Book(Side.OFFER)
     book.insert(offer())
     book.set_remaining(hash_of("offer"), 0)

@@ -47,7 +47,7 @@ def test_a_stepwise_search_gives_the_same_result_as_a_single_query(limit: int) -
     assert stepped(book, limit, lambda: None) == (at_once, 4)
 
 
-def test_a_lot_removed_between_steps_is_not_returned_even_if_its_slot_is_reused() -> None:
+def test_a_listing_removed_between_steps_is_not_returned_even_if_its_slot_is_reused() -> None:
     book = full()
     leaving = list(book)[::2]
 
@@ -63,7 +63,7 @@ def test_a_lot_removed_between_steps_is_not_returned_even_if_its_slot_is_reused(
     assert len(found) == 20
 
 
-def test_the_next_best_lot_replaces_a_best_one_that_was_removed() -> None:
+def test_the_next_best_listing_replaces_a_best_one_that_was_removed() -> None:
     book, pauses = full(), iter(range(4))
     (best,) = matches_for_request(book, request(), NOW_MS, 1)
     found, _ = stepped(book, 1, lambda: next(pauses) == 3 and book.remove(best.offer.id))

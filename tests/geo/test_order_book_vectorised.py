@@ -1,4 +1,4 @@
-"""A broad request is ranked against many lots in arrays, in the same order as by `fit`."""
+"""Vectorised ranking of many listings gives the same order as scoring them one by one."""
 
 from __future__ import annotations
 

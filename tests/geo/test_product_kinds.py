@@ -57,7 +57,7 @@ def do_match(offer: BookLot, request: BookLot) -> bool:
         (("Dowel jig", "a"), ("dowle jig", "b")),
     ],
 )
-def test_names_that_mean_the_same_match_in_any_category(
+def test_synonymous_product_names_match_regardless_of_category(
     offered: tuple[str, str], asked: tuple[str, str]
 ) -> None:
     assert do_match(named(Side.OFFER, *offered), named(Side.REQUEST, *asked))
@@ -77,7 +77,7 @@ def test_names_that_mean_the_same_match_in_any_category(
         (("Zorgle 3000", "a"), ("Dowel jig", "a")),
     ],
 )
-def test_names_that_mean_something_else_never_match(
+def test_names_of_different_products_do_not_match(
     offered: tuple[str, str], asked: tuple[str, str]
 ) -> None:
     offer, request = named(Side.OFFER, *offered), named(Side.REQUEST, *asked)
@@ -106,7 +106,9 @@ UNITS = st.sampled_from([Unit.MILLILITRE, Unit.PIECE, Unit.GRAM, Unit.MINUTE, Un
 
 @pytest.mark.parametrize("asking", Side)
 @given(data=st.data())
-def test_a_book_finds_the_same_lots_as_pairwise_matching(asking: Side, data: st.DataObject) -> None:
+def test_an_order_book_query_finds_the_same_listings_as_pairwise_matching(
+    asking: Side, data: st.DataObject
+) -> None:
     def drawn(side: Side, most: int) -> list[BookLot]:
         lots_of = lots(side, st.integers(0, 99), st.just(HOME))
         made = st.builds(
@@ -192,14 +194,14 @@ def test_the_same_product_matches_in_another_unit(
     assert (match.amount, match.total_minor) == (amount, total_minor)
 
 
-def test_a_bulk_lot_whose_total_exceeds_the_limit_does_not_match_as_one_piece() -> None:
+def test_a_request_for_one_piece_does_not_match_bulk_goods_above_its_price_limit() -> None:
     barrel = {"remaining": 50_000, "unit": Unit.GRAM, "price": Price(1, 1, "EUR")}
     assert fit(named(Side.OFFER, "Honey", **barrel), named(Side.REQUEST, "Honey"), NOW_MS) is (
         Mismatch.PRICE
     )
 
 
-def test_minutes_do_not_match_grams() -> None:
+def test_an_offer_in_minutes_does_not_match_a_request_in_grams() -> None:
     offer, request = (
         named(side, "Honey", unit=unit)
         for side, unit in ((Side.OFFER, Unit.MINUTE), (Side.REQUEST, Unit.GRAM))

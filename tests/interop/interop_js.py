@@ -67,7 +67,7 @@ class Stranger:
 
 @pytest.fixture(params=["gossip", "sync"])
 def juno(anna: Neighbour, request: pytest.FixtureRequest, capsys: Capture) -> Iterator[Stranger]:
-    """Yield the JavaScript peer, joined by invite. The parameter selects how offers travel."""
+    """Yield the JavaScript peer, joined by invite. The parameter selects how offers are sent."""
     invite = anna.shows(capsys, "invite").strip().splitlines()[-1]
     juno = Stranger(invite, request.param, "Plums of Juno")
     try:

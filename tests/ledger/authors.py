@@ -22,7 +22,7 @@ def named(text: str) -> bytes:
 
 
 class Author:
-    """A signing key, its chain, and its own count of each lot's stock."""
+    """A signing key, its chain, and its own count of each listing's stock."""
 
     def __init__(self, name: str) -> None:
         self.key = SigningKey(named(name))

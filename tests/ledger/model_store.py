@@ -263,7 +263,7 @@ class ModelStore(MemoryEntries):
         return added
 
     def _settle(self, author: bytes) -> None:
-        """Apply the root statements to the author's chain."""
+        """Apply the stored revocations and fork resolutions to the author's chain."""
         self._roots.look_again(author)
         heal = self.standing(author).heal
         held = self.record_at(author, heal.seq) if heal is not None else None

@@ -79,7 +79,7 @@ class Owner:
 
 
 def hand_over(giver: Owner, taker: Owner, thing: Entry, amount: int) -> tuple[list[Entry], Entry]:
-    """Trade a lot that refers to `thing`. Return the supporting entries and the handover."""
+    """Sell an amount of an item. Return the entries that prove it, and the handover entry."""
     offer = giver.party.offer(amount, thing.id)
     deal = Deal.between(taker.party, [giver.party], offers=[offer], amount=amount).agree()
     handover = deal.handover(1, amount)

@@ -66,7 +66,7 @@ _encode = msgspec.msgpack.Encoder().encode
 
 @dataclass
 class Lot:
-    """A lot as its lister counts it, with its reservations grouped by state."""
+    """A listing as its seller counts it, with its reservations grouped by state."""
 
     offer: Entry
     last_seq: int
@@ -77,7 +77,7 @@ class Lot:
 
 
 class Writer:
-    """A key and its chain. The last entry of each run is signed when the run is sent."""
+    """A test author's key and chain. Only the last entry of each batch is signed, when sent."""
 
     def __init__(self, name: str) -> None:
         self.key = SigningKey(named(name))
@@ -120,7 +120,7 @@ class Writer:
 
 @dataclass
 class Leg:
-    """One lot of a trade, and the entries that its lister has written."""
+    """One listing in a trade, and the ledger entries that its seller has written for it."""
 
     lister: Writer
     lot: Lot
@@ -153,7 +153,7 @@ Move = Callable[[], None]
 
 
 class History:
-    """Four writers, their entries, and the position of the cheat if there is one."""
+    """A random trading history of three sellers and a buyer, of whom at most one cheats."""
 
     def __init__(self, number: int) -> None:
         self.dice = random.Random(number)

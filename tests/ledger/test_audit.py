@@ -613,8 +613,8 @@ def test_auditing_a_scope_that_is_not_stored_is_incomplete(
 
 
 @pytest.mark.slow
-def test_a_ledger_of_a_hundred_thousand_entries_is_read_run_by_run() -> None:
-    """The inner signatures are invalid, but entries linked to a valid one are authentic."""
+def test_auditing_a_hundred_thousand_entries_checks_one_signature_per_batch() -> None:
+    """Only every 256th entry and the last are signed. Hash links authenticate the others."""
     count = 100_000
     chain: list[Record] = []
     prev = None

@@ -35,7 +35,7 @@ def texts(report: Report, severity: Severity) -> list[str]:
 
 
 def sealed(store: Stores) -> tuple[Author, Author]:
-    """Return Anna's phone, which has an offer, and the laptop whose chain revokes it."""
+    """Store two devices of one user: a phone with an offer, and a laptop that revokes it."""
     phone, laptop = ANNA.device("phone"), ANNA.device("laptop")
     last = phone.offer(5)
     phone.note()
@@ -101,7 +101,7 @@ def test_conflicting_fork_resolutions_are_void_and_the_fork_stays_proven(store: 
     assert report.heals == 0
 
 
-def test_a_resolution_that_abandons_a_branch_with_trade_entries_is_void(store: Stores) -> None:
+def test_a_fork_resolution_that_abandons_a_branch_with_trade_entries_is_void(store: Stores) -> None:
     kept, again = forked()
     again = kept.fork(3)
     again.propose(BO.device("phone").offer(5))
@@ -145,7 +145,7 @@ def test_an_invalid_statement_in_a_chain_is_noted_and_has_no_effect(
         ("UPDATE authors SET frozen_from = 2", "the frozen flag"),
     ],
 )
-def test_state_derived_from_statements_is_checked_against_the_statements(
+def test_the_audit_detects_derived_state_that_contradicts_the_signed_revocations(
     sqlite: SqliteStore, sql: str, found: str
 ) -> None:
     sealed(sqlite)
@@ -156,7 +156,7 @@ def test_state_derived_from_statements_is_checked_against_the_statements(
     assert not texts(report, Severity.PROVEN)
 
 
-def test_a_flood_of_notes_does_not_crowd_out_proven_findings() -> None:
+def test_many_informational_audit_findings_do_not_crowd_out_proven_misbehaviour() -> None:
     noisy = Author("noisy")
     noisy.genesis()
     for _ in range(NOTES_MAX + FINDINGS_MAX):

@@ -80,7 +80,7 @@ def test_published_cosignatures_verify_and_give_their_time(key: str) -> None:
         cosigned_at(other, vkey)
 
 
-def test_the_published_example_of_a_cosignature_has_its_published_time() -> None:
+def test_the_specifications_cosignature_example_parses_with_the_expected_timestamp() -> None:
     signed = parse_checkpoint(public.COSIGNED_EXAMPLE.encode())
     assert signed.head.origin == "example.com/behind-the-sofa"
     assert signed.head.size == 20852163

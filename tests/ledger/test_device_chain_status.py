@@ -94,7 +94,7 @@ def test_a_revocation_by_another_root_key_has_no_effect(store: SqliteStore) -> N
 
 
 @pytest.mark.parametrize("first", ["seal", "chain"])
-def test_a_private_device_is_revoked_by_the_root_that_opens_its_genesis_commitment(
+def test_an_anonymous_device_is_revoked_by_a_root_key_that_proves_its_ownership(
     store: SqliteStore, first: str
 ) -> None:
     trip, laptop = ANNA.device("trip phone", private=True), ANNA.device("laptop")
@@ -116,7 +116,9 @@ def test_a_private_device_is_revoked_by_the_root_that_opens_its_genesis_commitme
     assert audit(store, NOW_MS).exit_code is AuditExit.CLEAN
 
 
-def test_a_private_device_is_not_revoked_with_a_wrong_opening(store: SqliteStore) -> None:
+def test_an_anonymous_device_is_not_revoked_with_an_invalid_proof_of_ownership(
+    store: SqliteStore,
+) -> None:
     trip, other = ANNA.device("trip phone", private=True), ANNA.device("other", private=True)
     shown = BO.device("phone")
     last = trip.records[0]
@@ -153,7 +155,7 @@ def test_an_entry_that_conflicts_with_the_last_entry_named_by_a_revocation_is_re
     assert take(store, phone.records[1:]) == [Append]
 
 
-def test_entries_stored_before_the_revocation_arrived_stay_but_their_lots_are_hidden(
+def test_entries_stored_before_the_revocation_arrived_stay_but_their_listings_are_hidden(
     store: SqliteStore,
 ) -> None:
     phone = ANNA.device("phone")
@@ -189,7 +191,7 @@ def test_a_statement_takes_effect_when_its_payload_arrives(store: SqliteStore) -
 
 # --- obligations ----------------------------------------------------------------------------
 class Debt:
-    """Anna's phone reserves for Bo, who confirms. She then revokes it before the reservation."""
+    """A confirmed reservation, and a backdated revocation of the device that made it."""
 
     def __init__(self, taker: Author) -> None:
         self.phone, self.taker = ANNA.device("phone"), taker

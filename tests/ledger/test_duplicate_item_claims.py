@@ -83,7 +83,7 @@ def test_a_fabricated_claim_cannot_flag_a_claim_with_provenance(
     assert stands_against(honest, made_up)
 
 
-def test_an_item_relabelled_with_another_number_loses_its_link_to_the_maker() -> None:
+def test_changing_an_items_serial_number_breaks_its_link_to_the_manufacturer() -> None:
     def step(kind: ItemEventKind, said: Product | None = None) -> Any:
         return SimpleNamespace(event=SimpleNamespace(kind=kind), said=said)
 

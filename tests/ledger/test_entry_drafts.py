@@ -125,7 +125,7 @@ def test_a_draft_that_breaks_the_stock_rule_is_refused(chain: Chain) -> None:
     assert chain.left() == (2, 4)
 
 
-def test_a_lot_cannot_be_closed_while_reserved_or_used_after_closing(chain: Chain) -> None:
+def test_a_listing_cannot_be_closed_while_reserved_or_used_after_closing(chain: Chain) -> None:
     chain.say(chain.reserve(4))
     with pytest.raises(RefusedError, match=r"reserved \(4\)"):
         chain.say(chain.step(EntryType.CLOSE, Close(2)))

@@ -279,7 +279,7 @@ def test_evidence_that_lacks_a_pruned_entry_yields_no_proof() -> None:
 # --- fork resolution ---------------------------------------------------------------------
 
 
-def test_a_fork_proof_is_void_once_resolved_unless_it_precedes_the_resolution() -> None:
+def test_a_fork_resolution_voids_all_fork_proofs_except_those_for_an_earlier_fork() -> None:
     one, other = forked()
     proof = prove_evidence(evidence_against(one.records, other.records))
     assert proof is not None
@@ -324,7 +324,7 @@ def test_a_proof_that_mixes_both_branches_of_a_resolved_fork_is_void() -> None:
 
 
 def deals() -> dict[str, Deal]:
-    """Return one deal for each breach of a trade."""
+    """Return a sample trade for each way to break the trade rules, keyed by the violation."""
 
     def plain() -> Deal:
         return Deal.between(Party("ben"), [Party("anna")])

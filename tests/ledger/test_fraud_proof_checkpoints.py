@@ -122,14 +122,16 @@ def test_conflicting_claims_of_any_kind_at_one_seq_prove_a_fork(seq: int) -> Non
 
 
 @pytest.mark.parametrize("size", [4, 5, 9])
-def test_two_roots_of_one_size_prove_a_fork(size: int) -> None:
+def test_different_merkle_roots_for_the_same_tree_size_prove_a_fork(size: int) -> None:
     verified = proven(fork(root_claim(HONEST, size), root_claim(LYING, size)))
     assert (verified.author, verified.seq) == (HONEST.public, size)
     assert verified.rule == ROOTS_RULE
 
 
 @given(st.integers(1, 9), st.integers(1, 9), st.data())
-def test_one_history_never_proves_a_fork(left: int, right: int, data: st.DataObject) -> None:
+def test_checkpoints_and_entries_of_an_unforked_chain_never_prove_a_fork(
+    left: int, right: int, data: st.DataObject
+) -> None:
     def side(seq: int) -> Side:
         size = data.draw(st.integers(seq, 9))
         kinds: list[Side] = [
@@ -143,7 +145,7 @@ def test_one_history_never_proves_a_fork(left: int, right: int, data: st.DataObj
         verify_proof(fork(side(left), side(right)))
 
 
-def test_claims_before_the_fork_or_by_different_authors_prove_nothing() -> None:
+def test_checkpoints_and_entries_that_do_not_conflict_make_no_valid_fork_proof() -> None:
     before = FORKED_AT - 1
     stranger = Author("ben")
     stranger.genesis()
@@ -271,7 +273,7 @@ def test_a_store_keeps_the_proof_and_freezes_its_author(make: Any, tmp_path: Pat
 
 
 @pytest.mark.parametrize("make", [lambda _: MemoryStore(), SqliteStore], ids=["memory", "sqlite"])
-def test_a_resolution_lifts_a_freeze_caused_by_checkpoint_evidence(
+def test_resolving_a_fork_unfreezes_a_chain_that_was_frozen_for_conflicting_checkpoints(
     make: Any, tmp_path: Path
 ) -> None:
     person = Person("ada")

@@ -58,7 +58,7 @@ def store() -> MemoryStore:
 
 @pytest.fixture
 def ada() -> Author:
-    """A chain of twelve entries with a lot that goes through every stock operation."""
+    """Return an author with twelve entries, whose listing goes through every stock operation."""
     ada = Author("ada")
     ada.genesis()
     lot = ada.offer(100)
@@ -163,7 +163,9 @@ def test_an_earlier_fork_replaces_the_proof_of_a_later_one(store: MemoryStore, a
     assert [found.seq for found in store.evidence()] == [3]
 
 
-def test_both_branches_in_one_frame_are_a_fork(store: MemoryStore, ada: Author) -> None:
+def test_a_fork_is_detected_when_both_branches_arrive_in_the_same_frame(
+    store: MemoryStore, ada: Author
+) -> None:
     other = ada.fork(5)
     other.note(b"\x81\xa1a\x01")
     batch = take(store, [*ada.records[:8], *other.records[4:]], SignatureCheck.RUNS)
@@ -205,7 +207,7 @@ def test_equal_timestamps_are_valid(store: MemoryStore) -> None:
 
 
 @pytest.mark.parametrize("check", list(SignatureCheck))
-def test_an_oversold_lot_freezes_its_author_and_keeps_the_earlier_entries(
+def test_an_oversold_listing_freezes_its_author_and_keeps_the_earlier_entries(
     store: MemoryStore, check: SignatureCheck
 ) -> None:
     bob = Author("bob")
@@ -225,7 +227,9 @@ def test_an_oversold_lot_freezes_its_author_and_keeps_the_earlier_entries(
     assert [[entry.seq for entry in element] for element in evidence.elements] == [[3], [4]]
 
 
-def test_a_double_release_is_proven_by_both_releases(store: MemoryStore) -> None:
+def test_releasing_a_reservation_twice_is_a_violation_with_both_entries_as_evidence(
+    store: MemoryStore,
+) -> None:
     bob = Author("bob")
     bob.genesis()
     lot = bob.offer(100)

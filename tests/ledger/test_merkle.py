@@ -120,7 +120,9 @@ def test_random_proofs_of_random_trees_match_the_rfc(size: int, data: st.DataObj
 
 
 @given(st.lists(st.integers(0, 400), max_size=5))
-def test_the_right_edge_does_not_depend_on_the_batch_sizes_of_appends(steps: list[int]) -> None:
+def test_the_incremental_merkle_tree_does_not_depend_on_the_batch_sizes_of_appends(
+    steps: list[int],
+) -> None:
     edge = Edge()
     kept = {}
     total = sum(steps)
@@ -140,8 +142,8 @@ def test_the_right_edge_does_not_depend_on_the_batch_sizes_of_appends(steps: lis
     assert kept == expected
 
 
-def test_the_stored_levels_give_the_same_proofs_as_the_full_tree() -> None:
-    """A store keeps only the ids and some levels, regardless of how the chain grew."""
+def test_a_partly_stored_merkle_tree_gives_the_same_proofs_as_the_full_tree() -> None:
+    """A store keeps only the Merkle tree's leaves and every eighth level of inner nodes."""
     size = 70_000
     ids = leaves(size)
     kept: dict[int, dict[int, bytes]] = {}

@@ -40,7 +40,7 @@ def held(author: Author) -> MemoryStore:
     return store
 
 
-def test_an_open_lot_has_its_offer_and_remaining_stock() -> None:
+def test_an_open_listing_has_its_offer_and_remaining_stock() -> None:
     ada = Author("ada")
     ada.genesis()
     offer = ada.offer(1000, payload=encode_payload(MILK))

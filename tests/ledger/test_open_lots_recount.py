@@ -1,4 +1,4 @@
-"""Recounting a lot's stock from its signed entries, including in a tampered store."""
+"""Recounting a listing's stock from its signed entries, including in a tampered store."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def _stored(records: list[Record]) -> list[Stored]:
 
 
 def _counted(author: Author, found: list[Stored]) -> LotCounted:
-    """Recount the author's first lot from the given stored rows."""
+    """Recount the author's first listing from the given stored rows."""
     offer = author.records[1].entry
     count = LotCount(offer, author.records[-1].entry.seq)
     count.take([one for one in found if one[0] >= offer.seq])
@@ -24,7 +24,7 @@ def _counted(author: Author, found: list[Stored]) -> LotCounted:
 
 @pytest.fixture
 def seller() -> Author:
-    """Offers 946, reserves 200, hands over 273 and releases 100, with another offer in between."""
+    """Return a seller who lists 946 units, then reserves, releases and hands over parts of them."""
     one = Author("seller")
     one.genesis()
     lot = one.offer(946)

@@ -65,7 +65,7 @@ def test_two_trust_paths_give_more_than_twice_the_trust_of_one() -> None:
     assert two.trust[key("cleo")] == 4 * one.trust[key("cleo")]
 
 
-def test_a_vouch_extends_paths_but_gives_no_trust_by_itself() -> None:
+def test_a_vouch_extends_trust_paths_but_gives_the_vouched_user_no_trust() -> None:
     found = seen(dealt(("ben", "cleo")), {"me ": ["ben"], "me": ["ben", "dora"]})
     assert key("dora") not in found.trust
     assert found.steps[key("dora")] == 1

@@ -74,7 +74,7 @@ def test_an_attackers_sybil_keys_share_at_most_half_its_quota(keys: int) -> None
 
 
 @given(st.dictionaries(st.integers(0, 40), st.lists(st.integers(0, 40), max_size=40), max_size=41))
-def test_sybils_that_vouch_for_each_other_get_less_in_total_than_the_attacker(
+def test_sybils_that_vouch_for_each_other_get_less_total_quota_than_the_attacker(
     behind: dict[int, list[int]],
 ) -> None:
     vouches = {ME: [b"liar"], b"liar": [key(n) for n in behind]}

@@ -164,7 +164,7 @@ def test_a_block_with_recent_entries_is_kept(store: SqliteStore) -> None:
     ],
     ids=["open lot", "open request", "vouch", "statement", "mailbox", "open trade"],
 )
-def test_a_block_with_one_needed_entry_is_kept(
+def test_a_block_is_not_pruned_if_one_of_its_entries_is_still_needed(
     store: SqliteStore, needed: Callable[[Author], Record]
 ) -> None:
     ada = quiet(2 * BLOCK + 40)
@@ -177,7 +177,9 @@ def test_a_block_with_one_needed_entry_is_kept(
 
 
 @pytest.mark.parametrize("ended", ["closed", "expired"])
-def test_an_ended_lot_is_pruned_but_its_final_stock_is_kept(store: SqliteStore, ended: str) -> None:
+def test_an_ended_listing_is_pruned_but_its_final_stock_is_kept(
+    store: SqliteStore, ended: str
+) -> None:
     ada = quiet(BLOCK + 7)
     lot = ada.offer(9, until_ms=UNTIL_MS if ended == "closed" else PAST_MS)
     notes(ada, 2 * BLOCK + 7)
@@ -357,7 +359,7 @@ def test_a_signed_checkpoint_that_contradicts_the_entries_is_proven_misbehaviour
     assert look(store).exit_code is AuditExit.PROVEN
 
 
-def test_a_breach_on_a_pruned_lot_freezes_the_author_and_is_not_corruption(
+def test_a_breach_on_a_pruned_listing_freezes_the_author_and_is_not_corruption(
     store: SqliteStore,
 ) -> None:
     ada = quiet(BLOCK + 7)
@@ -379,7 +381,7 @@ def test_a_breach_on_a_pruned_lot_freezes_the_author_and_is_not_corruption(
     assert "was pruned" in report.findings[-1].text
 
 
-def test_a_partly_pruned_lot_cannot_be_exported_as_a_bundle(store: SqliteStore) -> None:
+def test_a_partly_pruned_listing_cannot_be_exported_as_a_bundle(store: SqliteStore) -> None:
     ada = quiet(9)
     lot = ada.offer(9, until_ms=PAST_MS)
     notes(ada, BLOCK + 9)
@@ -399,7 +401,7 @@ def test_a_partly_pruned_lot_cannot_be_exported_as_a_bundle(store: SqliteStore) 
 
 
 class Market:
-    """A lister with random activity, a taker, and the lots that are still open."""
+    """A seller with random activity, a buyer, and the listings that are still open."""
 
     def __init__(self, seed: int) -> None:
         self.dice = random.Random(seed)

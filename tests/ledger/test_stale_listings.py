@@ -1,4 +1,4 @@
-"""Listings stay hidden while the entry that last changed them is lost."""
+"""A listing is hidden while its latest change is missing from a damaged ledger."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def test_salvaging_hides_no_listings_if_only_the_stored_chain_head_is_wrong(tmp_
 
 
 def test_a_stored_sample_with_a_stale_listing_opens(tmp_path: Path) -> None:
-    """`repair_chain` wrote the sample after the last entry of `seller` had been garbled."""
+    """Open a sample database that was repaired after a seller's last entry had been corrupted."""
     ada = seller()
     shutil.copy(SCHEMAS / "stale.12.db", tmp_path / "ledger.db")
     with closing(SqliteStore(tmp_path / "ledger.db")) as store:

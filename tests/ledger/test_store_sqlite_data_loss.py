@@ -80,7 +80,7 @@ def test_erased_payloads_are_distinguished_from_those_that_never_arrived(
     ]
 
 
-def test_set_aside_entries_become_restorable_once_the_gap_is_filled(tmp_path: Path) -> None:
+def test_entries_after_a_corrupt_entry_can_be_restored_once_it_is_refetched(tmp_path: Path) -> None:
     ada, store = busy(), SqliteStore(tmp_path / "l.db")
     take(store, ada.records)
     whole = store.derived(ada.public)
@@ -310,7 +310,9 @@ def test_a_ledger_from_a_newer_version_is_refused_and_left_alone(tmp_path: Path)
 # --- salvage ---------------------------------------------------------------------------
 
 
-def test_salvage_keeps_proofs_and_erasures(tmp_path: Path) -> None:
+def test_salvaging_a_ledger_preserves_fraud_proofs_and_records_of_erased_payloads(
+    tmp_path: Path,
+) -> None:
     store = SqliteStore(tmp_path / "old.db")
     ada = busy()
     fork = ada.fork(6)

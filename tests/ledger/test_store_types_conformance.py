@@ -345,7 +345,7 @@ def test_the_log_is_newest_first_and_can_be_paged(pair: tuple[SqliteStore, Sqlit
     assert reader.log(ada.public, 1, 100) == []
 
 
-def test_open_lots_have_remaining_stock_and_have_not_expired(
+def test_open_offers_have_remaining_stock_and_have_not_expired(
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair
@@ -378,7 +378,7 @@ def test_open_requests_have_not_expired(pair: tuple[SqliteStore, SqliteReader]) 
     assert sorted(found) == sorted(ids([wanted, for_ever]))
 
 
-def test_the_summaries_of_open_lots_and_requests_match_the_full_records(
+def test_the_summaries_of_open_offers_and_requests_match_the_full_records(
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair
@@ -426,7 +426,7 @@ def test_annotations_of_an_entry_are_looked_up_by_author(
     assert reader.trade(wanted.entry.id) == []
 
 
-def test_open_lots_can_be_iterated_during_writes(store: SqliteStore) -> None:
+def test_open_offers_can_be_iterated_during_writes(store: SqliteStore) -> None:
     ada = lister()
     for _ in range(1200):
         ada.offer(5)
@@ -441,7 +441,7 @@ def test_open_lots_can_be_iterated_during_writes(store: SqliteStore) -> None:
     assert sorted(seen) == sorted(ids(ada.records[1:]))
 
 
-def test_a_frozen_author_s_lots_and_requests_are_hidden(
+def test_a_frozen_authors_offers_and_requests_are_hidden(
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair
@@ -705,7 +705,7 @@ def test_forgetting_a_frozen_author_also_deletes_its_proof(store: SqliteStore) -
 
 
 def carried() -> tuple[Author, Author, Author]:
-    """Return a lister and a carrier in different cells, and a taker who proposes to both."""
+    """Return a seller and a carrier in different cells, and a buyer who proposes to both."""
     ada, carrier, bob = lister(), lister("carrier"), lister("bob")
     lot, ride = ada.offer(10, cell=11), carrier.offer(4, cell=22)
     propose = bob.propose(lot, ride)
@@ -731,7 +731,7 @@ def test_an_author_is_active_in_the_cells_of_its_offers_and_requests(
     assert reader.spoken(named("nobody")) == {}
 
 
-def test_all_parties_of_a_trade_are_active_in_the_cells_of_its_lots(
+def test_all_parties_of_a_trade_are_active_in_the_cells_of_its_listings(
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair

@@ -334,7 +334,7 @@ def test_a_followed_chain_is_pushed_in_one_frame_without_announcements() -> None
     assert not list(right.pieces())
 
 
-def test_cancelling_a_follow_resumes_head_announcements() -> None:
+def test_a_peer_that_stops_following_a_chain_gets_head_announcements_for_it_again() -> None:
     records = chain(KEYS[0], 6)
     left, right = Node(records[:2]), Node(follow=True)
     talk(left, right)
@@ -435,7 +435,7 @@ def test_a_session_interrupted_at_any_byte_resumes_from_the_heads(cut: int) -> N
 
 
 def test_credit_is_never_exceeded_and_is_replenished() -> None:
-    """Send a third more than the credit, in 4,000-byte payloads, to a stalled reader."""
+    """Send a stalled reader a third more data than its flow control credit allows."""
     records = chain(KEYS[0], 1400, payload=b"\xc5\x0f\x9d" + bytes(3997))
     left, right = Node(records), Node()
     held: list[Received] = []
@@ -559,7 +559,7 @@ def test_announcing_a_head_without_having_its_entry_is_a_peer_error() -> None:
     assert caught.value.code is Code.BAD_FIELD
 
 
-def test_a_malicious_peer_wastes_at_most_one_frame() -> None:
+def test_a_sync_session_parses_only_one_frame_ahead_of_validation() -> None:
     """Later frames are not parsed until the current frame's records have been validated."""
     records = chain(KEYS[0], 600)
     left, right = Node(records), Node()
@@ -573,7 +573,7 @@ def test_a_malicious_peer_wastes_at_most_one_frame() -> None:
 
 
 def test_a_frame_holds_at_most_one_run_of_each_author() -> None:
-    """Two runs would be read as one, whose inner signatures nobody has checked."""
+    """Two batches of one author would merge, leaving the first one's signature unchecked."""
     left, right = Node(chain(KEYS[0], 600), chain(KEYS[1], 10)), Node()
     talk(left, right)
     for event in right.seen:

@@ -157,7 +157,7 @@ def test_an_end_frame_at_the_wrong_seq_is_refused() -> None:
     assert refused(session, SAID[FrameKind.END]) is Code.OUT_OF_ORDER
 
 
-def test_a_second_want_for_a_chain_while_one_is_open_is_refused() -> None:
+def test_a_second_request_for_a_chain_is_refused_while_the_first_is_open() -> None:
     session = met()
     hear(session, SAID[FrameKind.WANT])
     assert refused(session, SAID[FrameKind.WANT]) is Code.OUT_OF_ORDER

@@ -126,7 +126,7 @@ def test_a_peer_that_sends_proof_of_a_later_fork_gets_the_proof_of_the_earlier_f
     assert right.proofs[early.author] == early
 
 
-def test_a_proof_is_resent_once_when_the_peer_starts_storing_its_author() -> None:
+def test_a_fraud_proof_is_resent_once_when_the_peer_starts_storing_the_accused_chain() -> None:
     proof = fork("anna")
     left, right = Side(proof), Side()
     talk(left, right)

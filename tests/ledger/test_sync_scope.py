@@ -51,7 +51,7 @@ def scope(own: bytes, *cells: int, authors: tuple[int, ...] = ()) -> Scope:
 
 
 def pair(theirs: Scope | None) -> tuple[Scoped, Scoped]:
-    """Return two sides. Left has chains 0-3 in HERE, 4-7 in THERE and 8-9 in no cell."""
+    """Return two sync peers. The first has four chains in each of two cells, and two in none."""
     left = Scoped(b"l" * 16, scope(OWN[0], HERE))
     right = Scoped(b"r" * 16, theirs)
     for number in range(10):

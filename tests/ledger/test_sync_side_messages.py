@@ -1,4 +1,4 @@
-"""Statements and payload requests in a sync session: negotiated, ordered, one list at a time."""
+"""Sync messages that carry revocations, fork resolutions and requests for missing payloads."""
 
 from __future__ import annotations
 
@@ -60,7 +60,9 @@ def test_statements_are_delivered_to_a_peer_that_supports_them() -> None:
 
 
 @pytest.mark.parametrize(("left", "right"), [(ALL, 0), (0, ALL)])
-def test_side_messages_are_sent_only_if_negotiated(left: int, right: int) -> None:
+def test_optional_sync_messages_are_sent_only_if_the_feature_was_negotiated(
+    left: int, right: int
+) -> None:
     one, other = pair(left, right)
     one.state([b"one"])
     assert not said(one)

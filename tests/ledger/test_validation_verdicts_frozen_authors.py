@@ -30,7 +30,7 @@ def outcome(
 
 
 class Street:
-    """Anna has reserved goods for Bo, and is then frozen for a fork at seq 2."""
+    """A ledger in which a seller has reserved goods for a buyer and is then frozen for a fork."""
 
     def __init__(self, store: SqliteStore) -> None:
         self.store = store
@@ -100,7 +100,9 @@ def test_a_finishing_entry_that_follows_a_refused_entry_is_refused_too(store: Sq
     assert [type(found) for found in batch.outcomes] == [Frozen, Frozen]
 
 
-def test_an_unanswered_proposal_is_not_a_trade_to_finish(store: SqliteStore) -> None:
+def test_a_frozen_author_cannot_cancel_a_proposal_that_the_seller_never_answered(
+    store: SqliteStore,
+) -> None:
     street = Street(store)
     other = street.bo.fork(2)
     other.say(201)

@@ -202,7 +202,7 @@ def test_a_witness_refuses_a_checkpoint_with_extension_lines_as_malformed() -> N
     )
 
 
-def test_an_empty_tree_has_the_empty_root() -> None:
+def test_a_witness_cosigns_an_empty_tree_only_if_its_root_hash_is_correct() -> None:
     for root, expected in ((EMPTY_ROOT, Cosign), (bytes(32), Refuse)):
         head = Checkpoint(KEY.name, 0, root)
         signed = SignedCheckpoint(head, sign_note(head.text, AUTHOR, KEY.name))

@@ -46,7 +46,7 @@ def cosigned(*keys: WitnessKey, at_s: int = NOW_S) -> SignedCheckpoint:
 
 
 @given(st.sets(st.integers(0, 4)), st.integers(1, 5))
-def test_k_of_n_is_reached_by_k_and_not_by_fewer(have: set[int], k: int) -> None:
+def test_a_k_of_n_quorum_needs_at_least_k_cosignatures(have: set[int], k: int) -> None:
     quorum = satisfied(cosigned(*(KEYS[at] for at in have)), k_of(k, VERIFIERS), NOW_S)
     assert quorum.reached == (len(have) >= k)
     assert set(quorum.counted) == {VERIFIERS[at].name for at in have}

@@ -34,7 +34,7 @@ def latest_release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release
 
 @pytest.fixture(autouse=True)
 def _allow_former_attributes():
-    """Let a test use the same attribute names on the participants of both releases."""
+    """Suppress warnings about deprecated attributes, so one test can drive both releases."""
     with warnings.catch_warnings():
         warnings.filterwarnings("ignore", "a participant's", DeprecationWarning)
         yield

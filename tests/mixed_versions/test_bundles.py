@@ -15,7 +15,9 @@ from passby.protocol.errors import LocalError
 pytestmark = pytest.mark.e2e
 
 
-async def test_an_older_seller_gets_the_item_list_while_the_buyer_is_away(latest_release, tmp_path):
+async def test_a_seller_on_an_older_release_gets_a_multi_item_request_from_an_offline_buyer(
+    latest_release, tmp_path
+):
     ports = free_ports(2)
     hub, ann = (
         LocalNode(tmp_path / name, name, CELL, port, machine_clock())

@@ -1,4 +1,4 @@
-"""A node of the latest release gets a sentence in place of a photo."""
+"""A node of the latest release, which lacks chat photos, shows a text notice instead."""
 
 from __future__ import annotations
 

@@ -64,7 +64,7 @@ def finish(giver: Neighbour, taker: Any, trade: str) -> None:
     until(lambda: taker.call("GET", f"/v1/trades/{trade}")["state"] == "SETTLED")
 
 
-async def test_the_replacement_laptop_finishes_the_lost_ones_trades(
+async def test_a_replacement_device_finishes_the_trades_of_a_lost_device(
     first_release: Release, tmp_path: Path
 ) -> None:
     lost = begun(tmp_path, "Anna")

@@ -1,4 +1,4 @@
-"""A node of the latest release and a new one trade through a new community node, in turns."""
+"""An older and a current node trade through a community node, never online at the same time."""
 
 from __future__ import annotations
 

@@ -48,7 +48,7 @@ class Lane:
         self.connected_s: dict[Household, float] = {}
 
     async def meet_bo(self, *guests: Household) -> None:
-        """Have current nodes join or rejoin Bo with his invite link."""
+        """Have current nodes join or rejoin the older node with its invite link."""
         for guest in guests:
             link = (await self.bo.get("/v1/invite"))["link"]
             peer, answer = await guest.participant.joining.join(link)
@@ -62,7 +62,7 @@ class Lane:
         self.bo.turn(self.here.clock.ahead_ms)
 
     async def bo_finds(self, *lots: tuple[str, int, int], side: str = "offer") -> None:
-        """Wait until Bo sees exactly these listings of Ann's: (name, remaining, price)."""
+        """Wait until the older node sees exactly these listings: (name, remaining, price)."""
         ann = self.ann.author.hex()
 
         def finds() -> bool:
@@ -77,27 +77,27 @@ class Lane:
         await self.bo.until(finds)
 
     async def bo_asks(self, lot: bytes, amount: int, **more: int) -> bytes:
-        """Have Bo request a listing of Ann's. Return the trade once she has it."""
+        """Have the older node request a listing. Return the trade once the seller has it."""
         asked = await self.bo.post("/v1/trades", lot=lot.hex(), amount=amount, **more)
         trade = bytes.fromhex(asked["id"])
         await self.ann.sees(trade, TradeState.PROPOSED)
         return trade
 
     def bo_genesis(self) -> bytes:
-        """Return the id of Bo's first entry, which messages between devices refer to."""
+        """Return the id of the older node's first entry, which inter-device messages refer to."""
         record = self.ann.participant.chains.reader.record_at(self.bo_key, 1)
         assert record is not None
         return record.entry.id
 
     async def bo_lists_eggs(self) -> bytes:
-        """Have Bo publish an offer. Return its id once Ann has it."""
+        """Have the older node publish an offer. Return its id once Ann's node has it."""
         (listed,) = (await self.bo.post("/v1/lots", lots=[EGGS]))["results"]
         lot = bytes.fromhex(listed["id"])
         await eventually(lambda: self.ann.has_lot(lot))
         return lot
 
     async def bo_hears(self, trade: bytes, words: str) -> None:
-        """Wait until Bo has received a message about a trade."""
+        """Wait until the older node has received a message about a trade."""
 
         def hears() -> bool:
             talk = self.bo.client.call("GET", f"/v1/trades/{trade.hex()}")["talk"]
@@ -106,7 +106,7 @@ class Lane:
         await self.bo.until(hears)
 
     async def both_see(self, trade: bytes, state: TradeState) -> Trade:
-        """Wait until Ann and Bo see a trade in the same state, and assert that it has no faults."""
+        """Wait until both versions see a trade in the same state, and assert it has no faults."""
         seen = await self.ann.sees(trade, state)
         assert not seen.faults
         assert not (await self.bo.sees(trade.hex(), str(state)))["faults"]
@@ -169,7 +169,7 @@ def left(household: Household, lot: bytes) -> int:
 
 
 async def an_offer_changes(lane: Lane) -> bytes:
-    """Edit, pause and resume an offer. Bo never sees more than one version of it."""
+    """Edit, pause and resume an offer. The older node never sees more than one version of it."""
     ann, own = lane.ann, lane.ann.participant.own_offers
     jam = await ann.list(**JAM, pictures=("ab" * 44,))
     await lane.bo_finds(("Jam", 6, 300))
@@ -196,7 +196,7 @@ async def a_request_changes(lane: Lane) -> None:
 
 
 async def a_yes_comes_hours_later_and_is_called_off(lane: Lane, jam: bytes) -> bytes:
-    """Ann accepts hours later, edits the price, asks for another day, and then cancels."""
+    """Accept the older node's request late, edit the price, try to reschedule, then cancel."""
     node = lane.ann.participant
     trade = await lane.bo_asks(node.own_offers.newest(jam), 2, respond_within_s=DAY_S)
     lane.pass_time(5 * HOUR_MS)
@@ -229,7 +229,7 @@ async def a_taker_calls_off(lane: Lane) -> None:
 
 
 async def a_handover_is_put_off(lane: Lane, jam: bytes) -> None:
-    """Ann and Cleo agree on a later day. To Bo, who has their chains, the handover is late."""
+    """Reschedule a pickup between two current nodes. The older node sees it as a late handover."""
     ann, cleo = lane.ann, lane.cleo
     lot = ann.participant.own_offers.newest(jam)
     await eventually(lambda: left(cleo, lot) == 5)
@@ -253,7 +253,7 @@ async def a_handover_is_put_off(lane: Lane, jam: bytes) -> None:
 
 
 async def devices_of_one_person_talk(lane: Lane, trade: bytes) -> None:
-    """Send Bo every message meant for a user's own devices. His node ignores them."""
+    """Send the older node every message meant for a user's own devices. It ignores them."""
     talk, genesis = lane.ann.participant.messenger, lane.bo_genesis()
     largest = bytes(ORDER_MAX)
     messages = (
@@ -330,7 +330,7 @@ async def all_of_it_comes_by_sync(lane: Lane, dora: FormerNode) -> None:
 
 
 async def a_real_offence_is_seen(lane: Lane) -> None:
-    """Send Bo a malformed message, to show that the score checked above does drop."""
+    """Send the older node a malformed message, to show that it does penalise real violations."""
     peer = lane.bo_peer
     stream = await lane.ann.network.open_stream(peer, TALK_PROTOCOL)
     await stream.send_all(b"\xff" * 9)  # a length prefix that never ends

@@ -1,4 +1,4 @@
-"""A node repairs its ledger from a peer that runs the former version."""
+"""A node repairs its ledger from a peer that runs an earlier release."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ async def list_eggs(seller: FormerNode) -> bytes:
     return bytes.fromhex(listed["id"])
 
 
-async def test_an_older_peer_returns_a_lost_entry_a_payload_and_the_end_of_a_chain(
+async def test_lost_entries_and_payloads_are_refetched_from_a_peer_on_an_older_release(
     first_release: Release, tmp_path: Path
 ) -> None:
     bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.375,4.884")

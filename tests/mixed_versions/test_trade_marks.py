@@ -1,4 +1,4 @@
-"""Trade incidents between a current and an older node are not treated as faults."""
+"""An older node does not treat incidents, such as a short delivery, as protocol violations."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class Pair:
         return trade
 
     async def bo_gets(self, trade: bytes, **amount: int) -> None:
-        """Hand the goods over to Bo, and have him confirm the amount received."""
+        """Hand the goods over to the older node's user, who confirms the amount received."""
         path = f"/v1/trades/{trade.hex()}"
         code = (await self.bo.get(path))["code"]
         await self.ann.participant.desk.handover(trade, code, None)
@@ -72,7 +72,7 @@ class Pair:
         return [(str(mark.kind), mark.is_put_right) for mark in found]
 
 
-async def test_incidents_are_not_faults_to_an_older_node(
+async def test_an_older_node_does_not_treat_trade_incidents_as_protocol_violations(
     first_release: Release, tmp_path: Path
 ) -> None:
     bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.377,4.884")
@@ -126,7 +126,7 @@ async def ann_brings_back_at_once(pair: Pair) -> None:
 
 
 async def ann_replies_to_a_review(pair: Pair, trade: bytes) -> None:
-    """Have Ann reply to Bo's review. To his node, that is a second rating, which does not count."""
+    """Reply to the older node's review. That node ignores the reply as a duplicate rating."""
     node, path = pair.ann.participant, f"/v1/trades/{trade.hex()}"
     people = PeopleApi(node)
     await pair.bo.post(f"{path}/rate", stars=2, text="Two were missing")

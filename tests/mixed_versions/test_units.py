@@ -1,4 +1,4 @@
-"""A node that knows neither `sold_in` nor millimetres trades with one that uses both."""
+"""A node trades with an older one that supports neither non-metric units nor millimetres."""
 
 from __future__ import annotations
 

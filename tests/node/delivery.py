@@ -1,4 +1,4 @@
-"""A delivery scenario in which Cyd carries Ann's brake fluid to Ben."""
+"""A delivery scenario with a seller (Ann), a carrier (Cyd) and a buyer (Ben)."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ ROOM: dict[str, Any] = {
 
 
 class Delivery:
-    """A trade in which Cyd carries Ann's brake fluid to Ben."""
+    """A trade in which a carrier (Cyd) delivers goods from a seller (Ann) to a buyer (Ben)."""
 
     def __init__(self, lane: Street, ann: Household, ben: Household, cyd: Household) -> None:
         self.lane = lane
@@ -62,7 +62,7 @@ class Delivery:
 
     @classmethod
     async def under_way(cls, lane: Street) -> Delivery:
-        """Return a delivery in which Cyd has picked up the goods."""
+        """Return a delivery in which the carrier has picked up the goods."""
         found = await cls.confirmed(lane)
         await found.ann.participant.trading.trade_service.handover(
             found.id, found.cyd.code(found.id), None

@@ -1,4 +1,4 @@
-"""The cast of the founding story, shared by its CLI test and its browser test.
+"""The five nodes of the end-to-end commuter scenario, shared by its CLI and browser tests.
 
     Haarlem           40 km            Utrecht
     Dana --- Hugo ---------------- Nina --- Sam
@@ -34,7 +34,7 @@ _LEAVES_IN_S: Final = 3 * 3600
 
 
 class Cast(NamedTuple):
-    """The story's nodes. `local` is the driver's neighbour, and `neighbour` is the seller's."""
+    """The scenario's nodes. `local` lives near the driver, and `neighbour` near the seller."""
 
     maker: LocalNode
     seller: LocalNode

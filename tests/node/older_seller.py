@@ -1,4 +1,7 @@
-"""Runs passby, but lists offers whose text is `OLDER` as versions without private purchases do."""
+"""Runs passby, imitating an old seller who does not support private purchases.
+
+This applies only to offers whose description is `OLDER`.
+"""
 
 from __future__ import annotations
 

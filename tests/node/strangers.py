@@ -44,7 +44,10 @@ def story(test):
 
 @asynccontextmanager
 async def visit(household, after_h=1):
-    """Put a household online after some hours, with half a minute before and after the block."""
+    """Wait `after_h` hours, then run a user's node for the duration of the block.
+
+    The node also runs for 30 seconds before and after the block, so that it can sync.
+    """
     await trio.sleep(after_h * HOUR_S)
     async with household.online() as node:
         await trio.sleep(30)

@@ -57,7 +57,7 @@ class TurnedClock:
 
 
 class Household:
-    """One participant, with the state that survives its restarts: key, store and address."""
+    """One user's test node, with the state that survives restarts: key, store and address."""
 
     participant: Participant
     things: Inventory
@@ -218,7 +218,7 @@ class Household:
 
 
 class Street:
-    """A group of households that share a network and a clock."""
+    """A group of in-process test nodes that share a network and a clock."""
 
     def __init__(self, maker: Maker, folder: Path | None, nursery: trio.Nursery) -> None:
         self.maker = maker

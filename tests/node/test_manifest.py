@@ -90,7 +90,7 @@ def test_every_class_with_a_route_is_registered():
     assert set(CORE_COMPONENTS) <= with_routes <= registered
 
 
-def test_the_declared_slots_are_those_that_pages_render_and_features_fill():
+def test_the_declared_ui_slots_match_those_that_pages_render_and_features_fill():
     source = "".join(path.read_text("utf-8") for path in (ROOT / "node").rglob("*.py"))
     rendered = set(re.findall(r'\.(?:render|collect)_slot\(\s*"([\w-]+)"', source))
     assert rendered == set(get_args(Slot))

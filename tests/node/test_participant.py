@@ -47,7 +47,7 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Maker, Path |
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    """Yield an in-memory street, in which only time and threads are real."""
+    """Yield an in-memory test network that uses real time and threads."""
     async with street(MemoryMaker()) as here:
         yield here
 
@@ -176,7 +176,9 @@ async def test_a_partial_handover_returns_the_remainder_to_stock(lane: Street) -
 
 
 @pytest.mark.slow
-async def test_a_receiver_who_got_less_disputes_and_the_giver_can_agree(lane: Street) -> None:
+async def test_a_short_delivery_opens_a_dispute_that_ends_when_the_seller_confirms_payment(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     _, trade = await confirmed(ann, ben)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
@@ -544,7 +546,9 @@ async def test_a_restart_before_each_step_loses_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-async def test_another_peer_takes_over_when_the_eager_peer_dies(lane: Street) -> None:
+async def test_another_peer_takes_over_when_the_peer_that_pushes_a_chain_goes_offline(
+    lane: Street,
+) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     dan = await lane.open("dan", home=AWAY)
     await dan.join(ben, cyd)
@@ -563,7 +567,9 @@ async def test_another_peer_takes_over_when_the_eager_peer_dies(lane: Street) ->
 
 
 @pytest.mark.slow
-async def test_the_eager_peer_for_a_chain_becomes_its_author_once_connected(lane: Street) -> None:
+async def test_a_node_switches_to_getting_a_chain_from_its_author_once_they_are_connected(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     cyd = await lane.open("cyd")
     await cyd.join(ben)
@@ -663,7 +669,7 @@ def forked() -> tuple[Author, Author]:
     return one, other
 
 
-async def test_a_fork_shown_to_two_nodes_is_frozen_and_delisted_on_both(
+async def test_two_nodes_with_different_fork_branches_both_freeze_the_chain_and_hide_its_offers(
     place: tuple[Maker, Path | None],
 ) -> None:
     async with street(*place) as here:

@@ -48,7 +48,7 @@ def test_every_example_is_tested_here() -> None:
 
 
 @pytest.mark.e2e
-def test_the_first_example_follows_its_offer_until_it_is_sold_out(pair: Pair) -> None:
+def test_the_post_and_follow_example_watches_its_offer_until_it_is_sold_out(pair: Pair) -> None:
     seller, buyer = (passby.Client(node.path) for node in pair)
     environment = os.environ | {"PASSBY_HOME": str(pair[0].path)}
     with subprocess.Popen(
@@ -106,7 +106,7 @@ def test_a_listing_is_published_edited_found_and_closed(pair: Pair) -> None:
 
 
 @pytest.mark.e2e
-def test_rejected_requests_raise(pair: Pair) -> None:
+def test_the_client_raises_an_exception_for_each_invalid_request(pair: Pair) -> None:
     node = passby.Client(pair[0].path)
     with pytest.raises(UsageError):
         node.publish({**_LAMP, "amount": 0})

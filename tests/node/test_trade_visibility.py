@@ -135,7 +135,7 @@ def _hidden_fields(browser: Browser, path: str, action: str) -> dict[str, str]:
     return {name: html.unescape(value) for name, value in fields if name != "seen"}
 
 
-def test_the_api_refuses_a_public_purchase_only_if_only_private_is_set(
+def test_the_api_refuses_a_public_purchase_only_if_the_caller_requires_privacy(
     nodes: list[LocalNode],
 ) -> None:
     buyer, offer = nodes[1], _offered(nodes, "Plums")
@@ -184,7 +184,7 @@ def test_accepting_a_quote_makes_a_public_purchase_only_after_showing_the_privac
 
 
 @pytest.mark.parametrize(("name", "agrees"), [("Melon", True), ("Onions", False)])
-def test_a_command_asks_again_if_the_offer_turns_public_at_its_prompt(
+def test_buy_asks_again_if_the_purchase_becomes_public_during_the_confirmation_prompt(
     nodes: list[LocalNode],
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
@@ -211,7 +211,7 @@ def test_a_command_asks_again_if_the_offer_turns_public_at_its_prompt(
     assert len(_requests(buyer, offer)) == agrees
 
 
-def test_a_command_without_a_prompt_asks_before_a_public_purchase(
+def test_trade_propose_asks_for_confirmation_on_a_terminal_before_a_public_purchase(
     nodes: list[LocalNode], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (offer,) = listed(nodes[0], lot("Leeks", text=OLDER))

@@ -59,7 +59,7 @@ def _closed(schema: Any) -> Any:
 
 
 def _open_trades(anna: Caller, bo: Caller) -> None:
-    """Leave listings and trades open in both directions, since the story finishes its own."""
+    """Create open trades in both directions, so that the fuzzer has some to act on."""
     for seller, buyer in ((anna, bo), (bo, anna)):
         for number in range(_OPEN_TRADES):
             offer = OFFER | {"name": f"Oil {number}"}

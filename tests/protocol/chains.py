@@ -29,7 +29,7 @@ def digest(*parts: object) -> bytes:
 
 @dataclass
 class Lot:
-    """An author's record of one of its own lots."""
+    """An author's record of one of its own listings."""
 
     offer: Entry
     last_seq: int
@@ -38,7 +38,7 @@ class Lot:
 
 
 class Party:
-    """A key, its chain and its lots; `at_ms` is its clock."""
+    """A key, its chain and its listings; `at_ms` is its clock."""
 
     def __init__(self, name: str, at_ms: int = T0) -> None:
         self.name = name
@@ -133,7 +133,7 @@ class Deal:
         offers: list[Entry] | None = None,
         amount: int = 473,
     ) -> Deal:
-        """Propose an amount from each lister's lot, by default 473 from a new lot of 946."""
+        """Propose to buy from each seller, by default 473 units of a new listing of 946."""
         offers = offers or [lister.offer(946) for lister in listers]
         to = to or [TAKER] * len(listers)
         until = until or [HANDOVER_UNTIL] * len(listers)
@@ -226,7 +226,7 @@ class Deal:
         at_ms: int | None = None,
         by: Party | None = None,
     ) -> Entry:
-        """Hand over this lot's goods, which resolves its reservation."""
+        """Hand over this listing's goods, which resolves its reservation."""
         to = self.to[number - 1]
         lister = self.party(number)
         lot, reserve = lister.lots[self.offers[number - 1].id], self.reserves[number]
@@ -252,7 +252,7 @@ class Deal:
 
     def give_back(self, number: int, amount: int = 473, at_ms: int | None = None,
                   secret: bytes | None = None, by: Party | None = None) -> Entry:  # fmt: skip
-        """Let the receiver of this lot's goods return them to its lister."""
+        """Let the receiver of this listing's goods return them to its seller."""
         to = self.to[number - 1]
         own = self.confirmed if to == TAKER else self.commits.get(to, self.confirmed)
         assert own is not None

@@ -22,7 +22,7 @@ PRINTED = (
 """A link that may have been printed on a poster, so every later version must read it."""
 
 
-def test_a_printed_link_is_read_as_an_invite_without_a_token() -> None:
+def test_a_community_link_parses_as_an_invite_without_a_token() -> None:
     assert COMMUNITY.text() == PRINTED
     invite = Invite.parse(Invite.link_in(f"Join us: {PRINTED}."))
     assert (invite.community, invite.token, invite.link()) == (COMMUNITY, None, PRINTED)

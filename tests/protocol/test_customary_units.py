@@ -35,7 +35,7 @@ def test_every_customary_unit_is_tested() -> None:
 
 
 @given(GRIDS, st.integers(1, 100_000), st.integers(0, 10**7), st.integers(1, 50))
-def test_the_total_is_that_of_the_typed_quantity(
+def test_the_total_price_in_non_metric_units_is_exact_despite_metric_rounding(
     grid: tuple[str, int], count: int, minor: int, per: int
 ) -> None:
     code, parts = grid
@@ -45,7 +45,9 @@ def test_the_total_is_that_of_the_typed_quantity(
 
 
 @given(st.sampled_from(sorted(CUSTOMARY_CODES)), st.integers(1, 2**53 - 1) | st.integers(1, 2000))
-def test_an_amount_stands_for_a_quantity_less_than_one_unit_away(code: str, amount: int) -> None:
+def test_the_exact_non_metric_quantity_is_within_one_base_unit_of_the_stored_amount(
+    code: str, amount: int
+) -> None:
     assert abs(exact_amount(amount, code) - amount) < 1
 
 
@@ -58,7 +60,9 @@ def has_two_amounts(quantity: Fraction, code: str) -> bool:
 @example(("ONZ", 4), [4, 1])
 @example(("ONZ", 4), [76, 76, 3])
 @example(("INH", 8), [76, 132, 16, 12, 100, 291])
-def test_selling_out_in_parts_leaves_nothing(grid: tuple[str, int], counts: list[int]) -> None:
+def test_selling_all_stock_in_non_metric_portions_leaves_no_rounding_remainder(
+    grid: tuple[str, int], counts: list[int]
+) -> None:
     code, parts = grid
     *earlier, last = (count * size_of(code) / parts for count in counts)
     quantities = [*(quantity for quantity in earlier if has_two_amounts(quantity, code)), last]
@@ -73,7 +77,9 @@ def test_selling_out_in_parts_leaves_nothing(grid: tuple[str, int], counts: list
 @given(GRIDS, st.lists(st.integers(1, 400), min_size=1, max_size=60))
 @example(("LBR", 100), [6] * 60)
 @example(("LBR", 100), [351, 77, 82, 217, 228, 166, 389])
-def test_an_order_with_only_one_amount_moves_the_stock_by_at_most_one_unit(grid, counts):
+def test_each_non_metric_order_adds_at_most_one_base_unit_of_rounding_error_to_the_stock(
+    grid, counts
+):
     code, parts = grid
     quantities = [count * size_of(code) / parts for count in counts]
     remaining = nearest(sum(quantities))

@@ -1,4 +1,4 @@
-"""The entry and the record that carries it."""
+"""Encoding and validation of ledger entries, and of records (an entry with its payload)."""
 
 from __future__ import annotations
 

@@ -24,7 +24,9 @@ def record(seq: int, payload: bytes | None = None) -> Record:
 
 
 @given(st.integers(1, SEQ_MAX), st.one_of(st.none(), st.binary(min_size=1, max_size=4096)))
-def test_a_located_record_matches_the_decoded_one(seq: int, payload: bytes | None) -> None:
+def test_scanning_a_packed_record_gives_the_same_fields_as_decoding_it(
+    seq: int, payload: bytes | None
+) -> None:
     made = record(seq, payload)
     packed = encode_record(made)
     place = place_at(b"before" + packed, 6)
@@ -34,14 +36,16 @@ def test_a_located_record_matches_the_decoded_one(seq: int, payload: bytes | Non
 
 
 @given(st.one_of(st.none(), st.binary(min_size=1, max_size=4096)))
-def test_packing_stored_bytes_gives_the_record(payload: bytes | None) -> None:
+def test_packing_raw_entry_and_payload_bytes_equals_encoding_the_record(
+    payload: bytes | None,
+) -> None:
     made = record(3, payload)
     assert pack(made.entry.raw, None if payload is None else SALT + payload) == encode_record(made)
 
 
 @given(st.data())
-def test_arbitrary_bytes_are_located_or_raise_remote_error(data: st.DataObject) -> None:
-    """If the bytes also decode, both methods agree on the author, seq and size."""
+def test_scanning_a_corrupted_record_succeeds_or_raises_remote_error(data: st.DataObject) -> None:
+    """If the bytes are a valid record, scanning and decoding give the same author, seq and size."""
     packed = bytearray(encode_record(record(70_000, b"\x81\xa1t\xa1x")))
     for _ in range(data.draw(st.integers(0, 3))):
         packed[data.draw(st.integers(0, len(packed) - 1))] = data.draw(st.integers(0, 255))

@@ -168,7 +168,7 @@ def test_a_handover_entry_with_a_wrong_secret_length_or_a_zero_amount_is_refused
     refuse(change(EntryType.HANDOVER, facts=(bytes(16), 0)))
 
 
-def test_the_largest_confirm_is_under_650_bytes() -> None:
+def test_the_largest_confirm_entry_body_is_under_650_bytes() -> None:
     body = Body(KEY.public, 2**32 - 1, H, AT_MS_MAX, EntryType.CONFIRM, refs(7), (),
                 (AT_MS_MAX, *[H] * 6), 4096, H)  # fmt: skip
     check_shape(body)
@@ -189,5 +189,7 @@ def test_a_rating_has_one_to_five_stars(facts: tuple[int | bytes, ...]) -> None:
 
 
 @pytest.mark.parametrize("facts", [(), (0,), (2**32,), (1, 1), (H,)])
-def test_a_withdrawal_needs_a_valid_request_seq(facts: tuple[int | bytes, ...]) -> None:
+def test_a_withdraw_entry_needs_a_valid_sequence_number_of_a_request(
+    facts: tuple[int | bytes, ...],
+) -> None:
     refuse(change(EntryType.WITHDRAW, facts=facts))

@@ -29,7 +29,7 @@ def rejected(judgement: object) -> Code:
     return judgement.error.code
 
 
-def test_a_valid_bundle_is_accepted() -> None:
+def test_a_gossip_message_with_valid_records_is_accepted() -> None:
     assert verdict(OFFER) == Accept((OFFER,))
     assert verdict(*[OFFER] * 16) == Accept((OFFER,) * 16)
 
@@ -48,7 +48,7 @@ def test_empty_and_malformed_bundles_are_rejected() -> None:
     assert isinstance(validate_gossip(b"\x00" * 9, TOPIC, T0), Reject)
 
 
-def test_one_bad_record_rejects_the_bundle() -> None:
+def test_a_gossip_message_with_one_invalid_record_is_rejected_entirely() -> None:
     bad = Record(sign(PARTY.key, PARTY.body(EntryType.OFFER)))
     assert rejected(verdict(OFFER, bad)) is Code.BAD_FIELD
 

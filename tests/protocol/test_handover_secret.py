@@ -12,7 +12,7 @@ from passby.protocol.handover_secret import SECRET_BYTES, code_from, secret_hash
 PROPOSE, GIVER, HOLDER = b"p" * 32, b"g" * 32, b"h" * 32
 
 
-def test_the_hash_covers_the_proposal_giver_holder_and_secret() -> None:
+def test_the_handover_hash_depends_on_the_proposal_both_parties_and_the_secret() -> None:
     secret = bytes(16)
     expected = hashlib.sha256(b"\x04" + PROPOSE + GIVER + HOLDER + secret).digest()
     assert secret_hash(PROPOSE, GIVER, HOLDER, secret) == expected

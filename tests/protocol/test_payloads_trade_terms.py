@@ -1,4 +1,4 @@
-"""Stored payloads and messages with deposits, issues, collections and declined offers still open.
+"""Stored samples of deposits, issues, gift pickups and declined offers can still be decoded.
 
 The samples are what nodes have stored. Add to them, but never regenerate them.
 """

@@ -19,7 +19,7 @@ BOX_SEED, PREKEY_SEED, AUTHOR, SIGNED, ENVELOPE, REPORT = (
 )
 
 
-def test_libsodium_opens_both_parts_of_the_envelope():
+def test_libsodium_decrypts_the_header_and_body_of_the_prekey_envelope_vector():
     box, prekey = PrivateKey.from_seed(BOX_SEED), PrivateKey.from_seed(PREKEY_SEED)
     prekey_id = bytes(prekey.public_key)[:8]
     assert ENVELOPE[:8] == bytes(box.public_key)[:8]

@@ -36,7 +36,9 @@ def test_a_price_curve_is_interpolated_rounding_down_and_is_constant_beyond_its_
 
 
 @given(st.lists(minors, min_size=2, max_size=5), st.integers(-5, 60))
-def test_a_curve_stays_between_its_knots(knots: list[int], at_ms: int) -> None:
+def test_an_interpolated_price_stays_between_the_points_of_its_schedule(
+    knots: list[int], at_ms: int
+) -> None:
     price = Price(0, 1, "EUR", tuple((10 * place, minor) for place, minor in enumerate(knots)))
     assert min(knots) <= price.minor_at(at_ms) <= max(knots)
     for (start, low), (end, high) in pairwise(price.knots):

@@ -31,7 +31,7 @@ def kdf(key, data, label):
     return blake2b(data, key=key, person=label, digest_size=32).digest()
 
 
-def test_libsodium_reads_the_vector_as_specified():
+def test_the_private_trade_vector_can_be_decrypted_with_libsodium_as_specified():
     device = Ed25519(value("device_seed"))
     secret = kdf(b"", device.sign(b"passby trade keys\0").signature, b"trade secret")
     trade_key = bytes(Ed25519(kdf(secret, value("nonce"), b"trade sign")).verify_key)

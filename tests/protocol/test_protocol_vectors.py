@@ -110,7 +110,7 @@ def test_non_canonical_bytes_are_rejected(case: dict[str, Any]) -> None:
     assert raised.value.code == case["reject"]
 
 
-def test_keys_certificates_and_the_genesis_fact_match_the_vectors() -> None:
+def test_keys_certificates_and_the_certificate_commitment_match_the_vectors() -> None:
     case = read("keys")
     root = root_from_words(case["words"])
     raw = bytes.fromhex(case["certificate"])
@@ -284,7 +284,7 @@ def test_the_effective_root_statements_match_the_vectors_in_any_order() -> None:
             assert (heal.raw.hex() if heal else None) == made["heal"]
 
 
-def test_a_revocations_opening_matches_the_genesis_commitment_as_in_the_vectors() -> None:
+def test_proofs_of_device_ownership_in_revocations_verify_as_in_the_vectors() -> None:
     case = read("statements")
     fact = bytes.fromhex(case["genesis_fact"])
     for made in case["opened"]:
@@ -393,7 +393,7 @@ def test_trade_states_and_faults_match_the_vectors(case: dict[str, Any]) -> None
     ] == case["faults"]
 
 
-def test_trade_events_and_their_copies_decode():
+def test_the_test_vector_for_a_batch_of_trade_events_decodes():
     case = read("trade_events")
     batch = decode_batch(zlib.compress(bytes.fromhex(case["batch"])))
     for copy, expected in zip(batch.events, case["events"], strict=True):

@@ -29,7 +29,7 @@ NOTE = 200
 
 
 def book_keeping(history: list[Entry], entry: Entry) -> bool:
-    """Return whether `entry` may follow `history`, by summing every entry of its lot.
+    """Return whether `entry` may follow `history`, by summing every entry of its listing.
 
     It keeps no running state, and recounts the lot from its offer each time.
     """
@@ -118,7 +118,7 @@ class Chain:
 
 
 def honest(chain: Chain, data: st.DataObject) -> Entry:
-    """Draw a valid next entry for the lister, or an offer if there is no open lot."""
+    """Draw a valid next entry for the seller, or an offer if there is no open listing."""
     seq = chain.next_seq
     live = [lot for lot in chain.lots.values() if not lot.closed]
     kind = data.draw(st.sampled_from(MOVES)) if live else EntryType.OFFER
@@ -169,7 +169,7 @@ def bent(chain: Chain, entry: Entry, data: st.DataObject) -> Entry:
 
 @given(st.data(), st.integers(1, 25))
 @settings(max_examples=examples(150))
-def test_the_rule_agrees_with_a_full_replay_on_honest_and_dishonest_histories(
+def test_incremental_stock_validation_agrees_with_a_full_replay_of_any_history(
     data: st.DataObject, length: int
 ) -> None:
     chain = Chain()

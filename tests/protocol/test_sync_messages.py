@@ -124,12 +124,12 @@ def test_the_longest_lists_fit_in_a_frame() -> None:
     assert taken(encode_message(wants)) == [wants]
 
 
-def test_the_entry_limit_exceeds_what_a_frame_can_physically_hold() -> None:
+def test_a_frame_reaches_its_byte_limit_before_its_entry_count_limit() -> None:
     assert ENTRIES_PER_FRAME_MAX * len(encode_record(RECORD)) > FRAME_MAX
 
 
 def test_records_over_the_size_limit_of_a_frame_are_refused() -> None:
-    """The limit excludes length prefixes, so a run received in one frame can be resent in one."""
+    """The limit excludes length prefixes, so records received in one frame can be resent in one."""
     payload = b"\xc5\x0f\xfd" + bytes(4093)
     body = Body(KEY.public, 2, b"p" * 32, 0, 200, (), (), (), 4096, payload_hash(SALT, payload))
     packed = encode_record(Record(sign(KEY, body), SALT, payload))
@@ -290,7 +290,7 @@ def test_credit_frames_and_larger_frames_do_not_count_as_a_flood() -> None:
         (FrameKind.PAYLOAD, A * 3 + b"\x91\x20" + bytes(4113)),
     ],
 )
-def test_empty_truncated_or_oversized_side_messages_are_refused(
+def test_empty_truncated_or_oversized_optional_sync_messages_are_refused(
     kind: FrameKind, body: bytes
 ) -> None:
     with pytest.raises(RemoteError):

@@ -61,7 +61,7 @@ def test_an_oversized_scope_cannot_be_encoded() -> None:
         pack_scope(Scope(OWN, frozenset(), keys(SCOPE_AUTHORS_MAX + 1)))
 
 
-def test_a_scope_covers_its_subsets_and_a_scope_of_none_covers_all_cells() -> None:
+def test_a_sync_scope_covers_its_subsets_and_an_unrestricted_scope_covers_all_cells() -> None:
     some = frozenset({1, 2})
     assert covers(None, some)
     assert covers(None, None)

@@ -75,7 +75,9 @@ def test_goods_can_pass_through_two_carriers_in_a_row(carried: Deal) -> None:
     expect(deal, TradeState.SETTLED)
 
 
-def test_without_a_receipt_goods_count_as_delivered_a_day_after_the_window(deal: Deal) -> None:
+def test_without_a_receipt_goods_count_as_delivered_a_day_after_the_handover_deadline(
+    deal: Deal,
+) -> None:
     deal.agree().handover(1)
     expect(deal, TradeState.IN_CUSTODY, HANDOVER_UNTIL + DAY)
     expect(deal, TradeState.DELIVERED, HANDOVER_UNTIL + DAY + 1)
@@ -172,7 +174,7 @@ def test_a_seller_may_withdraw_without_a_fault_before_committing(deal: Deal) -> 
     expect(deal, TradeState.WITHDRAWN)
 
 
-def test_a_trade_stays_withdrawn_when_other_listers_release_afterwards(two: Deal) -> None:
+def test_a_trade_stays_withdrawn_when_other_sellers_release_afterwards(two: Deal) -> None:
     two.reserve(1)
     two.reserve(2)
     two.confirm()
@@ -294,7 +296,7 @@ def test_a_strangers_steps_are_ignored(deal: Deal) -> None:
     expect(deal, TradeState.PROPOSED)
 
 
-def test_the_taker_cannot_reserve_for_a_lister(deal: Deal) -> None:
+def test_a_buyer_cannot_reserve_stock_on_behalf_of_the_seller(deal: Deal) -> None:
     deal.reserve(1, by=deal.taker)
     expect(deal, TradeState.PROPOSED)
 
@@ -382,7 +384,7 @@ def test_releasing_committed_stock_exactly_at_the_handover_deadline_is_still_a_f
     expect(deal, TradeState.CANCELLED, faults={"released after commit"})
 
 
-def test_a_release_is_judged_by_the_window_of_its_own_lot() -> None:
+def test_releasing_stock_is_checked_against_the_handover_deadline_of_that_listing() -> None:
     until = [HANDOVER_UNTIL, HANDOVER_UNTIL + HOUR]
     deal = Deal.between(Party("ben"), [Party("anna"), Party("cleo")], until=until).agree()
     deal.release(1, at_ms=HANDOVER_UNTIL + 1)
@@ -391,7 +393,7 @@ def test_a_release_is_judged_by_the_window_of_its_own_lot() -> None:
     expect(deal, TradeState.CANCELLED, HANDOVER_UNTIL + 2, {"released after commit"})
 
 
-def test_a_commit_after_the_listers_own_release_is_void_and_a_fault(deal: Deal) -> None:
+def test_a_sellers_commit_after_releasing_the_reservation_is_void_and_a_fault(deal: Deal) -> None:
     deal.reserve(1)
     deal.confirm()
     deal.release(1)
@@ -400,7 +402,7 @@ def test_a_commit_after_the_listers_own_release_is_void_and_a_fault(deal: Deal) 
     assert trade.legs[0].commit is None
 
 
-def test_a_release_that_cites_the_takers_cancel_is_allowed(deal: Deal) -> None:
+def test_a_seller_may_release_committed_stock_by_citing_the_buyers_cancellation(deal: Deal) -> None:
     deal.agree()
     cancel = deal.cancel(deal.commits[1].id, at_ms=CONFIRM_BY + 1)
     deal.release(1, cancel.id)
@@ -408,7 +410,7 @@ def test_a_release_that_cites_the_takers_cancel_is_allowed(deal: Deal) -> None:
     assert trade.faults[0].accused == deal.taker.public
 
 
-def test_a_release_that_cites_another_listers_release_is_allowed(two: Deal) -> None:
+def test_a_seller_may_release_committed_stock_by_citing_another_sellers_release(two: Deal) -> None:
     two.agree()
     first = two.release(1)
     two.release(2, first.id)
@@ -416,21 +418,23 @@ def test_a_release_that_cites_another_listers_release_is_allowed(two: Deal) -> N
     assert [fault.accused for fault in trade.faults] == [two.party(1).public]
 
 
-def test_a_release_by_a_sybil_does_not_justify_a_release(deal: Deal) -> None:
+def test_a_seller_may_not_release_committed_stock_by_citing_a_sybils_release(deal: Deal) -> None:
     deal.agree()
     sybil = deal.release(1, by=Party("anna's other key"))
     deal.release(1, sybil.id)
     expect(deal, TradeState.CANCELLED, faults={"released after commit"})
 
 
-def test_a_cancel_by_a_sybil_does_not_justify_a_release(deal: Deal) -> None:
+def test_a_seller_may_not_release_committed_stock_by_citing_a_sybils_cancellation(
+    deal: Deal,
+) -> None:
     deal.agree()
     sybil = deal.cancel(by=Party("anna's other key"))
     deal.release(1, sybil.id)
     expect(deal, TradeState.CANCELLED, faults={"released after commit"})
 
 
-def test_a_listers_own_release_of_another_lot_does_not_justify_a_release() -> None:
+def test_a_seller_may_not_release_committed_stock_by_citing_its_own_other_release() -> None:
     anna = Party("anna")
     deal = Deal.between(Party("ben"), [anna, anna]).agree()
     first = deal.release(1, at_ms=HANDOVER_UNTIL + 1)
@@ -438,7 +442,9 @@ def test_a_listers_own_release_of_another_lot_does_not_justify_a_release() -> No
     expect(deal, TradeState.NO_SHOW, HANDOVER_UNTIL + 1, {"released after commit"})
 
 
-def test_a_cited_entry_that_has_not_arrived_is_listed_and_is_not_yet_a_fault(deal: Deal) -> None:
+def test_a_release_that_cites_an_entry_not_yet_received_is_not_treated_as_a_fault(
+    deal: Deal,
+) -> None:
     deal.agree()
     cancel = deal.cancel(at_ms=CONFIRM_BY + 1)
     deal.release(1, cancel.id)

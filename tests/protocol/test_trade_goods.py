@@ -35,7 +35,9 @@ def test_a_handover_with_another_givers_secret_is_refused(two: Deal) -> None:
     expect(two, TradeState.CONFIRMED)
 
 
-def test_a_handover_with_the_secret_of_a_return_is_refused(carried: Deal) -> None:
+def test_a_handover_that_uses_the_secret_meant_for_returning_the_goods_is_ignored(
+    carried: Deal,
+) -> None:
     carried.agree().handover(2, secret=carried.secrets[2, 1])
     expect(carried, TradeState.CONFIRMED)
 
@@ -52,7 +54,7 @@ def test_a_handover_counts_even_if_the_seller_never_committed(deal: Deal) -> Non
     expect(deal, TradeState.IN_CUSTODY)
 
 
-def test_an_earlier_confirm_revealed_later_does_not_undo_a_handover(deal: Deal) -> None:
+def test_a_buyer_cannot_undo_a_handover_by_revealing_an_earlier_confirmation(deal: Deal) -> None:
     deal.reserve(1)
     hidden = deal.confirm()
     deal.entries.remove(hidden)
@@ -63,7 +65,7 @@ def test_an_earlier_confirm_revealed_later_does_not_undo_a_handover(deal: Deal) 
     expect(deal, TradeState.IN_CUSTODY, faults={"confirmed twice"})
 
 
-def test_a_giver_that_withholds_its_handover_cannot_void_the_carriers_handover(
+def test_a_seller_cannot_void_the_carriers_delivery_by_withholding_its_handover_entry(
     carried: Deal,
 ) -> None:
     carried.agree()
@@ -87,7 +89,9 @@ def test_a_carrier_may_deliver_goods_after_its_receipt_even_without_the_sellers_
     assert may(trade, carried.party(2), EntryType.HANDOVER)
 
 
-def test_a_carriers_release_with_the_goods_in_custody_is_a_proven_fault(carried: Deal) -> None:
+def test_a_carrier_that_releases_its_reservation_while_holding_the_goods_is_at_fault(
+    carried: Deal,
+) -> None:
     carried.agree()
     handover = carried.handover(1)
     release = carried.release(2, at_ms=carried.until[1] + DISPUTE - 1)
@@ -105,7 +109,9 @@ def test_a_carrier_that_releases_while_holding_the_goods_is_at_fault_despite_a_c
     expect(carried, TradeState.DISPUTED, faults={"released with goods in custody"})
 
 
-def test_after_three_days_a_carriers_release_is_a_dispute_but_not_a_fault(carried: Deal) -> None:
+def test_a_carrier_that_releases_three_days_past_its_deadline_causes_a_dispute_but_no_fault(
+    carried: Deal,
+) -> None:
     carried.agree().handover(1)
     at_ms = carried.until[1] + DISPUTE
     trade = carried.fold(at_ms - 1)
@@ -136,7 +142,9 @@ def test_a_carrier_that_releases_early_without_citing_the_return_of_the_goods_is
     expect(carried, TradeState.RETURNED, faults={"released with goods in custody"})
 
 
-def test_a_return_needs_the_givers_secret(carried: Deal) -> None:
+def test_returning_goods_requires_the_secret_of_the_party_that_handed_them_over(
+    carried: Deal,
+) -> None:
     carried.agree().handover(1)
     carried.give_back(1, secret=carried.secrets[1, 2])
     expect(carried, TradeState.IN_CUSTODY)
@@ -168,7 +176,9 @@ def test_a_second_handover_revealed_later_cannot_frame_the_party_that_returned_t
     expect(carried, TradeState.RETURNED)
 
 
-def test_goods_returned_only_to_the_carrier_are_still_in_custody(carried: Deal) -> None:
+def test_a_return_through_a_carrier_is_complete_only_once_the_goods_reach_the_seller(
+    carried: Deal,
+) -> None:
     carried.agree().handover(1)
     carried.handover(2)
     carried.give_back(2)
@@ -178,7 +188,7 @@ def test_goods_returned_only_to_the_carrier_are_still_in_custody(carried: Deal) 
     expect(carried, TradeState.RETURNED)
 
 
-def test_one_givers_no_show_does_not_block_the_other_lots(two: Deal) -> None:
+def test_one_sellers_no_show_does_not_stop_the_rest_of_a_trade_from_settling(two: Deal) -> None:
     two.agree().handover(1)
     two.goods(1)
     two.money(1)
@@ -266,7 +276,7 @@ def test_a_receipt_without_a_handover_does_not_stop_the_seller_from_releasing_st
     assert may(trade, deal.party(1), EntryType.RELEASE, HANDOVER_UNTIL + 1)
 
 
-def test_a_secret_for_one_lot_does_not_hand_over_another_of_the_same_giver() -> None:
+def test_a_handover_secret_is_not_valid_for_another_listing_of_the_same_seller() -> None:
     anna = Party("anna")
     deal = Deal.between(Party("ben"), [anna, anna]).agree()
     deal.handover(2, secret=deal.secrets[1, TAKER])
@@ -303,7 +313,9 @@ def test_a_giver_whose_goods_were_returned_need_not_be_paid(two: Deal) -> None:
     expect(two, TradeState.SETTLED)
 
 
-def test_goods_that_the_carrier_keeps_past_its_window_are_in_custody(carried: Deal) -> None:
+def test_a_trade_stays_in_custody_when_the_carrier_is_a_day_past_its_deadline(
+    carried: Deal,
+) -> None:
     carried.agree().handover(1)
     carried.goods(1)
     expect(carried, TradeState.IN_CUSTODY, carried.until[1] + DAY)
@@ -327,7 +339,7 @@ def test_a_trade_is_disputed_while_the_carrier_holds_the_goods_over_three_days_t
 # --- receipts on behalf of a lost device --------------------------------------------------
 
 
-def test_a_replacement_device_can_give_the_receipts_of_a_lost_one(deal: Deal) -> None:
+def test_a_replacement_device_can_sign_receipts_for_the_trade_of_a_lost_device(deal: Deal) -> None:
     lister, taker = Party("the lister's new phone"), Party("the taker's new phone")
     places = {lister.public: deal.party(1).public, taker.public: deal.taker.public}
     deal.agree().handover(1)

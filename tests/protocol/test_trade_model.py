@@ -53,7 +53,7 @@ class Node:
         return max(self.world.now_ms + self.skew_ms, self.party.chain[-1].at_ms)
 
     def trade(self) -> Trade:
-        """Fold the party's view and check the invariants."""
+        """Compute the trade's state from the entries this party has, and check the invariants."""
         trade = fold(self.world.deal.propose, self.view.values(), self.date())
         faults = {(fault.accused, fault.rule) for fault in trade.faults}
         honest = {node.party.public for node in self.world.nodes if node.honest}
@@ -178,7 +178,10 @@ class Node:
         return True
 
     def tells(self, step: Step, giver: int, holder: int) -> bool:
-        """Return whether to reveal the secret. An honest party does so only on the giver's turn."""
+        """Return whether this party reveals its handover secret to the giver.
+
+        An honest party does so only when it is the giver's turn to hand over.
+        """
         if not self.honest:
             return True
         key = self.world.node(giver).party.public
@@ -377,7 +380,9 @@ def test_an_honest_party_is_never_at_fault_and_never_stuck(seed: int) -> None:
 @pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(200))
-def test_only_a_party_that_calls_off_a_trade_is_marked_for_it(seed: int) -> None:
+def test_a_cancellation_is_never_attributed_to_an_honest_party_that_did_not_cancel(
+    seed: int,
+) -> None:
     world = World(seed)
     world.run()
     for node in world.nodes:

@@ -46,7 +46,9 @@ STORIES = [_history(topology) for topology in range(3)]
 
 @given(st.sampled_from(STORIES), st.data())
 @settings(max_examples=examples(150))
-def test_the_order_of_arrival_changes_nothing(deal: Deal, data: st.DataObject) -> None:
+def test_the_trade_state_does_not_depend_on_the_order_in_which_entries_arrive(
+    deal: Deal, data: st.DataObject
+) -> None:
     now_ms = data.draw(st.sampled_from([T0, CONFIRM_BY + 1, HANDOVER_UNTIL + 1, T0 + 30 * DAY]))
     shuffled = data.draw(st.permutations([*deal.entries, deal.entries[0]]))
     assert view(deal.fold(now_ms, shuffled)) == view(deal.fold(now_ms))
@@ -55,7 +57,9 @@ def test_the_order_of_arrival_changes_nothing(deal: Deal, data: st.DataObject) -
 @pytest.mark.slow
 @given(st.sampled_from(STORIES), st.data())
 @settings(max_examples=examples(300))
-def test_no_fault_is_withdrawn_when_more_arrives(deal: Deal, data: st.DataObject) -> None:
+def test_a_proven_fault_stays_proven_when_more_entries_arrive(
+    deal: Deal, data: st.DataObject
+) -> None:
     order = data.draw(st.permutations(deal.entries))
     proven: set[tuple[bytes, str]] = set()
     for count in range(len(order) + 1):
@@ -74,7 +78,9 @@ numbers = st.one_of(
 @pytest.mark.slow
 @given(st.sampled_from(STORIES), st.data())
 @settings(max_examples=examples(300))
-def test_entries_of_any_shape_never_raise(deal: Deal, data: st.DataObject) -> None:
+def test_computing_a_trades_state_from_malformed_entries_never_raises(
+    deal: Deal, data: st.DataObject
+) -> None:
     ids = [entry.id for entry in deal.entries] + [deal.propose.id, digest("unknown")]
     hashes = st.sampled_from([*ids, *deal.secrets.values(), bytes(16)])
     parties = [*deal.listers, deal.taker, Party("mallory")]

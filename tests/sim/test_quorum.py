@@ -1,4 +1,4 @@
-"""A seller who forks cannot sell one lot to two buyers who trust the same honest witnesses."""
+"""A seller who forks cannot sell one listing to two buyers who trust the same honest witnesses."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ RUNS_MIN = 6
 
 
 async def sell(seller: SimulatedNode, buyer: SimulatedNode, lot: bytes) -> bytes:
-    """Have the buyer order the whole lot and the seller accept. Return the trade."""
+    """Have the buyer order the whole listing and the seller accept. Return the trade."""
     trade = await buyer.participant.trading.trade_service.propose(lot, None, respond_within_s=600)
     with trio.fail_after(60):
         while True:
@@ -36,7 +36,7 @@ async def sell(seller: SimulatedNode, buyer: SimulatedNode, lot: bytes) -> bytes
 
 
 async def two_histories(seed: int, dice: random.Random) -> list[bool]:
-    """Sell one lot on both forks under changing partitions. Return which buyers confirmed."""
+    """Sell one listing on both forks under changing partitions. Return which buyers confirmed."""
     world = MemoryWorld(seed, BAD_DAY)
     count = dice.randrange(3, 6)
     village = SimulatedCluster(world, dice, 4 + count)

@@ -23,7 +23,7 @@ play = cache(live)
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
-def test_randomly_trading_nodes_agree_after_each_pause(seed: int) -> None:
+def test_randomly_trading_nodes_agree_whenever_the_network_has_settled(seed: int) -> None:
     found = [one.what for one in play(seed).found]
     assert not found, f"`passby dev simulate people --seed {seed}` tells the shortest way there"
     assert play(seed).moves

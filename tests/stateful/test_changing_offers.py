@@ -124,7 +124,10 @@ class Device:
 
 
 class ChangingOffers(RuleBasedStateMachine):
-    """`total` is the quantity of each item, available or reserved, as Ann last stated it."""
+    """A state machine in which a seller changes her offers while buyers order from them.
+
+    `total` is the quantity of each item, available or reserved, as the seller last stated it.
+    """
 
     now_ms = T0
     devices: list[Device]
@@ -304,12 +307,12 @@ class ChangingOffers(RuleBasedStateMachine):
     # --- invariants ------------------------------------------------------------------------
 
     def agreed(self) -> list[bytes]:
-        """Return the trades that both sides have committed to, in the lister's view."""
+        """Return the trades that both sides have committed to, in the seller's view."""
         found = {trade: self.parties(trade) for trade in self.trades}
         return [one for one, seen in found.items() if seen and seen[2].state == "CONFIRMED"]
 
     def parties(self, trade_id: bytes) -> tuple[Device, Device, Trade] | None:
-        """Return lister and taker of a trade, and the trade as the lister sees it."""
+        """Return seller and buyer of a trade, and the trade as the seller sees it."""
         for lister in self.devices[:BEN]:
             trade = lister.trade(trade_id)
             if trade is not None and trade.legs[0].lister == lister.key:

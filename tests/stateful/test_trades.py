@@ -193,7 +193,10 @@ class Person:
 
 
 class Trades(RuleBasedStateMachine):
-    """Ann gives, Ben takes, and Cyd carries or takes. One may cheat, and any may go offline."""
+    """A state machine of trades between a seller (Ann), a buyer (Ben) and a third user (Cyd).
+
+    Cyd is a carrier or a second buyer. One of them may cheat, and any may go offline.
+    """
 
     people: tuple[Person, ...] = ()
     now_ms = T0
@@ -599,7 +602,7 @@ def test_every_kind_of_trade_can_be_settled(shape: str) -> None:
     trades.teardown()
 
 
-def test_a_backup_taker_gets_the_reservation_after_a_no_show() -> None:
+def test_a_waitlisted_buyer_gets_the_reservation_after_a_no_show() -> None:
     trades = Trades()
     trades.begin((0, 0, 0), None, 2)
     trades.propose("fetched", STOCK, 1)

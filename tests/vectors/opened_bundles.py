@@ -1,4 +1,7 @@
-"""Test vectors for proof bundles about a private trade: closed, opened and wrongly opened."""
+"""Test vectors for proofs of a private trade, with its buyer and price hidden or revealed.
+
+They include invalid attempts to reveal them.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +82,7 @@ class Writer(Party):
 
 
 class Purchase:
-    """A private proposal for one piece of `offer`. `linked_by` replaces the key of the link."""
+    """A private purchase of one piece. Pass `linked_by` to forge the proof of who bought it."""
 
     def __init__(
         self, name: str, seller: Writer, offer: Entry, linked_by: SigningKey | None = None

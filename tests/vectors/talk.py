@@ -117,7 +117,7 @@ def _too_far_north(about: bytes, receipt: bytes) -> bytes:
 
 
 def trade_events():
-    """Return a message for each type of `event`, and a batch of their copies before compression."""
+    """Return vectors for each type of trade event message, and an uncompressed batch of them."""
     bodies = [Refund(1500, 500), NewPrice(1, 3500, "EUR", "lower", 4000), CancelReason("No time")]
     trade = hashlib.sha256(b"a trade").digest()
     signed = [

@@ -160,7 +160,9 @@ def test_a_match_between_a_phrase_and_its_compound_is_too_uncertain_to_buy_autom
 
 
 @pytest.mark.parametrize("radius_m", [1000, 5_000_000])
-def test_a_restored_book_finds_a_listing_by_product_and_by_compound(radius_m: int) -> None:
+def test_a_restored_order_book_finds_a_listing_by_its_product_name_or_a_compound_name(
+    radius_m: int,
+) -> None:
     offer, book = named(Side.OFFER, "Varnish for boats"), Book(Side.OFFER)
     book.insert(offer)
     parts = {name: part for chunk in book.snapshot(10) for name, part in chunk.items()}

@@ -34,7 +34,7 @@ def serve_and_flag(anna: Ask, bo: Ask, wait_for: Callable[[str, Callable[[], Any
 
 
 def learn_from_all(anna: Ask, bo: Ask) -> None:
-    """Train Anna's node on all offers and requests. Bo's node stays untrained."""
+    """Train the first node's market models, and call the prediction routes on both nodes."""
     learned = anna("POST /v1/learned")
     assert learned["deeds"]
     assert anna("GET /v1/learned") == learned

@@ -81,7 +81,7 @@ def ben(pair: tuple[LocalNode, LocalNode]) -> LocalNode:
 
 
 def post_lot(ann: LocalNode, **changes: Any) -> str:
-    """List one lot; return its id."""
+    """Publish one listing and return its id."""
     (result,) = ann.post("/v1/lots", {"lots": [lot(**changes)]})["results"]
     found: str = result["id"]
     return found
@@ -409,7 +409,9 @@ def test_settings_session_recovery_phrase_and_backup_routes_respond_as_expected(
     assert ann.get("/v1/status")["backup"]["copied_ms"]
 
 
-def test_a_question_is_a_new_notification_until_it_is_read(ann: LocalNode, ben: LocalNode) -> None:
+def test_a_question_about_a_listing_creates_a_notification_that_can_be_marked_read(
+    ann: LocalNode, ben: LocalNode
+) -> None:
     lot = post_lot(ann, name="Step ladder")
     wait_for("the lot", lambda: [one for one in _book(ben) if one["id"] == lot])
     asked = ben.post("/v1/questions", {"lot": lot, "text": "How wide is it?"})

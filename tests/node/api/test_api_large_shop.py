@@ -24,7 +24,7 @@ async def publish(api, node, lots):
 
 
 @pytest.mark.slow
-async def test_every_offer_is_paused_and_keeps_its_minimum_price(home):
+async def test_holiday_mode_pauses_1200_offers_and_preserves_their_minimum_prices(home):
     async with running(home) as (api, node):
         batch = [listing("Jar", lowest=price(500))] * 400
         lots = [lot for _ in range(3) for lot in await publish(api, node, batch)]

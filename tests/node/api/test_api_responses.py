@@ -441,7 +441,7 @@ def of_a_late_loan(anna: Caller, bo: Caller) -> None:
 
 
 def of_money(anna: Caller, bo: Caller) -> None:
-    """Check that both nodes agree on the totals for the paid oil and on the unpaid loan's debt."""
+    """Check that buyer and seller report the same payment totals and outstanding debts."""
     bought, sold = (who("GET /v1/totals")["sums"] for who in (bo, anna))
     assert bought["spent"] == sold["earned"] != []
     assert bo("GET /v1/owed")["by_you"] == anna("GET /v1/owed")["to_you"]

@@ -108,7 +108,7 @@ def test_arbitrary_json_counts_as_untyped(annotation: Any) -> None:
     assert is_untyped(SchemaBuilder().schema(annotation))
 
 
-def test_missing_and_undeclared_fields_are_mismatches() -> None:
+def test_the_schema_check_reports_missing_and_undeclared_fields() -> None:
     schema = {"type": "object", "properties": {"a": {"type": "integer"}}, "required": ["a"]}
     assert list(mismatches(schema, {"b": 1}, "")) == [".a: missing", ".b: not in the schema"]
 

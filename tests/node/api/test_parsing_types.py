@@ -1,4 +1,4 @@
-"""`Reading` covers everything that the parser returns, so validating a result loses nothing."""
+"""The API's `Reading` type has every field that the sentence parser returns."""
 
 from __future__ import annotations
 

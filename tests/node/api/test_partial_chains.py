@@ -16,7 +16,7 @@ pytestmark = pytest.mark.e2e
 
 
 @pytest.mark.parametrize("remedy", ["/person/{author}/trust", "/near/load"])
-def test_a_partial_chain_is_reported_everywhere_until_it_is_loaded(
+def test_the_api_cli_and_web_app_report_a_partly_synced_chain_until_it_is_complete(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], remedy: str
 ) -> None:
     now_ms = time.time_ns() // 1_000_000

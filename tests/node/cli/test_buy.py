@@ -45,7 +45,9 @@ def test_buy_without_an_amount_orders_one_hour_of_a_service_priced_per_hour(
     assert (leg["amount"], leg["total_minor"]) == (60, 2200)
 
 
-def test_a_message_never_sets_a_return_date(pair: Pair, capsys: Capture) -> None:
+def test_a_period_in_the_message_of_a_loan_request_does_not_set_the_return_date(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "lend wheelbarrow --price 5EUR")
     finds(bo, capsys, "wheelbarrow")
@@ -133,7 +135,9 @@ def test_an_impossible_amount_is_refused_before_the_prompt(pair: Pair, capsys: C
         assert terms in hint
 
 
-def test_items_from_one_seller_are_one_request(pair: Pair, capsys: Capture) -> None:
+def test_buying_several_items_from_one_seller_creates_a_single_request(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell bookcase for 20 euro")
     told(anna, capsys, "sell 6 jars of mustard for 3 euro each")

@@ -34,7 +34,7 @@ class Phone(Neighbour):
 
 @pytest.fixture
 def three(tmp_path: Path, capsys: Capture) -> Iterator[Three]:
-    """Ida's laptop, her phone, and Ben."""
+    """Yield three connected nodes: one user's laptop and phone, and another user's node."""
     laptop = Neighbour.__new__(Neighbour)
     laptop.path = tmp_path / "laptop"
     listen = ["--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns", "--yes"]

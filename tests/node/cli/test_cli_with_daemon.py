@@ -122,7 +122,7 @@ def test_an_invite_is_printed_as_a_qr_code_and_saved_as_an_image(
     anna.refuses(capsys, 1, "invite", "--save", str(tmp_path / "none" / "i.svg"))
 
 
-def test_an_author_is_followed_by_name_key_or_lot_while_the_node_runs(
+def test_an_author_is_followed_by_name_key_or_listing_while_the_node_runs(
     neighbours: Pair, capsys: Capture
 ) -> None:
     anna, bo = neighbours

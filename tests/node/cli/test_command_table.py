@@ -137,7 +137,7 @@ def test_every_command_that_a_text_names_exists_with_its_options(hinted: str) ->
 
 
 @pytest.mark.parametrize("meant", sorted(set(MEANT.values()) - {"--help"}))
-def test_every_command_suggested_for_a_wrong_word_exists(meant: str) -> None:
+def test_every_command_suggested_for_an_unknown_command_name_exists(meant: str) -> None:
     test_every_command_that_a_text_names_exists_with_its_options(meant)
 
 

@@ -58,7 +58,9 @@ def test_the_agreed_deposit_is_shown_at_every_step(pair: Pair, capsys: Capture) 
 
 
 @pytest.mark.e2e
-def test_an_issue_is_settled_with_the_printed_commands(pair: Pair, capsys: Capture) -> None:
+def test_a_problem_with_a_trade_can_be_settled_with_the_commands_that_the_cli_suggests(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "offer rocking chair 50 euro or best offer")
     finds(bo, capsys, "rocking chair")

@@ -67,7 +67,9 @@ def names(node: Neighbour, capsys: Capture, *options: str) -> set[str]:
     return {lot["name"] for lot in node.says(capsys, "book", "--own", *options)["lots"]}
 
 
-def test_the_hint_after_an_offer_works_when_pasted(ann: Neighbour, capsys: Capture) -> None:
+def test_the_command_suggested_after_publishing_an_offer_works_when_pasted(
+    ann: Neighbour, capsys: Capture
+) -> None:
     assert "10.00 EUR" in paste(hints(ann, capsys, "offer", "Lamp", "--price", "10EUR")[0])
     assert ann.says(capsys, "find", "Lamp", "--own")["lots"][0]["total_minor"] == 1000
 

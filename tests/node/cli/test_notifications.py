@@ -46,7 +46,7 @@ class Told(Neighbour):
 
 @pytest.fixture
 def two(tmp_path: Path) -> Iterator[tuple[Told, Told]]:
-    """Anna and Bo, joined."""
+    """Yield two connected nodes that record their notifications."""
     anna = Told(tmp_path / "a", "Anna", "52.375,4.884")
     bo = Told(tmp_path / "b", "Bo", "52.377,4.884")
     try:

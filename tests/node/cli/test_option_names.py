@@ -33,7 +33,7 @@ def test_the_current_and_deprecated_names_of_an_option_set_the_same_parameter(
     assert new == old != unset
 
 
-def test_no_help_shows_a_former_name() -> None:
+def test_no_help_text_shows_a_deprecated_option_or_argument_name() -> None:
     former = re.compile(rf"(?:{'|'.join(_OPTIONS)})(?![\w-])|\b(?:LOT|THING|WISH)\b")
     for path, command in walk():
         if not isinstance(command, click.Group):

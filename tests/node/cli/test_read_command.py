@@ -53,7 +53,7 @@ def test_the_command_printed_by_dev_read_publishes_the_same_listing_as_the_sente
     assert is_same(*bodies), bodies
 
 
-def test_the_hint_for_a_leftover_value_works_when_pasted(pair: Pair) -> None:
+def test_the_command_suggested_for_an_unparsed_word_works_when_pasted(pair: Pair) -> None:
     anna = pair[0]
     code, output, changes = typed(anna, *["sell", "firewood", "6", "euro,", "biweekly"])
     assert (code, changes) == (2, [])
@@ -85,7 +85,7 @@ def test_a_listing_converted_back_to_command_line_options_publishes_the_same_lis
     assert is_same(typed(pair[0], *listing_arguments(lot))[2][0][1]["lots"][0], lot)
 
 
-def test_read_shows_every_price_that_would_change(pair: Pair) -> None:
+def test_the_read_command_previews_every_price_that_a_bulk_edit_would_change(pair: Pair) -> None:
     anna = pair[0]
     for name in ("anvil", "bellows"):
         assert anna.code("offer", "--title", name, "--price", "10EUR") == 0

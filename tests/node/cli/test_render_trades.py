@@ -42,9 +42,7 @@ def test_each_step_of_a_sale_prints_its_result_and_the_next_step(
     assert "SETTLED" not in sold
 
 
-def test_a_withdrawn_request_does_not_claim_that_goods_change_hands(
-    pair: Pair, capsys: Capture
-) -> None:
+def test_cancelling_a_pending_request_prints_request_withdrawn(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     anna.says(capsys, "offer", "--title", "APC UPS", "--price", "30EUR")
     finds(bo, capsys, "APC UPS")

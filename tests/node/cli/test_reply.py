@@ -1,4 +1,4 @@
-"""A message that may answer a pending request shows the matching trade step first."""
+"""If a chat message looks like an answer to a request, the CLI suggests the trade command."""
 
 from __future__ import annotations
 
@@ -207,7 +207,7 @@ def test_a_message_that_names_a_price_suggests_a_price_change(pair: Pair, capsys
     assert "8.00 EUR" in told(anna, capsys, "book --own")
 
 
-def test_a_day_without_a_recipient_suggests_the_latest_sender(
+def test_a_reply_with_a_time_but_no_recipient_offers_to_message_the_latest_sender(
     tmp_path: Path, capsys: Capture
 ) -> None:
     with joined(tmp_path / "one", "Eva", "Finn") as (eva, finn):

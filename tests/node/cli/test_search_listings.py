@@ -28,7 +28,7 @@ def test_listing_show_accepts_a_title_and_search_reports_its_radius_and_truncati
     assert "has_more" not in bo.says(capsys, "search", "-n", "2")
 
 
-def test_a_swap_names_the_wanted_goods() -> None:
+def test_the_price_of_a_swap_listing_shows_the_goods_wanted_in_exchange() -> None:
     swap = [
         {"category": "appliances/bread-maker", "amount": 1, "unit": "H87"},
         {"category": "food/eggs", "amount": 6, "unit": "H87"},

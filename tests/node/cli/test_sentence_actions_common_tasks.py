@@ -30,7 +30,9 @@ def trade_of(one: Neighbour, capsys: Capture, thing: str) -> Any:
     return one.says(capsys, "trade", "show", thing)
 
 
-def test_half_a_bottle_of_brake_fluid_is_sold(pair: Pair, capsys: Capture) -> None:
+def test_free_text_commands_list_and_request_half_a_bottle_of_brake_fluid(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell half a bottle of brake fluid for 3 euro")
     lot = found(bo, capsys, "brake fluid")
@@ -88,7 +90,7 @@ def test_eggs_are_offered_every_saturday_to_trusted_people_first(
     assert (leg["amount"], leg["total_minor"]) == (6, 200)
 
 
-def test_an_hour_of_guitar_lessons_is_booked_and_owed(pair: Pair, capsys: Capture) -> None:
+def test_booking_an_hour_of_a_service_shows_its_price_as_owed(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     told(anna, capsys, "sell guitar lessons, 30 euro an hour")
     finds(bo, capsys, "guitar lessons")

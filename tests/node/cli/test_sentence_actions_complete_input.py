@@ -227,7 +227,7 @@ def test_an_automatic_purchase_respects_its_maximum_price(pair: Pair, capsys: Ca
     assert "Missing value: Maximum price" in refused(bo, capsys, "buy a tuba automatically")[0]
 
 
-def test_a_rule_requests_the_contents_of_the_container_that_it_monitors(
+def test_a_low_stock_rule_can_request_a_different_product_than_the_item_it_monitors(
     pair: Pair, capsys: Capture
 ) -> None:
     _, bo = pair

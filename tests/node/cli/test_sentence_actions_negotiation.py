@@ -19,7 +19,9 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
         yield both
 
 
-def test_a_price_that_both_sides_have_named_is_accepted(pair: Pair, capsys: Capture) -> None:
+def test_a_buyer_can_order_at_the_bid_price_after_the_seller_accepts_the_bid(
+    pair: Pair, capsys: Capture
+) -> None:
     ida, tom = pair
     told(ida, capsys, "sell Rasenmäher for 40 euro")
     finds(tom, capsys, "lawn mower")

@@ -15,7 +15,7 @@ def code_of(one: Neighbour, capsys: Capture, thing: str) -> str:
     return code
 
 
-def test_sentences_cover_a_question_haggling_payment_and_a_complaint(
+def test_free_text_commands_can_ask_haggle_pay_and_complain_during_a_trade(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
@@ -94,7 +94,7 @@ def test_a_swap_leaves_no_debt_and_the_oldest_request_is_accepted_first(
         assert "you don't owe anyone" in told(one, capsys, "owed")
 
 
-def test_a_bid_is_accepted_by_sentence_and_confirmed_with_a_yes(
+def test_free_text_commands_let_the_seller_accept_a_bid_and_the_buyer_confirm_it(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

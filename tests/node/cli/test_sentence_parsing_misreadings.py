@@ -72,7 +72,7 @@ def test_a_closed_listing_is_relisted_with_its_original_terms(pair: Pair, capsys
     assert "Already listed" in told(anna, capsys, "put the chutney up again")
 
 
-def test_a_price_without_a_verb_is_an_offer_unless_it_may_be_a_bid(
+def test_an_item_and_price_without_a_verb_are_listed_unless_they_could_mean_a_bid(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
@@ -84,7 +84,7 @@ def test_a_price_without_a_verb_is_an_offer_unless_it_may_be_a_bid(
     assert buy.startswith("  passby buy guitar")
 
 
-def test_trades_suggests_queueing_a_second_request_for_a_reserved_item(
+def test_the_trades_command_suggests_queueing_a_second_request_for_a_reserved_item(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

@@ -43,7 +43,9 @@ def test_a_loan_is_found_requested_and_handed_over_in_plain_words(
     )
 
 
-def test_several_matches_each_get_a_command_to_copy(pair: Pair, capsys: Capture) -> None:
+def test_an_ambiguous_listing_name_prints_one_command_for_each_match(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     for price in ("40", "90"):
         told(anna, capsys, f"sell sofa for {price} euro")
@@ -82,7 +84,9 @@ def test_an_ambiguous_sentence_is_shown_as_two_commands(pair: Pair, capsys: Capt
     told(anna, capsys, "remove cargo bike")
 
 
-def test_a_request_needs_no_price_and_options_win_over_words(pair: Pair, capsys: Capture) -> None:
+def test_a_request_needs_no_price_and_cli_options_override_the_free_text(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "give half a bottle of oil")
     assert "Request posted: drill, any price." in told(bo, capsys, "request drill")

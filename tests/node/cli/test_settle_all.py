@@ -22,7 +22,9 @@ def _sell(pair: Pair, capsys: Capture, name: str, price: str) -> None:
     until(lambda: buyer.code("receive", trade) == 0)
 
 
-def test_everything_owed_is_paid_confirmed_and_exported(pair: Pair, capsys: Capture) -> None:
+def test_all_debts_to_one_person_can_be_paid_confirmed_and_exported_together(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     _sell(pair, capsys, "=scones", "3EUR")
     _sell(pair, capsys, "rye loaf", "2.60EUR")

@@ -12,7 +12,9 @@ from passby.node.cli.trades import _review_text
 pytestmark = pytest.mark.e2e
 
 
-def test_a_sale_is_confirmed_by_its_sum_then_reviewed_and_exported(pair, capsys):
+def test_a_seller_confirms_a_payment_by_its_amount_and_the_sale_is_reviewed_and_exported(
+    pair, capsys
+):
     anna, bo = pair
     _sell(pair, capsys, "potatoes", "6EUR")
     until(lambda: anna.says(capsys, "trade", "list")["trades"][0]["legs"][0]["received"])
@@ -31,7 +33,9 @@ def test_a_sale_is_confirmed_by_its_sum_then_reviewed_and_exported(pair, capsys)
         assert ("trade totals all --csv" in capsys.readouterr().err) == has_purchases
 
 
-def test_receive_confirms_no_payment_while_the_words_could_mean_goods(pair, capsys):
+def test_the_receive_command_confirms_no_payment_if_its_arguments_could_refer_to_goods(
+    pair, capsys
+):
     anna, bo = pair
     _sell(pair, capsys, "plums", "3EUR")
     lot = bo.says(capsys, "offer", "honey", "--price", "3EUR")["id"]
@@ -48,5 +52,5 @@ def test_receive_confirms_no_payment_while_the_words_could_mean_goods(pair, caps
     ("typed", "text"),
     [("stars out of 5, good", "good"), ("star, late", "late"), ("Star seller", "Star seller")],
 )
-def test_a_review_omits_only_the_unit_of_its_rating(typed, text):
+def test_the_word_stars_is_dropped_from_a_review_only_if_it_belongs_to_the_rating(typed, text):
     assert _review_text(tuple(typed.split())) == text

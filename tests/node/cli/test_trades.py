@@ -195,7 +195,7 @@ def test_a_wanted_listing_can_be_closed_only_by_its_owner(pair: Pair, capsys: Ca
     until(lambda: wish not in anna.shows(capsys, "book", "--wanted"))
 
 
-def test_the_book_lists_the_nearest_first_and_shows_all_listing_details(
+def test_the_book_command_lists_the_nearest_offers_first_with_all_their_details(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

@@ -16,7 +16,7 @@ GROUPS = [" ".join(path) for path, command in walk() if isinstance(command, clic
 
 @pytest.fixture
 def chatting(pair: Pair, capsys: Capture) -> Pair:
-    """Anna and Bo, after Bo has written to Anna, so that free text would be sent as her reply."""
+    """Return two nodes with an open chat, in which stray free text would be sent as a reply."""
     anna, bo = pair
     if not anna.says(capsys, "listing", "list")["lots"]:
         told(anna, capsys, "offer bike 40 euro")

@@ -77,7 +77,7 @@ def test_connects_and_disconnects_are_logged_with_the_peer(report: Any) -> None:
     assert ABSENT_PEER not in report["by_name"]
 
 
-def test_peers_shows_the_address_version_and_lag(report: Any) -> None:
+def test_the_peers_command_shows_each_peers_address_version_and_lag(report: Any) -> None:
     header, _row, details = report["peers"].splitlines()
     assert "lag" in header.split()
     assert details.startswith("  direct, 127.0.0.1:4412, passby 0.")

@@ -21,7 +21,7 @@ def test_a_repeated_record_is_suppressed_and_counted_without_hiding_others() -> 
     assert vars(later)["suppressed"] == 1000 - PEER_BURST
 
 
-def test_made_up_peer_ids_do_not_escape_the_limit() -> None:
+def test_varying_the_peer_id_does_not_bypass_the_log_rate_limit() -> None:
     limit = LogRateLimit()
     assert sum(limit.admit(_record(str(peer)), 0) for peer in range(10_000)) == CALL_BURST
     assert limit.admit(_record("a", line=2), 0)

@@ -182,7 +182,7 @@ def test_a_broken_upgrade_leaves_the_node_running_until_it_is_fixed(
 
 
 @pytest.mark.e2e
-def test_a_service_with_guests_restarts_without_announcing_a_stop(
+def test_an_upgraded_host_restarts_its_guests_and_reports_a_reload_to_systemd(
     package: Path, start: _Start, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def guest_is_up() -> bool:

@@ -39,7 +39,7 @@ def test_a_user_data_file_is_restored_unchanged(tmp_path: Path, name: str) -> No
 def test_a_backup_containing_its_recovery_phrase_restores_and_keeps_the_phrase(
     tmp_path: Path,
 ) -> None:
-    """A guest's browser saves such a backup until the phrase has been written down."""
+    """A guest's backups include the recovery phrase until the guest has written it down."""
     config = Config(name="Anna", cell="881969c9b7fffff")
     home, words = create_home(tmp_path / "home", config, now_ms=NOW_MS)
     file = tmp_path / "passby.backup"

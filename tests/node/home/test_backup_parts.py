@@ -36,7 +36,7 @@ EXAMPLES = {
 
 @pytest.fixture
 def home(tmp_path, monkeypatch):
-    """Return the migrated sample, with data in every collection, including an unheard-of one."""
+    """Return a sample data directory with data in every collection, including a test-only one."""
     monkeypatch.setitem(catalogue.COLLECTIONS, "bins", Collection("bins", "your bins", lambda: int))
     home = SampleNode(tmp_path).home
     Upgrade(home.path).run()

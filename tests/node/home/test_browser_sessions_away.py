@@ -1,4 +1,4 @@
-"""Sessions through a tunnel, and the origin that notifications link to."""
+"""Browser sessions for remote access through a tunnel, and the URLs that notifications use."""
 
 from __future__ import annotations
 

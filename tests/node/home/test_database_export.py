@@ -72,7 +72,9 @@ def test_items_are_restored_from_a_backup_taken_while_the_database_is_open(tmp_p
     assert not small.things_path.exists()
 
 
-def test_a_backup_without_an_inventory_restores_none(tmp_path: Path) -> None:
+def test_restoring_a_backup_without_an_inventory_creates_no_inventory_database(
+    tmp_path: Path,
+) -> None:
     home, words = create_home(
         tmp_path / "home", Config(name="Anna", cell="881969c9b7fffff"), now_ms=NOW_MS
     )

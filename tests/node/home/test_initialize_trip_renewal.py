@@ -1,4 +1,4 @@
-"""Renewing a trip device: new unlinkable keys, and no data loss in a crash."""
+"""Renewing an anonymous travel device gives it unlinkable keys, and a crash loses no data."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def test_the_renewed_directory_contains_no_trace_of_the_old_keys(tmp_path: Path)
     assert not (tmp_path / "home.next").exists()
 
 
-def test_the_new_device_has_the_users_root_only_if_the_phrase_is_given(
+def test_a_renewed_device_uses_the_users_root_key_only_if_that_key_is_supplied(
     tmp_path: Path,
 ) -> None:
     home = made(tmp_path)

@@ -61,7 +61,7 @@ def test_a_guard_with_a_legacy_machine_id_is_migrated_and_survives_a_host_name_c
     assert written_to(guard) == 7
 
 
-def test_a_directory_from_another_mac_is_still_refused(guard: Path) -> None:
+def test_a_data_directory_copied_from_another_mac_is_refused(guard: Path) -> None:
     write(guard, id_by_host_name("Bens-MacBook.local"))
     with pytest.raises(MovedError):
         check(guard)

@@ -14,7 +14,7 @@ FORMER = f'{REQUIRED}ports = "leave"\ntell = false\npage_language = "home"\n# pl
 DOCUMENTED = f'{REQUIRED}port_mapping = false\nshare_address = false\nweb_language = "node"\n'
 
 
-def test_both_spellings_give_the_same_settings() -> None:
+def test_current_and_legacy_setting_names_parse_to_the_same_config() -> None:
     config = parse(DOCUMENTED)
     assert config == parse(FORMER)
     assert (config.ports, config.tell, config.page_language) == ("leave", False, "home")
@@ -29,12 +29,14 @@ def test_a_new_file_has_the_documented_names() -> None:
 
 
 @pytest.mark.parametrize(("key", "typed"), [("port_mapping", "on"), ("ports", "ask")])
-def test_an_edited_line_keeps_its_spelling(key: str, typed: str) -> None:
+def test_editing_a_setting_keeps_the_current_or_legacy_name_that_the_file_uses(
+    key: str, typed: str
+) -> None:
     assert with_value(FORMER, key, typed) == FORMER.replace('"leave"', '"ask"')
     assert with_value(DOCUMENTED, key, typed) == DOCUMENTED.replace("ing = false", "ing = true")
 
 
-def test_an_edit_of_an_existing_file_adds_no_name_that_an_older_release_ignores() -> None:
+def test_editing_a_legacy_config_file_adds_only_names_that_older_releases_understand() -> None:
     edited = tomllib.loads(with_value(FORMER, "pickup_address", "1 Elm Street"))
     assert edited["place"] == "1 Elm Street"
     assert edited.keys() <= KEYS.keys()

@@ -65,7 +65,7 @@ def test_a_partly_typed_address_returns_the_street_as_an_inexact_match(tmp_path,
     assert _streets.search(tmp_path, text, None) == [("Austrasse, Vaduz", *VADUZ, False, False)]
 
 
-def test_a_guest_searches_the_hosts_map(tmp_path):
+def test_a_guest_can_search_streets_in_the_hosts_road_map(tmp_path):
     guest = tmp_path / "guests" / "Gus"
     (tmp_path / "config.toml").touch()
     assert not _streets.is_installed(guest)

@@ -191,7 +191,7 @@ def _code_words(home: LocalNode) -> frozenset[str]:
 
 
 def _is_carried(home: LocalNode) -> bool:
-    """Return whether the trade with a carrier has reached its final state."""
+    """Return whether the node has a multi-listing trade to which every seller has committed."""
     trades = home.get("/v1/trades")["trades"]
     return any(all(leg["committed"] for leg in one["legs"]) for one in trades if one["legs"][1:])
 
@@ -203,7 +203,11 @@ class _Reader(Visitor):
         self.english: list[str] = []
 
     def _is_new(self, address: str, found_on: str) -> bool:
-        """Unless `sends`, visit each trade, one page of every other kind, and no images."""
+        """Return whether the crawler should open this URL.
+
+        A crawler that submits no forms opens every trade, one page of each other kind, and no
+        images.
+        """
         kind = (route("GET", address), address.partition("?")[2].partition("=")[0])
         is_enough = not kind[0] or (kind[0] != "/trade/{id}" and self._opened[kind] > 0)
         return (self._sends or not is_enough) and super()._is_new(address, found_on)

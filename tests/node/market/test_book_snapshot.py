@@ -145,7 +145,7 @@ def test_a_snapshot_in_another_format_is_rejected(monkeypatch: pytest.MonkeyPatc
         Book.unpack(Side.OFFER, parts)
 
 
-def test_a_snapshot_with_kinds_from_another_release_is_ignored(tmp_path: Path) -> None:
+def test_a_snapshot_made_with_another_lexicon_version_is_ignored(tmp_path: Path) -> None:
     path = tmp_path / "books.npz"
     trio.run(book_snapshot.save_snapshot, path, books(), "older lexicon")
     assert book_snapshot.load_snapshot(path, "older lexicon") is not None

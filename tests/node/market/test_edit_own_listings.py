@@ -132,7 +132,7 @@ async def test_an_edit_preserves_the_other_fields(ann: Household) -> None:
     assert listing_of(after, 6) == listing_of(before, 6) | {"name": "Plum jam"}
 
 
-async def test_changing_the_amount_needs_no_new_offer(ann: Household) -> None:
+async def test_changing_only_the_amount_keeps_the_same_offer_id(ann: Household) -> None:
     jam = await ann.list()
     assert await ann.offers.change(jam, {"amount": 4}) == jam
     assert ann.shown() == {"Jam": (4, 300)}
@@ -191,7 +191,9 @@ async def test_pausing_an_offer_reads_no_more_of_the_ledger_when_many_are_paused
     assert 0 < counts[-1] <= counts[2]
 
 
-async def test_stock_released_long_after_a_pause_began_is_withheld(ann: Household) -> None:
+async def test_stock_released_while_an_offer_is_paused_stays_hidden_until_it_is_resumed(
+    ann: Household,
+) -> None:
     jam = await ann.list()
     promised = await ann.reserve(jam, 2)
     await ann.offers.pause(jam)
@@ -280,7 +282,7 @@ async def test_offers_follow_the_user_to_a_new_home_cell(ann: Household, tmp_pat
     assert moved.offers.first(moved.offers.newest(jam)) == jam
 
 
-async def test_an_edited_offer_still_ends_with_its_pickup_window(ann: Household) -> None:
+async def test_an_edited_offer_cannot_expire_later_than_its_pickup_window(ann: Household) -> None:
     def window(days: int) -> dict[str, int]:
         return {"from_ms": NOW_MS + days * DAY_MS, "until_ms": NOW_MS + days * DAY_MS + 3_600_000}
 
@@ -297,7 +299,7 @@ async def test_an_edited_offer_still_ends_with_its_pickup_window(ann: Household)
         assert end_ms == changes.get("until_ms", window(9)["until_ms"])
 
 
-async def test_a_request_can_be_edited_too(ann: Household) -> None:
+async def test_a_wanted_listing_can_be_edited(ann: Household) -> None:
     wanted = await ann.list(side="request", name="Ladder", category="tools", pay=[], amount=1)
     new = await ann.offers.change(wanted, {"price": JAM["price"] | {"minor": 900}})
     (found,) = ann.node.market.own(Side.REQUEST)
@@ -330,7 +332,7 @@ async def test_a_full_disk_during_a_move_does_not_stop_the_node(
     assert ran.cancelled_caught
 
 
-async def test_offers_move_once_a_restored_node_may_append_again(
+async def test_offers_move_to_the_new_home_location_once_a_restored_node_is_writable_again(
     ann: Household, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await ann.list()
@@ -381,10 +383,10 @@ async def test_one_offer_that_fails_to_update_does_not_block_the_others(
         (f'{{"every_s": {2**60}, "amount": 1}}', Repeat),
     ],
 )
-def test_an_out_of_range_number_in_a_stored_file_is_damage(
+def test_an_out_of_range_number_in_a_stored_file_raises_config_error(
     tmp_path: Path, held: str, kind: type[OwnOfferNotes | Repeat]
 ) -> None:
-    """Such a file is quarantined at start-up, because it would crash the node later."""
+    """The file must be refused at start-up, because its value would crash the node later."""
     path = tmp_path / "offers.json"
     path.write_text(held)
     with pytest.raises(ConfigError):
@@ -403,7 +405,7 @@ async def test_renaming_updates_the_category_unless_the_user_chose_one(
     assert said.category.partition("/")[0] == then
 
 
-async def test_a_pause_that_arrives_during_a_mass_resume_is_kept() -> None:
+async def test_an_offer_paused_during_a_bulk_resume_stays_paused() -> None:
     ann = Household(None, MemoryStore())
     await ann.node.say([ann.node.identity.genesis()])
     offers, book = ann.node.own_offers, ann.node.market.offers

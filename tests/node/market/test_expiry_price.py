@@ -51,7 +51,9 @@ def test_five_weeks_before_expiry_goods_start_at_half_price_and_end_at_a_fifth()
 
 
 @given(any_goods, any_local)
-def test_the_price_starts_as_shown_and_never_rises(goods: Goods, local: LocalPrices | None) -> None:
+def test_a_suggested_price_schedule_starts_at_the_displayed_price_and_never_rises(
+    goods: Goods, local: LocalPrices | None
+) -> None:
     suggestion = suggested(goods, local)
     price = suggestion.price
     assert price.total_minor(goods.amount, NOW_MS) == price.minor <= suggestion.reference_minor
@@ -73,13 +75,15 @@ def test_a_longer_shelf_life_is_never_cheaper(first: int, second: int, original:
 
 
 @given(st.integers(2 * DAY_MS + 1, 4000 * DAY_MS), st.integers(500, 10**9))
-def test_the_price_falls_if_days_are_left(left: int, original: int) -> None:
+def test_the_suggested_price_falls_over_time_if_expiry_is_days_away(
+    left: int, original: int
+) -> None:
     price = suggested(FLUID._replace(best_before_ms=NOW_MS + left, original_minor=original)).price
     assert price.minor_at(NOW_MS + left) < price.minor_at(NOW_MS)
 
 
 @given(any_goods, any_local)
-def test_the_suggestion_is_stable_until_its_first_knot(
+def test_the_suggested_price_schedule_is_the_same_until_its_first_breakpoint(
     goods: Goods, local: LocalPrices | None
 ) -> None:
     price = suggested(goods, local).price

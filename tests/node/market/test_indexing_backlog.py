@@ -10,7 +10,7 @@ from passby.node.market.indexing_backlog import _COMMIT_SLICE, Backlog
 from passby.protocol.entry import Record
 
 
-async def test_a_large_commit_is_indexed_in_slices_before_the_block_ends() -> None:
+async def test_a_large_commit_is_indexed_in_slices_before_the_context_manager_exits() -> None:
     shop, commit = Shop(), list[Record]()
     await shop.open()
     shop.node.chains.on_records(commit.extend)

@@ -76,7 +76,7 @@ async def test_the_user_can_set_the_cell_resolution_per_listing(lane: Street) ->
 
 
 async def test_sybils_do_not_make_an_isolated_house_look_crowded(lane: Street) -> None:
-    """Otherwise an attacker could locate a house by listing around it under ten keys."""
+    """An attacker must not be able to locate a house by listing around it under many keys."""
     ann, *sybils = await lane.settle("ann", *(f"sybil-{number}" for number in range(4)))
     lots = [await sybil.list() for sybil in sybils]
     await eventually(lambda: all(map(ann.has_lot, lots)))
@@ -84,7 +84,9 @@ async def test_sybils_do_not_make_an_isolated_house_look_crowded(lane: Street) -
     assert resolution_of(told(ann, 2)) == 5
 
 
-async def test_a_carriers_destination_is_as_coarse_as_its_origin(lane: Street) -> None:
+async def test_a_transport_offer_coarsens_its_destination_as_much_as_its_origin(
+    lane: Street,
+) -> None:
     (ann,) = await lane.settle("ann")
     listed = read_listed(
         BRAKE_FLUID | {"category": "carriage", "carry_to": cell_text(cell_at(52.35, 4.95))}
@@ -111,7 +113,7 @@ def towns() -> list[int]:
 
 
 def test_anonymity_sets_for_topic_subscriptions_have_the_documented_sizes() -> None:
-    """The figures in GUARANTEES: the 5th percentile, the median, and the chains to store."""
+    """Check the anonymity set sizes (5th percentile and median) and the mean chains stored."""
     homes = towns()
     speaks = Counter(topic_cell(home) for home in homes)
     figures = {}
@@ -125,7 +127,11 @@ def test_anonymity_sets_for_topic_subscriptions_have_the_documented_sizes() -> N
 
 
 def test_coarsening_listing_cells_enlarges_the_anonymity_sets_as_expected() -> None:
-    """Unique homes, 5th percentile and median if all homes list, with a threshold of 1 and 5."""
+    """Compare k-anonymity thresholds of 1 and 5 when every home publishes a listing.
+
+    The figures are the number of uniquely identifiable homes, and the 5th percentile and median of
+    the anonymity set sizes.
+    """
     homes = towns()
     counts = authors_by_cell((home, number.to_bytes(32)) for number, home in enumerate(homes))
     sizes = {
@@ -139,7 +145,9 @@ def test_coarsening_listing_cells_enlarges_the_anonymity_sets_as_expected() -> N
     assert figures == {1: (553, 1, 4), 5: (20, 5, 9)}
 
 
-async def test_homes_in_one_wide_cell_announce_the_same_cells_to_peers(lane: Street) -> None:
+async def test_in_wide_mode_homes_in_the_same_coarse_cell_look_identical_to_peers(
+    lane: Street,
+) -> None:
     there = next(
         cell_at(*centre_of(cell))
         for cell in topics_around(HOME)

@@ -85,7 +85,7 @@ async def test_a_corrected_category_is_learnt_locally() -> None:
         assert asked.kind == "~zorgle (9)"
 
 
-def test_a_corrected_title_still_matches_a_search_for_its_core_name() -> None:
+def test_a_title_with_a_user_corrected_category_still_matches_a_search_for_its_product() -> None:
     meanings = NameClassifier()
     assert meanings.learn("Boat varnish, nearly full tin", "building")
     title, search = map(meanings.names.meaning, ("Boat varnish, nearly full tin", "boat varnish"))
@@ -93,7 +93,7 @@ def test_a_corrected_title_still_matches_a_search_for_its_core_name() -> None:
     assert title.thing == search.thing
 
 
-def test_learnt_categories_are_stored_and_do_not_change_an_items_kind(tmp_path: Path) -> None:
+def test_learnt_categories_are_stored_and_do_not_change_the_product_type(tmp_path: Path) -> None:
     path = tmp_path / "names.json"
     meanings = NameClassifier(path)
     before = meanings.version()
@@ -136,7 +136,9 @@ async def test_a_category_filter_finds_listings_classified_by_name() -> None:
 
 
 @pytest.mark.slow
-async def test_a_large_batch_is_classified_in_the_background_and_then_announced() -> None:
+async def test_a_large_batch_of_listings_is_classified_in_the_background_and_then_reported() -> (
+    None
+):
     async with street(MemoryMaker()) as lane:
         (ann,) = await lane.settle("ann")
         known = [await ann.list(**PIECE, name=name) for name in ("Step ladder", "Drill") * 50]

@@ -73,7 +73,9 @@ async def reserve(seller, buyer):
 
 
 @pytest.mark.parametrize("side", ["offer", "request"])
-async def test_online_offline_and_later_peers_erase_every_version(autojump_clock, lane, side):
+async def test_online_offline_and_new_peers_erase_every_version_of_a_retracted_listing(
+    autojump_clock, lane, side
+):
     ann, ben, cy = await lane.settle("ann", "ben", "cy")
     first, other = await ann.list(side=side), await ann.list()
     edits = [await ann.participant.own_offers.change(first, {"text": f"v{n}"}) for n in range(9)]
@@ -287,7 +289,7 @@ async def test_an_item_on_loan_cannot_be_retracted(world, ann, ben):
             )
 
 
-async def test_a_request_that_arrives_during_start_up_is_declined(
+async def test_a_request_for_a_closed_listing_is_declined_even_if_it_arrives_during_startup(
     autojump_clock, lane, monkeypatch
 ):
     started = trio.Event()

@@ -191,7 +191,7 @@ async def test_backups_per_user_are_limited_and_the_oldest_device_is_evicted(
 
 
 @pytest.mark.slow
-async def test_every_day_the_other_device_and_one_neighbour_get_a_backup(
+async def test_a_daily_backup_goes_to_the_users_other_device_and_to_one_neighbour(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben, hal = await lane.settle("ann", "ben", "hal")

@@ -96,7 +96,7 @@ async def test_commands_about_one_listing_are_exempt_from_the_message_limit(
         assert said is not None
 
 
-async def test_a_device_whose_key_arrives_after_its_command_gets_a_response(
+async def test_a_remote_command_is_answered_even_if_the_senders_key_arrives_after_it(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")

@@ -128,7 +128,9 @@ async def test_a_newcomer_whose_chain_the_seller_lacks_gets_a_reply(lane, monkey
     assert "reply_key" not in MessagesApi(seller.participant).about(lot)[0]
 
 
-async def test_the_chat_explains_a_delay_until_there_is_a_path(lane: Street) -> None:
+async def test_the_chat_shows_a_delay_notice_until_the_recipient_becomes_reachable(
+    lane: Street,
+) -> None:
     seller, near, *_, buyer = await _row(lane, 5)
     trade = await _confirmed(seller, buyer)
     api = MessagesApi(buyer.participant)
@@ -145,7 +147,9 @@ async def test_the_chat_explains_a_delay_until_there_is_a_path(lane: Street) -> 
     assert len(talk_lines(api.about(trade))) == 1
 
 
-async def test_a_node_without_peers_reports_that_as_the_delay(lane: Street) -> None:
+async def test_a_node_without_peers_reports_no_peers_as_the_reason_for_a_delayed_message(
+    lane: Street,
+) -> None:
     seller, buyer = await _row(lane, 2)
     trade = await _confirmed(seller, buyer)
     await seller.stop()
@@ -218,7 +222,9 @@ async def test_a_peer_posing_as_the_recipient_cannot_block_delivery_across_two_f
     await eventually(lambda: _states(buyer, trade) == ["sent"])
 
 
-async def test_a_false_route_does_not_divert_a_message(lane: Street) -> None:
+async def test_a_peer_that_fakes_a_route_to_the_recipient_cannot_divert_a_message(
+    lane: Street,
+) -> None:
     seller, _, near, buyer = await _row(lane, 4)
     trade = await _confirmed(seller, buyer)
     liar = await lane.open("liar")
@@ -311,7 +317,9 @@ async def test_a_neighbour_without_the_protocol_is_skipped(lane: Street) -> None
 
 
 @pytest.mark.parametrize("is_accepted", [True, False])
-async def test_a_forwarder_cannot_swap_acceptance_and_refusal(lane, is_accepted):
+async def test_a_forwarder_cannot_falsify_whether_the_recipient_accepted_a_message(
+    lane, is_accepted
+):
     seller, shared, buyer = await _row(lane, 3)
     lot, forwarder = await seller.list(), shared.participant.messenger._forwarder
     await eventually(lambda: buyer.has_lot(lot))

@@ -199,7 +199,7 @@ async def test_messages_near_the_size_limit_are_delivered_by_omitting_the_prekey
 
 
 @story
-async def test_own_devices_that_meet_keep_each_others_prekeys_fresh(world, ann, ben):
+async def test_a_users_devices_refresh_each_others_prekeys_when_they_connect(world, ann, ben):
     phone = another_device(world, ben)
     for _ in range(9):
         async with visit(ben, after_h=44), visit(phone, after_h=0):

@@ -1,4 +1,4 @@
-"""A trade partner's copies can restore the user's events, but cannot forge anything."""
+"""A trade partner can resend trade events that the user has lost, but cannot forge any."""
 
 import os
 import zlib
@@ -50,7 +50,7 @@ async def deliver(key, to, batch):
     ("signer", "sender", "price"),
     [("anna", "ben", 1), ("ben", "ben", 4000), ("cy", "ben", 4000), ("anna", "cy", 4000)],
 )
-async def test_a_copied_price_cut_applies_only_if_the_seller_signed_it_and_a_party_sent_it(
+async def test_a_forwarded_price_cut_applies_only_if_the_seller_signed_it_and_a_party_sent_it(
     pair, signer, sender, price
 ):
     anna, ben, street = pair
@@ -84,7 +84,9 @@ async def test_another_person_cannot_add_favourites(pair):
     assert anna.node.part(Favourites).changes() == []
 
 
-async def test_unaccepted_requests_cannot_displace_the_events_of_a_trade(pair, monkeypatch):
+async def test_events_of_unaccepted_requests_cannot_evict_those_of_an_accepted_trade(
+    pair, monkeypatch
+):
     anna, ben, street = pair
     monkeypatch.setattr(_event_store, "_PROVISIONAL_MAX", 2)
     lot, trades = await pair.listed(100, amount=9), []

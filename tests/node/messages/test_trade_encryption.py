@@ -84,7 +84,7 @@ async def test_a_note_to_a_peer_without_a_box_key_is_refused_instead_of_sent_in_
     ).state is TradeState.PROPOSED
 
 
-async def test_a_genesis_publishes_the_box_key() -> None:
+async def test_the_genesis_payload_contains_the_public_encryption_key() -> None:
     assert encode_payload(Genesis("Ann", box=b"b" * 32)) == (
         b"\x82\xa3box\xc4 " + b"b" * 32 + b"\xa4name\xa3Ann"
     )

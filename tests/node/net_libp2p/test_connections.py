@@ -22,7 +22,7 @@ GOSSIP = "/meshsub/1.1.0"
 SYNC = "/passby/sync/1"
 
 
-async def test_connect_refuses_a_relay_with_a_hint_and_does_not_redial_it() -> None:
+async def test_connecting_to_a_plain_relay_as_a_peer_fails_with_a_hint_and_is_not_retried() -> None:
     ann, relay = passby_node(1), StockPeer(HOP)
     async with ann.run(), relay.run():
         for _attempt in range(3):
@@ -33,7 +33,9 @@ async def test_connect_refuses_a_relay_with_a_hint_and_does_not_redial_it() -> N
     assert ann.gate.counts.successful_dials == 1
 
 
-async def test_a_server_is_usable_but_invisible(caplog: pytest.LogCaptureFixture) -> None:
+async def test_a_non_passby_server_can_be_used_without_appearing_in_events_metrics_or_logs(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     caplog.set_level(logging.INFO, "passby")
     ann, server = passby_node(1), StockPeer(GOSSIP, "/other/1")
     async with ann.run(), server.run():
@@ -69,7 +71,7 @@ async def test_a_peer_that_supports_sync_counts_as_a_passby_peer_whatever_its_ag
         await eventually(lambda: GOSSIP in [stream.protocol for stream in old.accepted])
 
 
-async def test_a_client_becomes_a_neighbour_by_opening_a_passby_stream() -> None:
+async def test_an_unidentified_client_counts_as_a_peer_once_it_opens_a_passby_stream() -> None:
     ann, client = passby_node(1), StockPeer(identifies=False)
     ann.handle(SYNC, echo)
     async with ann.run(), client.run():
@@ -112,7 +114,7 @@ async def test_only_neighbours_learn_the_version_and_the_passby_protocols(
         assert SYNC in (await ben.identify(ann.peer_id)).protocols
 
 
-async def test_a_new_public_address_is_pushed_unless_it_is_hidden(
+async def test_a_new_public_address_is_sent_by_identify_push_unless_hidden_from_that_peer(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(connections, "REVIEW_EVERY_S", 0.05)
@@ -129,7 +131,7 @@ async def test_a_new_public_address_is_pushed_unless_it_is_hidden(
         assert (await identify.query(await server.dial(ann))).listen_addresses == ()
 
 
-async def test_the_streams_of_a_stock_peer_are_never_penalised() -> None:
+async def test_a_non_passby_libp2p_peer_is_not_penalised_for_its_streams() -> None:
     ann, stock = passby_node(1), StockPeer()
     async with ann.run(), stock.run():
         connection = await stock.dial(ann)
@@ -145,7 +147,7 @@ async def test_the_streams_of_a_stock_peer_are_never_penalised() -> None:
         assert ann.gate.standing.score(stock.peer_id, trio.current_time()) == 0
 
 
-async def test_an_unsolicited_peer_is_dropped_unless_it_has_a_reservation(
+async def test_an_inbound_non_passby_peer_is_dropped_unless_it_has_a_relay_reservation(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(connections, "REVIEW_EVERY_S", 0.05)

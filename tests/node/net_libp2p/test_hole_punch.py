@@ -192,10 +192,10 @@ async def test_a_blocked_address_ends_the_exchange_and_is_not_logged_as_a_bug(
 
 @pytest.mark.usefixtures("no_punching")
 @pytest.mark.parametrize("is_own_choice", [False, True])
-async def test_a_caller_does_not_become_an_outbound_peer_by_being_dialled_back(
+async def test_dialling_a_peer_back_for_a_hole_punch_does_not_make_it_an_outbound_peer(
     *, is_own_choice: bool
 ) -> None:
-    """Outbound peers can become anchors, and their claims about our chain are believed."""
+    """A peer must not gain outbound status by calling in, as outbound peers are trusted more."""
     async with called() as (_relay, callee, caller):
         await eventually(lambda: caller.peer_id in callee.peers())
         (address,) = caller.addresses()

@@ -23,7 +23,7 @@ OWN = SeenAddress(ip_address("80.200.0.2"), 4411)
         pytest.param("peer{}".format, "80.{}.0.2".format, 48, id="in total"),
     ],
 )
-async def test_a_flood_of_unconfirmed_addresses_is_cut_off(
+async def test_hole_punching_dials_only_a_limited_number_of_unconfirmed_addresses(
     peer_of: Callable[[int], str], ip_of: Callable[[int], str], allowed: int
 ) -> None:
     puncher = new("node").puncher

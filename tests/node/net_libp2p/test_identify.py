@@ -34,7 +34,7 @@ def _trickle(data: bytes) -> Any:
     return Trickle()
 
 
-async def test_a_message_in_two_parts_is_merged() -> None:
+async def test_an_identify_message_sent_in_two_parts_is_merged() -> None:
     second = Identify(signedPeerRecord=b"record").SerializeToString()
     data = encode_info(KUBO, b"key") + bytes([len(second)]) + second
     assert await read_info(_trickle(data)) == KUBO
@@ -77,5 +77,5 @@ def test_an_identify_push_leaves_the_fields_that_it_omits_unchanged() -> None:
 
 
 @pytest.mark.parametrize("agent", ["kubo/0.40.1", "passby", "passby/", "passby/" + "1" * 99])
-def test_a_foreign_or_malformed_agent_is_an_unknown_version(agent: str) -> None:
+def test_a_non_passby_or_malformed_agent_string_yields_no_version(agent: str) -> None:
     assert version_in(agent) is None

@@ -30,7 +30,7 @@ def _surplus(links: dict[str, Link], now_s: float = 100, *relaying: str) -> list
     return surplus_links(links, now_s, dict.fromkeys(links, 1), relaying)
 
 
-def test_the_least_recently_used_link_of_each_kind_is_dropped_above_its_limit() -> None:
+def test_the_least_recently_used_connection_is_dropped_when_its_kind_exceeds_the_limit() -> None:
     links = _links("server", INFRASTRUCTURE_OUT_MAX + 1) | _links("in", INFRASTRUCTURE_IN_MAX + 1)
     links["server1"].used_s = 99
     assert _surplus(links) == ["in1", "server2"]

@@ -113,7 +113,9 @@ async def test_the_swarm_does_not_start_its_automatic_dialler(
     start.assert_not_called()
 
 
-def test_a_new_peer_is_not_asked_to_identify_itself(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_automatic_identify_request_of_libp2p_is_disabled(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(BasicHost, "_schedule_identify", stock := Mock())
     _host()._schedule_identify(Mock(), reason="connected")
     stock.assert_not_called()
@@ -191,7 +193,7 @@ def test_overlong_topic_names_are_ignored(monkeypatch: pytest.MonkeyPatch) -> No
     assert [len(call.args[1].topicid) for call in stock.call_args_list] == [GOSSIP_TOPIC_MAX]
 
 
-async def test_subscription_queues_stay_empty() -> None:
+async def test_gossip_messages_do_not_accumulate_in_the_libp2p_subscription_queues() -> None:
     pubsub = _gossip()[0]
     await pubsub.subscribe("topic")
     pubsub.notify_subscriptions(rpc_pb2.Message(topicIDs=["topic"]))

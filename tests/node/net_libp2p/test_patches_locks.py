@@ -58,7 +58,7 @@ async def test_a_cancelled_waiter_does_not_keep_the_lock() -> None:
     lock.acquire_nowait()
 
 
-def test_other_attributes_are_delegated_to_trio() -> None:
+def test_the_trio_proxy_replaces_the_lock_class_and_delegates_other_attributes() -> None:
     quick = QuickTrio("trio")
     assert quick.Event is trio.Event
     assert quick.Lock is QuickLock

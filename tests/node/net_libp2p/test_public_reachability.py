@@ -62,7 +62,9 @@ class BusyServers:
         return PeerInfo(protocols=frozenset({AUTONAT, HOP}), observed_address=OWN)
 
 
-async def test_servers_that_drop_idle_connections_cause_few_dial_backs(monkeypatch, autojump_clock):
+async def test_servers_that_drop_idle_connections_cause_few_autonat_requests(
+    monkeypatch, autojump_clock
+):
     requests = []
 
     async def dial_back(_network, peer, _address):

@@ -42,7 +42,7 @@ def stock_limits(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @asynccontextmanager
 async def pair() -> AsyncIterator[tuple[Libp2pNetwork, Libp2pNetwork]]:
-    """Yield the source and the target of a circuit."""
+    """Yield two nodes that are connected through a relay, the dialler first."""
     async with relayed() as (_relay, target, source):
         await source.connect(target.addresses()[0])
         await eventually(lambda: source.peer_id in target.peers())
@@ -51,7 +51,7 @@ async def pair() -> AsyncIterator[tuple[Libp2pNetwork, Libp2pNetwork]]:
 
 @asynccontextmanager
 async def distant_pair() -> AsyncIterator[tuple[Libp2pNetwork, Libp2pNetwork]]:
-    """Like `pair`, with a round trip of 40 ms between the two."""
+    """Yield two nodes that are connected through a relay, with a round trip of 40 ms."""
     relay = new("relay", serves=lambda _peer: True)
     async with up(relay), delayed(relay.addresses()[0], 0.01) as address:
         target = new("target", listens=False, relays=(address,))
@@ -101,7 +101,7 @@ async def test_concurrent_streams_from_both_ends_outlive_their_circuits(
     assert caplog.text.count("ends each circuit after 128 KiB or 120 s") == 2  # once per end
 
 
-async def test_gossip_flows_both_ways_after_many_replacements() -> None:
+async def test_gossip_flows_both_ways_after_the_relay_circuit_is_replaced_many_times() -> None:
     async with pair() as nodes:
         ears = [Ear(), Ear()]
         for node, ear in zip(nodes, ears, strict=True):
@@ -177,7 +177,7 @@ async def test_an_idle_stream_outlives_the_time_limit_although_nobody_reads_it(
 
 
 @pytest.mark.slow
-async def test_two_circuits_dialled_from_both_ends_become_one(
+async def test_duplicate_relay_circuits_between_two_peers_are_reduced_to_one(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(relay_service, "RELAY_CIRCUIT_S", 3)
@@ -232,7 +232,7 @@ async def test_a_stream_moves_to_a_direct_connection() -> None:
             await assert_echoes(stream, bytes(range(256)) * 4096)
 
 
-async def test_errors_reach_the_opener_as_on_a_plain_stream() -> None:
+async def test_a_relayed_stream_reports_errors_like_a_direct_stream() -> None:
     async def refuse(stream: Stream) -> None:
         await stream.receive_some()
         raise RemoteError(Code.MALFORMED, "nonsense", penalty=7)
@@ -253,7 +253,7 @@ async def test_errors_reach_the_opener_as_on_a_plain_stream() -> None:
             await stream.receive_some()
 
 
-async def test_a_segment_of_an_unknown_stream_is_reset() -> None:
+async def test_an_attempt_to_migrate_an_unknown_stream_is_reset() -> None:
     async with pair() as (source, target):
         segment = await source.open_stream(target.peer_id, MIGRATE_PROTOCOL)
         await segment.send_all(bytes(9))

@@ -180,7 +180,7 @@ async def test_an_untrusted_expired_or_foreign_certificate_is_refused(
             await ann.connect(f"/ip4/127.0.0.1/tcp/{port}/tls/sni/{name}/ws/p2p/{hub.peer_id}")
 
 
-async def test_https_proxy_is_asked_for_a_tunnel(
+async def test_a_websocket_dial_tunnels_through_the_configured_https_proxy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "chain.pem"))

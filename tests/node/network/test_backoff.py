@@ -5,7 +5,7 @@ from __future__ import annotations
 from passby.node.network.backoff import Backoff, Backoffs
 
 
-def test_pauses_grow_to_the_maximum_and_start_again_after_a_reset() -> None:
+def test_backoff_delays_grow_to_the_maximum_and_start_over_after_a_reset() -> None:
     backoff = Backoff(first_s=1, max_s=10, factor=4)
     for pause_s in (1, 4, 10, 10):
         backoff.extend(100)
@@ -17,7 +17,7 @@ def test_pauses_grow_to_the_maximum_and_start_again_after_a_reset() -> None:
     assert backoff.is_over(101)
 
 
-def test_the_least_recently_extended_key_is_forgotten() -> None:
+def test_a_full_backoff_table_evicts_the_least_recently_extended_key() -> None:
     backoffs = Backoffs[str](first_s=1, max_s=10, keys_max=2)
     for key in "abac":
         backoffs.extend(key, 0)

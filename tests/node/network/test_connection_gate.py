@@ -189,7 +189,7 @@ async def test_setting_the_clock_back_does_not_lengthen_a_ban(tmp_path: Path) ->
     assert until_s - trio.current_time() <= BAN_MAX_S
 
 
-async def test_an_anchor_is_disconnected_but_exempt_from_peer_and_subnet_bans() -> None:
+async def test_a_misbehaving_anchor_peer_is_disconnected_but_exempt_from_bans() -> None:
     gate = Gate()
     gate.anchor(["anchor"])
     assert gate.blame("anchor", 100, OUTSIDE)

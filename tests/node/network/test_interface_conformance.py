@@ -44,7 +44,7 @@ async def running(*networks: Network) -> AsyncIterator[None]:
 
 @asynccontextmanager
 async def pair(maker: Maker) -> AsyncIterator[tuple[Network, Network]]:
-    """Two connected nodes, of which the second echoes."""
+    """Yield two connected nodes. The second serves an echo protocol."""
     a, b = maker.node("a"), maker.node("b")
     b.handle(ECHO, echo)
     async with running(a, b):
@@ -95,7 +95,7 @@ async def test_dialling_an_offline_peer_is_a_local_error_with_a_hint(maker: Make
         assert a.peers() == {}
 
 
-async def test_a_stream_echoes(maker: Maker) -> None:
+async def test_data_sent_to_an_echo_handler_comes_back_on_the_same_stream(maker: Maker) -> None:
     async with pair(maker) as (a, b):
         stream = await a.open_stream(b.peer_id, ECHO)
         assert (stream.peer, stream.protocol) == (b.peer_id, ECHO)
@@ -335,7 +335,7 @@ async def line(maker: Maker, *judges: Ear) -> AsyncIterator[list[Network]]:
         yield nodes
 
 
-async def test_gossip_reaches_the_end_of_a_line_once(maker: Maker) -> None:
+async def test_gossip_is_forwarded_through_an_intermediate_node_exactly_once(maker: Maker) -> None:
     ears = [Ear(), Ear(), Ear()]
     async with line(maker, *ears) as (first, middle, _):
         await first.publish(TOPIC, b"news")

@@ -59,7 +59,9 @@ async def test_a_dead_address_does_not_block_the_next_one(autojump_clock: MockCl
     assert line.asked == [DEAD, HOME]
 
 
-async def test_the_better_address_has_a_head_start(autojump_clock: MockClock) -> None:
+async def test_the_preferred_address_gets_a_head_start_in_a_parallel_dial(
+    autojump_clock: MockClock,
+) -> None:
     del autojump_clock
     line = Line(**{HOME: 0.01, OUTSIDE: 0.2})
     assert (await connect(line, OUTSIDE, HOME))[0] == OUTSIDE

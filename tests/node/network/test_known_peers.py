@@ -125,7 +125,9 @@ def test_relayed_peers_are_grouped_by_their_relay() -> None:
 
 
 @given(st.floats(0, 1, exclude_max=True))
-def test_a_new_subnet_is_dialled_before_a_connected_one_for_any_random_value(roll: float) -> None:
+def test_a_peer_in_a_new_subnet_is_always_dialled_before_one_in_a_connected_subnet(
+    roll: float,
+) -> None:
     crowd = [KnownPeer(f"x{n}", (at(f"192.0.2.{n}", f"x{n}"),)) for n in range(50)]
     other = KnownPeer("other", (at("203.0.113.1", "other"),))
     assert next_to_dial([*crowd, other], {"192.0.2.0/24"}, roll) is other

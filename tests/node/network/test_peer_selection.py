@@ -91,7 +91,7 @@ async def joined(hub: Node, others: Sequence[Node]) -> None:
 
 
 @pytest.mark.slow
-async def test_peer_exchange_shares_willing_peers_of_the_same_cell() -> None:
+async def test_peer_exchange_shares_only_peers_in_the_same_cell_that_agree_to_be_shared() -> None:
     hub, ann, bea, shy, far = (
         make("hub"),
         make("ann"),

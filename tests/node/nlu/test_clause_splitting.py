@@ -126,7 +126,7 @@ def test_random_words_resolve_only_to_available_actions() -> None:
                 assert one.subject is None or one.step in one.subject.steps, text
 
 
-def test_two_buyers_of_one_item_each_get_their_own_answer() -> None:
+def test_one_sentence_can_accept_one_buyer_and_decline_another_for_the_same_item() -> None:
     bid = open_one("bid", "honey", "Cem", "take refuse counter", 400)
     around = AROUND._replace(subjects=[THERE[0], bid])
     assert meaning("yes to Bo, but no to Cem", around) == "accept trade:honey; cancel bid:honey"

@@ -28,7 +28,7 @@ def line_of(text: str) -> tuple[str, ...]:
         ("sell roof bars for my Volvo V70, 30 euro", "Volvo V70"),
     ],
 )
-def test_the_model_stays_in_the_name_of_an_offer(text: str, model: str) -> None:
+def test_the_compatible_model_stays_in_the_title_of_an_offer(text: str, model: str) -> None:
     command, *words = line_of(text) or text.split()
     assert command == "offer"
     assert compatible_models(read_offer(" ".join(words), NOW.ms, UTC, "EUR").name) == (model,)
@@ -42,11 +42,11 @@ def test_an_explicit_swap_is_not_read_as_a_compatible_model(text: str) -> None:
 
 
 @pytest.mark.parametrize("model", ["Skoda Octavia,", "my Mazda 3,", "the Peugeot 206"])
-def test_pounds_after_a_model_are_the_price(model: str) -> None:
+def test_pounds_after_a_car_model_are_parsed_as_the_price(model: str) -> None:
     offer = read_offer(f"wiper blades for {model} 8 pounds", NOW.ms, UTC, "EUR")
     assert offer.understood == (f"wiper blades for {model.rstrip(',')}", "1 pc", "8.00 GBP")
 
 
-def test_pounds_beside_a_price_are_a_weight() -> None:
+def test_pounds_are_parsed_as_a_weight_if_the_text_has_another_price() -> None:
     offer = read_offer("grease for Volvo V70, 2 pounds, 3 euro", NOW.ms, UTC, "EUR")
     assert offer.understood[1:] == ("907 g", "3.00 EUR")

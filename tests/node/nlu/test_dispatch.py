@@ -49,7 +49,7 @@ def test_the_command_line_has_every_value_in_the_sentence(said: str, line: str) 
     assert line_of(said.split(), NOWHERE) == shlex.split(line)
 
 
-def test_the_user_chooses_if_the_parser_and_a_pattern_disagree() -> None:
+def test_the_user_is_asked_to_choose_if_a_sentence_could_mean_two_commands() -> None:
     with pytest.raises(CommandSuggestionError) as asked:
         line_of(["kim", "bought", "the", "kayak"], NOWHERE)
     assert (asked.value.line[0], asked.value.other[0]) == ("close", "receive")
@@ -67,7 +67,9 @@ def test_the_user_chooses_if_the_parser_and_a_pattern_disagree() -> None:
         "accept anna or bo for the bike",
     ],
 )
-def test_a_value_that_the_command_cannot_take_raises_a_question(said: str) -> None:
+def test_a_sentence_with_a_value_that_its_command_cannot_take_asks_for_clarification(
+    said: str,
+) -> None:
     with pytest.raises(LocalError) as asked:
         line_of(said.split(), NOWHERE)
     assert isinstance(asked.value, OpenSentenceError | CommandSuggestionError)
@@ -99,7 +101,7 @@ def test_an_automatic_purchase_is_parsed_as_a_rule() -> None:
 
 
 @pytest.mark.parametrize("said", CLEAR[::7])
-def test_the_action_carries_the_parsers_result_unchanged(said: str) -> None:
+def test_the_resolved_action_contains_the_unmodified_parse_result(said: str) -> None:
     found, action = read(said, NOW), meant(said.split(), (), NOW, KnownHere())
     if isinstance(found, ReadSentence) and action.reading and not action.listings:
         assert action.reading == found
@@ -121,7 +123,7 @@ def test_a_month_is_not_formatted_as_four_weeks() -> None:
         "what if I pause the bike?",
     ],
 )
-def test_a_question_changes_nothing(said: str) -> None:
+def test_a_sentence_phrased_as_a_question_runs_no_command_that_changes_data(said: str) -> None:
     found = meant(said.split(), (), NOW, KnownHere())
     assert not found.is_sure or found.line[:1] in {(), ("news",), ("matches",), ("totals",)}
 
@@ -142,7 +144,7 @@ def test_an_automatic_purchase_keeps_the_stated_price_limit(said: str, most: str
     assert line == ("wish", "save", said.split()[1], "--buy", "--price", most)
 
 
-def test_a_phrase_has_a_slot_for_every_value_of_its_command_line() -> None:
+def test_each_phrase_template_has_a_placeholder_for_every_argument_of_its_command() -> None:
     for line, phrase in _phrases():
         gaps = [set(re.findall(r"{(\w+)", one)) for one in (line, phrase)]
         assert gaps[0] <= gaps[1], phrase

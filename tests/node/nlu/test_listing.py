@@ -183,7 +183,9 @@ def test_an_ambiguous_or_contradictory_listing_is_rejected(text: str) -> None:
     ("text", "minors"),
     [("sell coats 10-20 euro", [1000, 2000]), ("sell 4 chairs 20 euro", [2000] * 2)],
 )
-def test_each_answer_to_a_question_can_be_published(text: str, minors: list[int]) -> None:
+def test_each_suggested_interpretation_of_an_ambiguous_listing_parses_as_a_listing(
+    text: str, minors: list[int]
+) -> None:
     with pytest.raises(AmbiguousInput) as error:
         listing(text)
     answers = [listing(error.value.answered(text, one)).sentence for one in error.value.readings]

@@ -54,7 +54,7 @@ def test_a_keyword_in_the_text_does_not_override_the_listing_command(text: str, 
         ("Armchair. Cost £400 new but the cat has clawed it so it's free. Go by Thursday", "give"),
     ],
 )
-def test_an_ad_is_not_taken_for_another_command(text: str, kind: str) -> None:
+def test_a_classified_ad_is_not_mistaken_for_another_command(text: str, kind: str) -> None:
     assert [listing.reading.do for listing in resolved(text).listings] == [kind]
 
 
@@ -97,7 +97,7 @@ def test_each_answer_to_the_listing_kind_question_parses_as_that_kind(
 @pytest.mark.parametrize(
     "title", ["Lend-a-hand grabber", "Lend me your ears book", "Giving Tree book"]
 )
-def test_a_title_for_sale_keeps_a_first_word_such_as_lend(title: str) -> None:
+def test_sell_keeps_a_leading_word_like_lend_in_the_listing_title(title: str) -> None:
     reading = resolved(f"sell {title}, 5 euro").reading
     assert (reading.do, reading.values["thing"]) == ("sell", title)
 

@@ -14,12 +14,12 @@ from passby.node.parsing._upper_bounds import with_plain_period
         ("verleihe Leiter für höchstens 3 Tage", "verleihe Leiter für 3 Tage"),
     ],
 )
-def test_a_maximum_period_is_the_period_of_a_loan(text, plain):
+def test_a_maximum_duration_in_a_listing_is_parsed_as_the_loan_period(text, plain):
     (listing,), (expected,) = resolved(text).listings, resolved(plain).listings
     assert listing.sentence == expected.sentence
 
 
-def test_a_banknote_for_each_item_is_a_price_and_not_a_limit_per_person():
+def test_a_tenner_each_is_parsed_as_a_price_and_not_as_a_per_person_limit():
     (listing,) = resolved("sell 4 kitchen chairs, a tenner each").listings
     assert (listing.sentence.price.minor, listing.sentence.per_person) == (1000, None)
 
@@ -27,5 +27,5 @@ def test_a_banknote_for_each_item_is_a_price_and_not_a_limit_per_person():
 @pytest.mark.parametrize(
     "text", ['cool box "keeps ice for up to 3 days"', "lantern, runs for up to 8 hours"]
 )
-def test_a_maximum_in_quotes_or_in_a_remark_is_unchanged(text):
+def test_a_maximum_in_quotes_or_in_a_remark_is_not_rewritten_as_a_loan_period(text):
     assert with_plain_period(text) == text

@@ -11,7 +11,7 @@ from passby.node.cli import run
 
 
 @pytest.mark.parametrize("sentence", ["sell three chairs, 4 euro each", "bid 4 euro for the sofa"])
-def test_the_source_text_of_a_price_is_also_that_of_its_currency(
+def test_a_parsed_price_and_its_currency_point_to_the_same_source_text(
     sentence: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(["--home", str(tmp_path), "read", "--json", *sentence.split()]) == 0

@@ -60,7 +60,7 @@ def test_an_unknown_word_is_never_ignored(said: str) -> None:
         ("need a lift to eindhoven on 4/3 at 9 am", "on 4/3 at 9 am"),
     ],
 )
-def test_a_question_names_the_words_that_it_is_about(said: str, about: str) -> None:
+def test_a_clarifying_question_identifies_the_unclear_words(said: str, about: str) -> None:
     found = read(said, NOW)
     assert isinstance(found, Question)
     assert found.words == (about,)
@@ -122,7 +122,7 @@ def test_arbitrary_text_never_raises(text: str) -> None:
 
 
 @pytest.mark.e2e
-def test_read_needs_no_data_directory_and_creates_none(tmp_path: Path) -> None:
+def test_the_read_command_needs_no_data_directory_and_creates_none(tmp_path: Path) -> None:
     home = tmp_path / "none"
     line = ["read", "--json", "--now", "2026-12-22T10:00", "buy", "1", "muffin"]
     told = run_passby("--home", str(home), *line)
@@ -178,5 +178,7 @@ def test_a_container_count_is_never_ignored() -> None:
         ("remind me the night before christmas to return the saw", "?"),
     ],
 )
-def test_no_time_person_item_or_negation_is_lost(said: str, meant: str) -> None:
+def test_the_parser_drops_no_time_person_item_or_negation_from_a_sentence(
+    said: str, meant: str
+) -> None:
     assert outcome(said, meant) == "right"

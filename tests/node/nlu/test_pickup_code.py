@@ -39,7 +39,9 @@ def codes() -> list[tuple[str, ...]]:
         ("the code is {}", ""),
     ],
 )
-def test_removing_any_handover_code_leaves_the_same_sentence(sentence: str, rest: str) -> None:
+def test_a_handover_code_is_split_from_its_sentence_whichever_words_it_contains(
+    sentence: str, rest: str
+) -> None:
     find_step = cache(step_of)
     splits = {
         code: split_code(sentence.format(" ".join(code)), ("Bo", "lamp", "table"), find_step)
@@ -85,13 +87,15 @@ def test_a_mistyped_handover_code_is_passed_on_unchanged() -> None:
 
 
 @pytest.mark.parametrize("sentence", ["tell Finn the code is {}", "sell lamp 5 euro, code {}"])
-def test_a_labelled_code_is_never_sent_or_published(sentence: str) -> None:
+def test_words_labelled_as_a_pickup_code_are_never_sent_as_a_message_or_published(
+    sentence: str,
+) -> None:
     said = sentence.format(CODE)
     assert meaning(said) == f"(handover {CODE})"
     assert not meant(said.split(), KNOWN, NOW, HOME).is_sure
 
 
-def test_four_words_alone_are_a_question_while_a_trade_awaits_a_code() -> None:
+def test_four_bare_words_are_offered_as_a_pickup_code_only_if_a_trade_awaits_one() -> None:
     choices = meaning(CODE)
     assert choices.endswith("?")
     assert f"handover trade:lamp --code {CODE}" in choices
@@ -115,5 +119,5 @@ def test_an_ordinary_sentence_may_end_in_four_words_from_the_code_word_list(sent
     assert split_code(sentence, ["old brown kitchen table"])[:2] == (sentence, ())
 
 
-def test_every_command_name_in_the_code_word_list_is_registered() -> None:
+def test_every_pickup_code_word_that_is_also_a_command_name_is_listed_as_such() -> None:
     assert {*KNOWN, *ALIASES}.intersection(WORDS) <= COMMAND_WORDS

@@ -19,11 +19,13 @@ from tests.node.nlu.test_listing_kind import resolved
         ("lead shot 2 kg, £9 a kilo", "lead shot", "2 kg"),
     ],
 )
-def test_a_size_is_not_a_quantity(text: str, title: str, amount: str) -> None:
+def test_a_product_size_is_not_parsed_as_the_listings_quantity(
+    text: str, title: str, amount: str
+) -> None:
     assert listing(text).sentence.understood[:2] == (title, amount)
 
 
-def test_a_leading_measure_is_the_quantity_of_a_request() -> None:
+def test_a_measurement_before_the_product_name_is_parsed_as_the_requested_quantity() -> None:
     assert listing("request 2 litres adblue").sentence.understood[:2] == ("adblue", "2 l")
 
 
@@ -34,7 +36,9 @@ def test_a_leading_measure_is_the_quantity_of_a_request() -> None:
         ("swap 2 kg apples for jam", "apples", 2000),
     ],
 )
-def test_a_size_is_not_the_quantity_of_a_swap(text: str, item: str, amount: int | None) -> None:
+def test_a_product_size_is_not_parsed_as_the_quantity_of_a_swap(
+    text: str, item: str, amount: int | None
+) -> None:
     action = resolved(text)
     assert (action.reading.values["thing"], action.reading.values.get("amount")) == (item, amount)
     assert ("--amount" in action.line) is (amount is not None)

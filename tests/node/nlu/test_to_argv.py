@@ -21,7 +21,9 @@ MORE = {"amount": 2, "price": 500, "lasts": 48, "until": "2026-12-25", "at_most"
 
 @pytest.mark.parametrize("do", sorted(BINDING))
 @pytest.mark.parametrize("field", MORE)
-def test_every_value_changes_the_command_line_or_prevents_one(do: str, field: str) -> None:
+def test_no_parsed_value_is_silently_dropped_from_the_generated_command_line(
+    do: str, field: str
+) -> None:
     about = {"rate": ["who", "stars"], "swap": ["thing", "for"], "block": ["who"]}
     values = {key: NAMED[key] for key in about.get(do, ["thing"])} | NEEDED.get(do, {})
     plain = line_of(ReadSentence(do, values, {}), "lamp")
@@ -89,5 +91,5 @@ def test_a_sum_without_a_currency_uses_the_home_currency(currency: str, sum_: st
         "give the sofa to anna",
     ],
 )
-def test_a_value_that_would_be_lost_raises_a_question(said: str) -> None:
+def test_the_parser_asks_for_clarification_instead_of_dropping_a_value(said: str) -> None:
     assert isinstance(read(said, NOW, KnownHere(people=("anna",), things=("red sofa",))), Question)

@@ -1,4 +1,4 @@
-"""Titles and descriptions consist of the user's own clauses."""
+"""Parsed listing titles and descriptions consist of whole clauses of the user's text."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ def german_cli_request():
         yield
 
 
-def test_the_nodes_formats_follow_its_settings_and_leave_the_request_alone(tmp_path):
+def test_the_nodes_money_format_follows_its_settings_independently_of_a_requests_locale(tmp_path):
     running = SettingsOnly(tmp_path, "GB")
     with german_cli_request():
         with use_catalogue(running.spoken):

@@ -9,7 +9,9 @@ from passby.node.network.blocklist import Block
 
 
 @story
-async def test_a_first_time_buyer_is_named_with_their_note(world, ann, ben):
+async def test_the_notification_of_a_new_buyers_request_includes_their_name_and_message(
+    world, ann, ben
+):
     lot = await listed(ann)
     async with visit(ben) as node:
         await node.trading.trade_service.propose(lot, None, text="Tonight?")

@@ -179,7 +179,7 @@ def test_an_erased_notification_is_removed_and_cannot_be_added_again() -> None:
     assert book.latest() == []
 
 
-def test_text_is_truncated_and_sanitised_and_one_kind_is_summarised_by_count() -> None:
+def test_notification_text_is_truncated_and_sanitised_and_similar_ones_are_summarised() -> None:
     assert shortened("a\nb\x1b[1m") == "a b [1m"
     assert len(shortened("x" * 5000)) == 300
     assert summarise([notice("a", "ask"), notice("b", "ask")]) == "2 requests for your items."
@@ -265,7 +265,7 @@ async def test_the_desktop_shows_markup_as_plain_text(abilities: list[str], text
 
 @pytest.mark.e2e
 @pytest.mark.usefixtures("bus")
-async def test_on_gnome_only_one_off_notifications_outlast_their_sender() -> None:
+async def test_on_gnome_only_one_off_notifications_remain_after_the_sender_disconnects() -> None:
     assert DESKTOP_FILE.is_file()
     async with gnome() as shown:
         assert await ways.tell_desktop(notification_payload([notice("It does not start.")])) is None

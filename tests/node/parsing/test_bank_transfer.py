@@ -44,7 +44,7 @@ def test_the_qr_code_has_the_error_correction_and_character_set_that_banks_need(
     assert picture.matrix == theirs.matrix
 
 
-def test_the_largest_code_still_fits() -> None:
+def test_the_longest_payment_qr_code_fits_in_qr_version_13() -> None:
     code = epc_code("雪" * 70, "MT84MALT011000012345MTLCAST001S", 99_999_999_999, "雪" * 140)
     assert code is not None
     assert code.endswith("雪")

@@ -54,7 +54,9 @@ def title_fits(title: str, owned: str) -> bool:
         ("exercise bike, keeps you fit", []),
     ],
 )
-def test_a_title_gives_the_models_that_it_fits(title: str, models: list[str]) -> None:
+def test_compatible_models_are_extracted_from_a_listing_title(
+    title: str, models: list[str]
+) -> None:
     assert list(compatible_models(title)) == models
 
 
@@ -85,11 +87,13 @@ def test_a_title_gives_the_models_that_it_fits(title: str, models: list[str]) ->
         ("Volvo V70 for sale", "Volvo V70", False),
     ],
 )
-def test_a_title_fits_only_the_model_that_it_names(title: str, owned: str, expected: bool) -> None:
+def test_a_listing_is_compatible_only_with_the_model_named_in_its_title(
+    title: str, owned: str, expected: bool
+) -> None:
     assert title_fits(title, owned) is expected
 
 
-def test_two_names_of_one_item_may_differ_only_in_detail() -> None:
+def test_two_names_refer_to_the_same_item_if_one_only_omits_details() -> None:
     assert is_same_item("Volvo V70 2012", "my volvo")
     assert not is_same_item("Volvo V70 2012", "Volvo V70 1999")
     assert not is_same_item("iPhone 12", "iPhone 12 Pro")
@@ -110,7 +114,7 @@ def test_any_title_gives_a_valid_list_of_compatible_models(title: str, owned: st
 
 
 def test_precision_and_recall_on_held_out_titles() -> None:
-    """Run with `pytest -s` to see the figures."""
+    """Measure how well compatible models are found in titles. `pytest -s` prints the figures."""
     lines = Path(__file__).with_name("compatibility_held_out.txt").read_text("utf-8").splitlines()
     rows = [line.split(" | ") for line in lines if not line.startswith("#")]
     published = [(bool(compatible_models(title)), label == "y") for title, label, _, _ in rows]

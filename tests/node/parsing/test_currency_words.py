@@ -81,7 +81,7 @@ def test_a_sign_shared_by_several_foreign_currencies_is_ambiguous(
     "text",
     ["5 km", "2 l", "lamp 5", "5 EUR each", "1,5,000", "1,500k", "2k5", "$5 EUR", "1.234,567.8"],
 )
-def test_anything_but_one_sum_is_rejected(text: str) -> None:
+def test_text_that_is_not_a_single_amount_of_money_is_rejected(text: str) -> None:
     with pytest.raises(UsageError):
         parse_money(text, "EUR")
 
@@ -100,7 +100,7 @@ def test_numbers_may_have_indian_groups_and_full_width_digits() -> None:
     assert parse_number("２．５") == 2.5
 
 
-def test_ordinary_words_count_only_where_they_name_the_local_currency() -> None:
+def test_a_word_like_real_is_a_currency_only_where_it_names_the_local_currency() -> None:
     for word in ("¥", "円", "yen", "₹", "Rs", "Rs.", "quid", "bucks", "kr", "R$", "zł", "₫", "usd"):
         assert is_currency_word(word, "EUR"), word
     for word, home in [("real", "BRL"), ("p", "GBP"), ("R", "ZAR"), ("sol", "PEN"), ("RS", "INR")]:

@@ -1,4 +1,4 @@
-"""Resolving a bare time of day against an event that is already set for Thursday."""
+"""A time without a date, such as "at 6", refers to the day that was already agreed."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ MORNING = to_ms(datetime(2026, 12, 24, 10, tzinfo=TZ))
         ("9am", EVENING, "09:00"),
     ],
 )
-def test_a_bare_hour_falls_on_the_agreed_day(said: str, day_ms: int, hour: str) -> None:
+def test_a_time_without_a_date_refers_to_the_agreed_day(said: str, day_ms: int, hour: str) -> None:
     found = on_that_day(said, day_ms, TZ)
     assert found is not None
     assert f"{from_ms(found, TZ):%d %H:%M}" == f"24 {hour}"

@@ -48,7 +48,7 @@ def _price(text: str) -> int | None:
 
 @pytest.mark.parametrize("former", FORMER)
 @pytest.mark.parametrize("layout", ["lamp, {}, {}", "lamp ({}), {}"])
-def test_the_asking_price_wins_and_the_former_one_stays_in_the_name(
+def test_the_asking_price_is_parsed_and_a_former_price_stays_in_the_title(
     former: str, layout: str
 ) -> None:
     texts = {asking: layout.format(former, asking) for asking in ASKING}

@@ -40,7 +40,9 @@ def test_serial_date_place_and_price_are_separated_from_the_name(text: str) -> N
 @pytest.mark.parametrize(
     "name", ["old garden chair", "kitchen table", "VW Golf 2009", "box spring"]
 )
-def test_a_place_word_inside_a_name_is_not_a_place(name: str) -> None:
+def test_a_location_word_inside_an_item_name_is_not_parsed_as_its_storage_location(
+    name: str,
+) -> None:
     assert said(name) == (name, {}, {})
 
 
@@ -53,7 +55,7 @@ def test_a_place_word_inside_a_name_is_not_a_place(name: str) -> None:
         ("Reifen im Keller, oberstes Regal", ["Keller", "oberstes Regal"]),
     ],
 )
-def test_a_place_keeps_its_shelf_number(text: str, place: list[str]) -> None:
+def test_a_parsed_storage_location_includes_its_shelf_number(text: str, place: list[str]) -> None:
     name, _, notes = said(text)
     assert name in {"tyres", "Reifen"}
     assert notes["place"] == place

@@ -37,7 +37,7 @@ def test_an_offer_of_seats_in_a_car_is_recognised(text, seats):
     assert take_seats(text) == ("to Breda", seats)
 
 
-def test_a_fare_offers_one_seat_and_stays_in_the_text():
+def test_a_ride_with_a_fare_but_no_seat_count_offers_one_seat():
     assert take_seats("to Breda, 3 euro each") == ("to Breda, 3 euro each", 1)
 
 
@@ -81,5 +81,5 @@ def test_unrelated_text_is_not_an_offer_of_seats(text):
         ("On My Way", "On My Way"),
     ],
 )
-def test_on_the_way_is_removed_unless_it_is_a_title(text, rest):
+def test_the_phrase_on_the_way_is_removed_unless_it_is_part_of_a_title(text, rest):
     assert take_on_the_way(text)[0] == rest

@@ -48,7 +48,7 @@ def test_names_and_separate_numbers_are_unchanged(text: str) -> None:
     assert with_numbers_in_digits(text) == text
 
 
-def test_a_spoken_price_with_two_meanings_offers_both() -> None:
+def test_a_price_like_three_fifty_is_ambiguous_and_both_readings_are_offered() -> None:
     with pytest.raises(AmbiguousInput) as error:
         with_numbers_in_digits("coffee for three fifty")
     assert error.value.readings == ("3.50", "350")

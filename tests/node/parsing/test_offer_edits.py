@@ -76,7 +76,7 @@ def read(text: str, lot: LotFacts = JAM) -> TypedChange:
         ),
     ],
 )
-def test_an_edit_is_summarised_as_it_was_parsed(text: str, understood: str) -> None:
+def test_a_free_text_edit_parses_to_the_expected_summary(text: str, understood: str) -> None:
     assert " | ".join(read(text).understood) == understood
 
 

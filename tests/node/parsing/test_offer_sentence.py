@@ -105,11 +105,11 @@ def read(text: str, lend: bool | None = None) -> Sentence:
         ("I have a dozen eggs for 3 euro", "eggs | 12 pc | 3.00 EUR in total"),
     ],
 )
-def test_a_sentence_is_summarised_as_it_was_parsed(text: str, understood: str) -> None:
+def test_an_offer_sentence_parses_to_the_expected_summary(text: str, understood: str) -> None:
     assert " | ".join(read(text).understood) == understood
 
 
-def test_the_command_can_decide_between_a_loan_and_a_gift() -> None:
+def test_the_lend_argument_decides_whether_a_sentence_is_parsed_as_a_loan() -> None:
     assert read("ladder this weekend", lend=True).lent_s == 2 * 86_400
     for said, price in (("3 days, 2 euro", 200), ("3 days, 5 euro a day", 1500)):
         found = read(f"fondue pot, {said}", lend=True)

@@ -195,7 +195,9 @@ def test_a_number_that_belongs_to_the_name_stays_in_it(name: str) -> None:
         ("2 sillas", "2 pc", "sillas"),
     ],
 )
-def test_a_count_becomes_the_amount(text: str, amount: str, name: str) -> None:
+def test_a_count_in_an_offer_sentence_is_parsed_as_the_amount(
+    text: str, amount: str, name: str
+) -> None:
     for said in (text, f"{text} for 30 euro", f"{text}, free"):
         found = read_sentence(said, NOW, TZ, "EUR")
         assert (show_amount(found.amount), found.name) == (amount, name), said

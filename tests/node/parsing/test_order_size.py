@@ -60,7 +60,7 @@ def test_the_minimum_and_default_order_follow_from_the_priced_quantity(
         offer(4, "H87", 4, price=None),
     ],
 )
-def test_limits_requests_and_gifts_get_no_minimum(lot):
+def test_requests_gifts_and_offers_with_limits_get_no_automatic_minimum_order(lot):
     assert with_minimum(lot) == lot
 
 
@@ -84,16 +84,18 @@ def test_the_default_order_respects_the_step_and_the_limits():
         (1, 2, {"price": price(6)}, None),
     ],
 )
-def test_an_edit_updates_only_a_derived_minimum(per_amount, minimum, changes, expected):
+def test_an_edit_updates_the_minimum_order_only_if_it_was_derived_from_the_price(
+    per_amount, minimum, changes, expected
+):
     lot = published(offer(6, "H87", per_amount), minimum=minimum)
     assert with_edited_minimum(lot, changes).get("minimum") == expected
 
 
-def test_a_price_option_adds_no_minimum():
+def test_editing_the_price_with_a_cli_option_adds_no_minimum_order():
     lot, changes = published(offer(6, "H87", 1)), {"price": price(6)}
     assert with_edited_minimum(lot, changes, is_sentence=False) == changes
 
 
-def test_a_remainder_below_the_minimum_is_republished_whole():
+def test_the_minimum_order_is_lowered_to_the_remaining_stock_if_it_exceeds_it():
     assert within_stock(offer(50, "GRM", 1000, minimum=100))["minimum"] == 50
     assert within_stock(offer(500, "GRM", 1000, minimum=100))["minimum"] == 100

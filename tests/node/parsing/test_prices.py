@@ -202,7 +202,7 @@ _SIGNS = {"EUR": ("€", "EUR", "euro", "Euros"), "GBP": ("£", "GBP", "pounds",
     st.sampled_from(["", " "]),
     st.sampled_from([str, str.upper, str.lower, str.title]),
 )
-def test_neither_order_nor_letter_case_matters(
+def test_a_currency_is_parsed_before_or_after_the_number_in_any_letter_case(
     minor: int, sign: tuple[str, str], first: bool, gap: str, case: object
 ) -> None:
     code, word = sign

@@ -53,7 +53,7 @@ def test_a_schedule_uses_the_unit_of_its_first_price() -> None:
     assert (price.per_amount, price.total_minor(500, NOW_MS)) == (1000, 200)
 
 
-def test_a_fixed_price_has_no_knots() -> None:
+def test_a_fixed_price_has_no_price_schedule() -> None:
     assert terms("4EUR each") == Price(400, 1, "EUR")
 
 

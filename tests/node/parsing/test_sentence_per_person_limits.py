@@ -73,7 +73,7 @@ def test_every_phrasing_of_trusted_people_first_is_parsed(condition: str, until:
         "for trusted people",
     ],
 )
-def test_an_unrecognised_condition_raises_a_question(condition: str) -> None:
+def test_an_unrecognised_audience_restriction_asks_for_clarification(condition: str) -> None:
     text = f"a tent, 45 euro, {condition}"
     with pytest.raises(AmbiguousInput) as asked:
         read(text)
@@ -160,7 +160,7 @@ def test_a_service_can_be_booked_repeatedly_and_a_note_says_so(
     assert "can be booked" in found.notes[0]
 
 
-def test_stated_hours_are_the_total_amount() -> None:
+def test_the_hours_stated_for_a_service_become_its_total_amount() -> None:
     found = read("2 hours of guitar lessons, 30 euro an hour")
     assert (found.amount, found.notes) == ((120, Unit.MINUTE), ())
 

@@ -94,7 +94,9 @@ def test_a_best_before_keyword_in_another_sense_sets_no_date(text: str) -> None:
         ("03/2027", "2027-03-31"),
     ],
 )
-def test_every_date_works_after_every_keyword(keyword: str, date: str, day: str) -> None:
+def test_every_date_format_is_parsed_after_every_best_before_keyword(
+    keyword: str, date: str, day: str
+) -> None:
     for price in ("cost 44 euro", "cost 44 euro new", "paid €44 for it", "bought it for 44 euro"):
         sentence = read(f"2 kg puppy food, {price}, {keyword} {date}")
         assert (sentence.name, sentence.price, sentence.until_ms) == ("puppy food", None, None)
@@ -121,7 +123,7 @@ def test_the_error_quotes_an_unreadable_best_before_date(form: str, date: str) -
         "tea past its best before date but fine",
     ],
 )
-def test_a_keyword_in_a_name_needs_no_date(text: str) -> None:
+def test_a_best_before_keyword_without_a_date_stays_in_the_title(text: str) -> None:
     assert read(text).name == text
 
 
@@ -156,7 +158,7 @@ def test_a_keyword_in_a_name_needs_no_date(text: str) -> None:
         ("Lack, 750 ml Dose, halb voll", "Lack", 375, 750),
     ],
 )
-def test_a_share_of_a_container_is_priced_from_the_whole(
+def test_the_original_price_of_a_partly_full_container_refers_to_the_full_container(
     text: str, name: str, share: int, whole: int
 ) -> None:
     sentence = read(text)
@@ -174,7 +176,7 @@ def test_a_share_of_a_container_is_priced_from_the_whole(
         "20 l bucket, half full",
     ],
 )
-def test_an_unclear_size_is_not_a_container(text: str) -> None:
+def test_an_ambiguous_size_is_not_parsed_as_a_container_size(text: str) -> None:
     assert read(text).container is None
 
 
@@ -192,7 +194,9 @@ def test_an_unclear_size_is_not_a_container(text: str) -> None:
         ("lamp, new, 80 euro, for 30 euro", "lamp, new, 80 euro", 3000),
     ],
 )
-def test_a_sum_in_its_own_clause_after_new_is_the_price(text: str, name: str, minor: int) -> None:
+def test_an_amount_in_a_separate_clause_after_the_word_new_is_the_asking_price(
+    text: str, name: str, minor: int
+) -> None:
     sentence = read(text)
     assert (sentence.name, sentence.price and sentence.price.minor) == (name, minor)
 
@@ -203,7 +207,7 @@ def test_a_date_in_the_past_is_rejected() -> None:
 
 
 @pytest.mark.parametrize("text", ["oil, 6 l left of 5 l", "oil, 2 kg left of 5 l"])
-def test_an_impossible_remainder_is_refused(text: str) -> None:
+def test_a_remaining_amount_that_contradicts_the_original_size_is_refused(text: str) -> None:
     with pytest.raises(UsageError, match=r"original size \(5 l\)"):
         read(text)
 

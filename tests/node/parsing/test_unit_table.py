@@ -56,7 +56,7 @@ def test_a_size_or_a_noun_is_not_a_measured_amount(text: str, count: int | None)
     assert take_amount(text, "us", None).amount == (count and (count, Unit.PIECE))
 
 
-def test_a_price_per_length_makes_the_longest_length_the_amount() -> None:
+def test_with_a_price_per_metre_the_longest_length_in_the_text_is_the_amount() -> None:
     amount, name = take_amount("4 mm rope, 20 m", None, None, M)
     assert (amount, name.strip(" ,\n")) == ((20, M), "4 mm rope")
 

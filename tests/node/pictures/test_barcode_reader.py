@@ -43,7 +43,7 @@ async def test_a_code_is_read_from_a_tilted_photo() -> None:
     assert await CodeReader().codes(photo(ean("4006381333931"), turned=11)) == ["4006381333931"]
 
 
-async def test_the_code_in_the_middle_comes_first() -> None:
+async def test_the_barcode_nearest_the_centre_of_a_photo_is_returned_first() -> None:
     link = "https://id.gs1.org/01/04012345111118/21/98"
     found = await CodeReader().codes(photo(qr(link), ean("4006381333931")))
     assert found == [link, "4006381333931"]

@@ -97,7 +97,7 @@ async def test_expired_photos_are_deleted(tmp_path: Path) -> None:
     assert files(tmp_path) == []
 
 
-async def test_a_photo_with_two_identical_sizes_survives_a_restart(
+async def test_a_photo_that_is_identical_to_its_thumbnail_survives_a_restart(
     tmp_path: Path,
 ) -> None:
     # A 120 by 90 photo is not downscaled, so both files have the same size and time.

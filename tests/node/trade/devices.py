@@ -1,4 +1,4 @@
-"""Second devices, backups and API calls for the simulated world of strangers."""
+"""Helpers that add devices, restore backups and call the API in simulated trade tests."""
 
 import shutil
 

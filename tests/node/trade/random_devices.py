@@ -228,7 +228,7 @@ class Run:
                     return
 
     async def compare(self):
-        """Start each device without any peer, with its chat deleted."""
+        """Assert that all devices agree on each trade, even with no peers and the chat deleted."""
         views = []
         for device in self.devices:
             before = [summary(device, trade) for trade in self.trades]

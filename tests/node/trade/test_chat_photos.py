@@ -68,7 +68,9 @@ async def second_device(world, owner):
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @story
-async def test_photos_arrive_both_ways_and_the_holder_cannot_see_them(world, ann, ben, setup):
+async def test_chat_photos_arrive_both_ways_and_the_mailbox_node_cannot_read_them(
+    world, ann, ben, setup
+):
     lot = await listed(ann)
     async with visit(ben):
         await send_photo(ben, ann, lot)
@@ -112,7 +114,9 @@ async def test_a_chat_photo_is_forwarded_through_a_node_whose_mailbox_is_off(wor
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @story
-async def test_polling_a_held_photo_does_not_upload_it_again(world, ann, ben, setup, monkeypatch):
+async def test_polling_the_status_of_a_photo_in_a_mailbox_does_not_upload_it_again(
+    world, ann, ben, setup, monkeypatch
+):
     lot, large_writes, send_all = await listed(ann), [], MemoryStream.send_all
 
     async def record(stream, data):

@@ -50,7 +50,7 @@ async def test_a_request_and_its_acceptance_suffice_to_get_the_address_and_a_val
 
 
 @story
-async def test_a_code_can_be_entered_after_the_deadline_if_the_node_was_off(world, ann, ben):
+async def test_a_pickup_code_can_be_entered_after_the_deadline_if_the_node_was_off(world, ann, ben):
     trade = await accepted(ann, ben, pickup_h=20)
     code = await code_of(ben, trade)
     async with visit(ann, after_h=30) as node:
@@ -61,7 +61,7 @@ async def test_a_code_can_be_entered_after_the_deadline_if_the_node_was_off(worl
 
 
 @story
-async def test_a_pickup_can_be_postponed_before_the_handshake_is_complete(world, ann, ben):
+async def test_a_pickup_can_be_postponed_before_the_buyer_has_confirmed_the_trade(world, ann, ben):
     trade = await requested(ann, ben, pickup_h=5)
     async with visit(ann) as node:
         later_ms = node.clock() + 96 * HOUR_MS
@@ -82,7 +82,7 @@ async def test_a_pickup_can_be_postponed_before_the_handshake_is_complete(world,
 
 
 @story
-async def test_a_gift_can_be_marked_as_collected_before_the_giver_returns(world, ann, ben):
+async def test_a_gift_can_be_marked_as_collected_while_the_giver_is_offline(world, ann, ben):
     trade = await accepted(ann, ben, price={"minor": 0, "per_amount": 1, "currency": "EUR"})
     async with visit(ben) as node:
         await node.trading.follow_ups.mark_collected(node.trading.trade_service.trade(trade))
@@ -91,7 +91,9 @@ async def test_a_gift_can_be_marked_as_collected_before_the_giver_returns(world,
 
 
 @story
-async def test_an_unconfirmed_acceptance_ends_at_the_pickup_deadline(world, ann, ben):
+async def test_an_accepted_trade_that_the_buyer_never_confirms_lapses_at_the_pickup_deadline(
+    world, ann, ben
+):
     trade = await accepted(ann, ben, pickup_h=20)
     assert await code_of(ben, trade, after_h=24) is None
     async with visit(ann) as node:
@@ -144,7 +146,9 @@ async def test_a_seller_is_told_about_a_request_that_she_missed(world, ann, ben)
 
 @pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
 @story
-async def test_a_late_answer_retracts_the_notice_of_expiry(world, ann, ben, setup):
+async def test_a_late_acceptance_replaces_the_notification_that_the_request_expired(
+    world, ann, ben, setup
+):
     cem = world.add("Cem")
     async with visit(cem):
         trade = await requested(ann, ben)

@@ -124,7 +124,7 @@ async def test_edits_keep_the_deposit_in_the_listing_description_up_to_date_for_
         assert offer_of(record).text == text
 
 
-async def test_one_partys_claim_neither_settles_nor_confirms_a_deposit(pair: Pair) -> None:
+async def test_a_deposit_payment_reported_by_only_one_party_stays_unconfirmed(pair: Pair) -> None:
     anna, ben, __ = pair
     lot = await pair.listed(0, lent_s=86_400, deposit_minor=2000)
     trade = await pair.hand_over(await pair.agreed(lot, seen=[{"deposit_minor": 2000}]))

@@ -44,6 +44,6 @@ def test_every_link_has_the_whole_destination_as_one_parameter(address, destinat
         ("Am Sande, 5", "Am Sande, 5, Lüneburg"),
     ],
 )
-def test_the_destination_has_a_town_and_no_remarks(address, destination):
+def test_a_directions_link_includes_the_town_and_omits_remarks_in_the_address(address, destination):
     links = directions_links(address, "Lüneburg", cell_at(53.248, 10.41))
     assert parse_qs(urlsplit(links["Apple Maps"]).query) == {"daddr": [destination]}

@@ -42,7 +42,7 @@ async def _due_dates(pair, trade):
 
 
 @pytest.mark.parametrize("days", [2, 10])
-async def test_an_accepted_date_replaces_the_loan_period(pair, days):
+async def test_an_accepted_return_date_replaces_the_listed_loan_period(pair, days):
     trade, return_ms = await _requested(pair, days)
     await pair.anna.step(trade, "accept", return_by_ms=return_ms)
     await pair.ben.sees(trade, lambda shown: shown["return_date"]["agreed_ms"])
@@ -53,7 +53,7 @@ async def test_an_accepted_date_replaces_the_loan_period(pair, days):
         await pair.ben.step(trade, "return-date", until_ms=return_ms + DAY_MS)
 
 
-async def test_an_acceptance_without_the_date_keeps_the_loan_period(pair):
+async def test_accepting_a_loan_without_the_suggested_return_date_keeps_the_listed_period(pair):
     trade, return_ms = await _requested(pair, 10)
     accepted = await pair.anna.step(trade, "accept")
     assert [prompt["value"] for prompt in accepted["view"]["prompts"] if prompt["awaited"]] == [
@@ -75,7 +75,7 @@ async def test_the_requested_return_date_is_kept_when_the_loan_is_accepted_at_a_
     assert pair.anna.node.trading.rescheduler.back_by_ms(folded, folded.legs[0]) == return_ms
 
 
-async def test_an_impossible_date_sends_no_request(pair):
+async def test_a_loan_request_with_an_impossible_return_date_is_not_sent(pair):
     sale, loan = await pair.listed(500), await pair.listed(500, lent_s=WEEK_S)
     tomorrow = pair.street.clock() + DAY_MS
     with pytest.raises(RefusedError, match="borrowed item"):
@@ -113,7 +113,7 @@ async def test_a_lender_can_accept_the_return_date_from_a_second_device(world, a
         assert shown(device, trade)["return_date"]["agreed_ms"] == return_ms
 
 
-async def test_a_failed_acceptance_does_not_agree_to_the_date(pair):
+async def test_a_failed_acceptance_leaves_the_suggested_return_date_unagreed(pair):
     trade, return_ms = await _requested(pair, 10)
     lot = bytes.fromhex(pair.anna.trades.trade(trade)["legs"][0]["lot"])
     await pair.anna.node.own_offers.pause(lot)
@@ -130,7 +130,7 @@ async def test_an_acceptance_with_an_impossible_date_reserves_nothing(pair):
     assert pair.anna.trades.trade(trade)["state"] == "PROPOSED"
 
 
-async def test_the_date_of_an_interrupted_request_is_sent_later(pair):
+async def test_the_return_date_of_an_interrupted_loan_request_is_sent_on_recovery(pair):
     lot, return_ms = await pair.listed(500, lent_s=WEEK_S), pair.street.clock() + DAY_MS
     disk_full = LocalError("The disk is full.", exit_code=Exit.IO)
     with patch.object(EventSteps, "take", side_effect=disk_full), pytest.raises(LocalError):

@@ -138,7 +138,7 @@ async def test_a_waiting_buyer_is_notified_if_the_item_is_withdrawn_or_sold(
 
 
 @pytest.mark.slow
-async def test_an_edit_is_not_reported_as_gone_and_a_resumed_listing_clears_the_report(
+async def test_a_buyer_is_told_an_item_is_unavailable_while_paused_but_not_after_an_edit(
     lane: Street,
 ) -> None:
     kim, bo = await lane.settle("kim", "bo")
@@ -229,7 +229,7 @@ async def test_repeated_requests_and_withdrawals_do_not_hide_other_failed_trades
 
 
 @pytest.mark.slow
-async def test_an_own_reservation_is_not_reported_as_gone_while_stock_is_being_updated(
+async def test_an_item_reserved_for_the_buyer_is_not_reported_to_them_as_unavailable(
     lane: Street,
 ) -> None:
     kim, bo = await lane.settle("kim", "bo")

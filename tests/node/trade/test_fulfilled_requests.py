@@ -147,7 +147,7 @@ async def test_a_zero_amount_is_refused_even_if_a_request_gives_the_amount(lane:
         await desk_of(ben).propose(ProposeBody(lot.hex(), 0))
 
 
-async def test_a_proposal_links_no_request_if_several_match_or_the_user_opts_out(
+async def test_a_purchase_is_not_linked_to_a_wanted_listing_if_ambiguous_or_the_user_opts_out(
     lane: Street,
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
@@ -199,7 +199,7 @@ async def test_a_request_is_closed_even_if_the_node_stopped_right_after_the_rece
     await eventually(lambda: not asks(ben, request) and not asks(ann, request))
 
 
-async def test_a_purchase_is_linked_before_the_offer_has_been_classified(lane):
+async def test_a_purchase_is_linked_to_its_wanted_listing_even_if_the_offer_is_unclassified(lane):
     ann, ben = await lane.settle("ann", "ben")
     saw = {"name": "Saw", "gtin": None, "unit": "H87", "amount": 1}
     request = await ben.list(**saw, side="request", category="tools/saw")

@@ -136,12 +136,12 @@ async def test_a_declined_issue_can_be_disputed_and_closes_after_a_period_of_ina
 
 
 async def _send_step(pair: Pair, trade: str, action: str, report: IssueReport) -> TradeJson:
-    """Have Ben send a step that his API would refuse, and return the trade as Anna then sees it."""
+    """Send an issue update from the buyer, bypassing the API's checks. Return the seller's view."""
     await pair.ben.send(pair.anna, trade, MessageText(action, issue=IssueUpdate(action, report)))
     return pair.anna.trades.trade(trade)
 
 
-async def test_reports_that_do_not_fit_the_trade_are_ignored(pair: Pair) -> None:
+async def test_issue_reports_that_contradict_the_trades_terms_are_ignored(pair: Pair) -> None:
     trade = await pair.hand_over(await pair.agreed(await pair.listed(4000, lent_s=86_400)))
     for report in (
         IssueReport(1, "damaged", "discount", "JPY", 500),

@@ -1,4 +1,4 @@
-"""The public deadline and the encrypted time of a route pickup."""
+"""A pickup along a route has a coarse public deadline, and its exact time is encrypted."""
 
 from __future__ import annotations
 
@@ -25,5 +25,5 @@ def test_the_public_deadline_is_rounded_to_end_of_day_and_the_note_has_the_picku
 
 
 @pytest.mark.parametrize("note", ["", "Ring [twice]", "Hi [2027-13-01 17:40+01:00]"])
-def test_a_note_without_a_valid_time_is_unchanged(note: str) -> None:
+def test_a_trade_note_without_a_valid_pickup_time_is_left_unchanged(note: str) -> None:
     assert _pickup_note.split(note) == (note, None)

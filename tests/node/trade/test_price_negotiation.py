@@ -284,7 +284,9 @@ async def test_sybils_vouched_for_by_a_neighbour_learn_nothing_about_the_minimum
     assert list(ann.participant.messenger.said(MessageKind.QUOTE)) == []
 
 
-async def test_a_minimum_must_be_for_an_own_offer_and_below_its_price(lane: Street) -> None:
+async def test_a_minimum_price_must_be_for_an_own_offer_and_not_above_its_asking_price(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     with pytest.raises(UsageError, match="higher than the asking price"):

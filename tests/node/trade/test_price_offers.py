@@ -162,7 +162,9 @@ async def test_a_price_offer_for_an_edited_listing_tells_the_buyer_which_other_t
     assert ben.open_trades() == [request]
 
 
-async def test_a_lower_price_replaces_each_of_two_equal_requests(pair: Pair) -> None:
+async def test_two_identical_requests_each_get_their_own_replacement_trade_at_a_lower_price(
+    pair: Pair,
+) -> None:
     anna, ben, __ = pair
     lot = await pair.listed(4500, amount=2)
     requests = [await ben.propose(lot, amount=1) for __ in range(2)]

@@ -43,7 +43,7 @@ class Attempt(NamedTuple):
 
 
 class Scene:
-    """Anna makes and sells goods, and Bo buys them."""
+    """A product recall scenario with a seller who makes the goods (Anna) and a buyer (Bo)."""
 
     goods: Goods
     earlier_trades: tuple[str, ...] = ()
@@ -93,7 +93,7 @@ class Scene:
         )
 
     def automatic(self, user: LocalNode, go_ahead: str, binding: str = "propose") -> Attempt:
-        """Wait for the notification that replaces an automatic step."""
+        """Wait for the recall notification that a node sends instead of trading automatically."""
         shown = self.notification(user)
         return Attempt(user, shown, lambda: self.cli(user, f"{go_ahead} --anyway"), binding)
 
@@ -119,7 +119,7 @@ class Scene:
         return [recall["id"] for recall in report["recalls"]]
 
     def bid(self) -> str:
-        """Let Bo bid, and return what he is shown."""
+        """Have the buyer bid on the offer, and return the command's output."""
         shown = self.cli(self.buyer, f"bid {self.goods.lot} 4 euro")
         wait_for(
             "the bid",
@@ -130,7 +130,7 @@ class Scene:
         return shown
 
     def quote(self) -> str:
-        """Let Anna answer a bid, and return the id of her quote once Bo has it."""
+        """Have the seller answer a bid, and return the quote's id once the buyer has it."""
         lot = self.goods.lot
         self.bid()
         self.seller.post("/v1/quotes", {"about": lot, "lot": lot, "total_minor": 400})
@@ -266,7 +266,7 @@ def _accept_page(scene: Scene) -> Attempt:
 
 
 def _on_the_way(scene: Scene, name: str, **fields: Any) -> str:
-    """Give Bo a route past a recalled offer that he is looking for, and return its id."""
+    """Give the buyer a route and a saved search that match a recalled offer. Return its id."""
     scene.cli(scene.buyer, "route add --from 52.375,4.86 --to 52.375,4.92 --days daily --at 7:30")
     scene.cli(scene.buyer, f"wish save {name}")
     return scene.recalled_offer(name, **fields)
@@ -342,7 +342,7 @@ def _recall_after_proposal(scene: Scene) -> Attempt:
 
 
 def _subscribe(scene: Scene, maker: LocalNode, name: str, gtin: str) -> None:
-    """Let Bo own a product of `maker` and subscribe to its refills."""
+    """Give the buyer a product of `maker` and a subscription to its refills."""
     codes = maker.home.path / f"{name}.csv"
     scene.cli(maker, f"maker mint --serials A1..A2 --name {name} --gtin {gtin} --out {codes}")
     with codes.open(newline="") as file:
@@ -379,7 +379,7 @@ def _refill_from_a_neighbour(scene: Scene) -> Attempt:
 
 
 def _recalled_refills(scene: Scene, name: str, gtin: str) -> str:
-    """Let Anna recall the product whose refills Bo subscribes to. Return her listing's id."""
+    """Have the seller recall a product whose refills the buyer gets. Return the listing's id."""
     _subscribe(scene, scene.seller, name, gtin)
     (source,) = wait_for("the refills", lambda: _refill(scene, name)["sources"])
     scene.goods = Goods(scene.seller, name, "", "", source["lot"]["id"])
@@ -478,7 +478,7 @@ def test_a_recall_before_pickup_notifies_both_parties_and_offers_to_cancel(scene
     scene.seller.wait_for_state(trade, "CANCELLED")
 
 
-def test_an_acknowledgement_survives_a_restart(scene: Scene) -> None:
+def test_an_acknowledged_product_recall_stays_acknowledged_after_a_restart(scene: Scene) -> None:
     scene.recalled_offer()
     trade = scene.propose(acknowledged_recalls=scene.recall_ids())
     scene.buyer.stop()

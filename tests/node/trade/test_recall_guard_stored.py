@@ -48,14 +48,14 @@ def _unacknowledged(path: Path, lot: bytes) -> list[str]:
     return [recall["id"] for recall in _open(path).unacknowledged(cast("Trade", trade))]
 
 
-def test_stored_acknowledgements_still_apply_to_their_offer_only(tmp_path: Path) -> None:
+def test_stored_recall_acknowledgements_apply_only_to_their_own_offer(tmp_path: Path) -> None:
     path = tmp_path / "recalls.json"
     path.write_text(STORED)
     assert _unacknowledged(path, LOT) == [UNSEEN]
     assert _unacknowledged(path, OTHER_LOT) == [*ACKNOWLEDGED, UNSEEN]
 
 
-def test_stored_acknowledgements_survive_a_rewrite_of_the_file(tmp_path: Path) -> None:
+def test_stored_recall_acknowledgements_survive_a_rewrite_of_the_file(tmp_path: Path) -> None:
     path = tmp_path / "recalls.json"
     path.write_text(STORED)
     _open(path).require([OTHER_LOT], [*ACKNOWLEDGED, UNSEEN])

@@ -61,7 +61,9 @@ async def hand_over(ann, ben, trade, *, is_paid=True):
 
 
 @story
-async def test_details_expire_on_each_device_30_days_after_the_trade(world, ann, ben):
+async def test_address_and_bank_details_expire_on_each_device_30_days_after_the_trade(
+    world, ann, ben
+):
     phone = another_device(world, ben)
     await in_turns(phone, rounds=1)
     trade = await agreed(ann, ben)
@@ -130,7 +132,7 @@ async def test_a_pending_message_in_a_deleted_chat_is_delivered_before_it_is_era
 
 
 @story
-async def test_an_open_trade_keeps_its_details_until_it_ends(world, ann, ben):
+async def test_deleting_a_chat_keeps_address_and_bank_details_until_the_trade_ends(world, ann, ben):
     trade = await agreed(ann, ben)
     async with visit(ben):
         await delete_chat(ben, ann)
@@ -187,7 +189,9 @@ async def test_a_declined_bid_is_hidden_at_once_and_erased_later(world, ann, ben
 
 
 @story
-async def test_details_expire_if_the_seller_never_confirms_the_payment(world, ann, ben):
+async def test_address_and_bank_details_expire_even_if_the_seller_never_confirms_payment(
+    world, ann, ben
+):
     trade = await agreed(ann, ben)
     await hand_over(ann, ben, trade, is_paid=False)
     for days, expected in ((75, ["payment", "place"]), (30, [])):
@@ -234,7 +238,9 @@ async def test_an_unanswered_request_keeps_its_notification(world, ann, ben):
 
 
 @story
-async def test_a_request_for_a_removed_listing_leaves_the_inbox_with_its_chat(world, ann, ben):
+async def test_deleting_a_chat_clears_its_request_for_a_removed_listing_from_the_inbox(
+    world, ann, ben
+):
     lot = await listed(ann, **CHAIR)
     async with visit(ben) as node:
         buyer = node.chains.author

@@ -58,7 +58,9 @@ def seen(**changes: Any) -> DisplayedTerms:
         {"lent_s": 601},
     ],
 )
-def test_equal_or_better_terms_pass(now: dict[str, Any]) -> None:
+def test_terms_equal_to_or_better_than_those_shown_to_the_user_are_accepted(
+    now: dict[str, Any],
+) -> None:
     check_seen([seen()], [seen(**now)])
 
 

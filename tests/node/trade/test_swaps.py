@@ -61,7 +61,9 @@ async def all_see(trade: bytes, state: TradeState, *households: Household) -> No
 
 
 @pytest.mark.slow
-async def test_a_cars_seats_and_boot_are_handed_over_with_one_code(lane: Street) -> None:
+async def test_seats_and_cargo_space_in_one_trade_are_handed_over_with_one_pickup_code(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     seats, boot = await ann.list(**SEATS), await ann.list(**BOOT)
     await eventually(lambda: ben.has_lot(seats) and ben.has_lot(boot))
@@ -87,7 +89,7 @@ async def test_a_cars_seats_and_boot_are_handed_over_with_one_code(lane: Street)
 
 
 @pytest.mark.slow
-async def test_a_pending_item_keeps_its_code_after_the_other_item_is_returned(
+async def test_an_item_can_still_be_picked_up_after_another_item_of_the_trade_is_returned(
     lane: Street,
 ) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
@@ -273,7 +275,7 @@ async def test_a_swap_for_the_goods_that_the_seller_wants_settles_as_one_trade_w
         assert "carr" not in repr([found["custody"], found["your_turn"], found["waiting_for"]])
 
 
-async def test_two_free_offers_that_ask_for_each_other_are_swapped(lane: Street) -> None:
+async def test_two_swap_offers_that_each_want_the_others_goods_can_be_traded(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     jam = await ann.list(**JAM, price=FREE, swap=FOR_EGGS)
     for_jam = [{"category": "food/jam", "unit": "H87", "amount": 1}]
@@ -317,7 +319,9 @@ async def test_the_pickup_code_for_one_swapped_item_is_not_a_return_code_for_the
         await ben.participant.trading.trade_service.give_back(trade, learnt)
 
 
-async def test_a_swap_that_the_offer_does_not_ask_for_uses_both_prices(lane: Street) -> None:
+async def test_a_swap_on_other_terms_than_the_offer_asks_for_is_charged_at_the_listed_price(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     jam = await ann.list(**JAM, price=PRICED, swap=FOR_EGGS)
     eggs = await ben.list(**EGGS, price=FREE)

@@ -22,7 +22,7 @@ async def request_both(ann, ben):
 
 
 @story
-async def test_one_private_request_and_one_code_cover_all_items(world, ann, ben):
+async def test_a_multi_item_purchase_uses_one_private_request_and_one_pickup_code(world, ann, ben):
     trade, jam = await request_both(ann, ben)
     async with visit(ann) as node:
         assert notices(ann) == [f"Ben requested {TITLE}."]

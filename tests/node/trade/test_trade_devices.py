@@ -1,4 +1,4 @@
-"""Every device of both parties knows a trade's sums and dates, although only one is ever online."""
+"""All devices of both parties agree on a trade's sums and dates, even if never online together."""
 
 from datetime import UTC
 
@@ -86,7 +86,9 @@ async def test_refunds_on_two_devices_add_up_and_keep_their_dates(world, ann, be
 
 @pytest.mark.slow
 @story
-async def test_a_refund_arrives_after_its_message_has_expired(world, ann, ben):
+async def test_a_refund_still_reaches_the_buyer_after_its_original_message_has_expired(
+    world, ann, ben
+):
     trade = await handed_over(ann, ben, is_paid=True)
     async with visit(ann):
         await step(ann, trade, "refund", amount_minor=1000)

@@ -157,7 +157,7 @@ async def test_a_bystander_learns_neither_buyer_nor_price(autojump_clock, lane, 
     assert noted == (["cancelled after acceptance"] if way is cancelled else [])
 
 
-async def test_two_purchases_share_no_key(autojump_clock, lane):
+async def test_each_private_purchase_uses_its_own_signing_and_encryption_keys(autojump_clock, lane):
     ann, ben = await lane.settle("ann", BUYER)
     lot = await offered(ann, ben, amount=2)
     first, second = [(await service(ben).propose(lot, 1)).propose.author for _ in range(2)]
@@ -360,7 +360,9 @@ async def recovered(world, lost):
 
 
 @story
-async def test_only_the_seller_knows_that_a_revocation_forced_it_to_cancel(world, ann, ben):
+async def test_a_cancellation_due_to_a_revoked_private_buyer_is_excused_only_on_the_sellers_node(
+    world, ann, ben
+):
     trade, cleo = await accepted(ann, ben, **CHAIR), world.add("Cleo")
     await in_turns(ben, ann, rounds=1)
     await recovered(world, ben)
@@ -395,7 +397,9 @@ async def test_a_lost_devices_purchase_that_syncs_late_is_reported_and_can_be_ta
 
 
 @story
-async def test_only_the_parties_list_a_review_from_a_replacement_device(world, ann, ben):
+async def test_a_review_from_a_private_buyers_replacement_device_is_hidden_from_third_parties(
+    world, ann, ben
+):
     trade, cleo = await handed_over(ann, ben), world.add("Cleo")
     new = await recovered(world, ben)
     async with visit(ann):

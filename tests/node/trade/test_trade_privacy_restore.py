@@ -46,7 +46,9 @@ async def hand_over(seller, buyer, trade):
 
 
 @story
-async def test_a_backup_covers_purchases_that_are_made_after_it(world, ann, ben):
+async def test_a_restored_device_can_finish_a_private_purchase_made_after_the_backup(
+    world, ann, ben
+):
     await in_turns(ben, rounds=1)
     backup = back_up(ben)
     trade = await accepted(ann, ben, **CHAIR)
@@ -63,7 +65,7 @@ async def test_a_backup_covers_purchases_that_are_made_after_it(world, ann, ben)
 
 
 @story
-async def test_a_restored_device_does_not_fork_a_purchase_while_offline(world, ann, ben):
+async def test_a_restored_device_refuses_trade_steps_while_offline_to_avoid_a_fork(world, ann, ben):
     trade = await accepted(ann, ben, **CHAIR)
     await hand_over(ann, ben, trade)
     restored = another_device(world, ben)
@@ -85,7 +87,9 @@ async def test_a_restored_device_does_not_fork_a_purchase_while_offline(world, a
 
 
 @story
-async def test_a_purchase_continues_after_the_loss_of_a_step_that_was_never_sent(world, ann, ben):
+async def test_a_purchase_can_continue_after_a_ledger_rollback_loses_an_unsent_step(
+    world, ann, ben
+):
     trade = await requested(ann, ben, **CHAIR)
     async with visit(ben) as node:
         earlier = ledger_copy(node)
@@ -104,7 +108,9 @@ async def test_a_purchase_continues_after_the_loss_of_a_step_that_was_never_sent
 
 
 @story
-async def test_a_sellers_new_device_sends_no_event_before_it_knows_the_buyer(world, ann, ben):
+async def test_a_sellers_new_device_cannot_change_the_price_until_it_knows_the_private_buyer(
+    world, ann, ben
+):
     trade = await accepted(ann, ben, **CHAIR)
     await in_turns(ben, rounds=1)
     phone = another_device(world, ann)

@@ -1,4 +1,4 @@
-"""Incidents after acceptance are marked, shown to both parties, and can be resolved."""
+"""Overdue loans, no-shows and short deliveries are shown to both parties and can be resolved."""
 
 from __future__ import annotations
 
@@ -93,14 +93,14 @@ def marks(household: Household, trade: bytes) -> list[dict[str, Any]]:
 
 
 def counted(household: Household, other: Household) -> dict[str, tuple[int, int]]:
-    """Return the counts of `other`'s incident marks and of the resolved ones, by kind."""
+    """Return (total, resolved) counts of the trade incidents on `other`'s record, by kind."""
     answer = PeopleApi(household.participant).reputation(other.author.hex())
     assert bool(counted_marks(answer)) == bool(answer["marks"])
     return {mark["kind"]: (mark["count"], mark["put_right"]) for mark in answer["marks"]}
 
 
 def audited(household: Household) -> list[str]:
-    """Return the audit's findings about the marks, and assert that the audit is clean."""
+    """Assert that the ledger passes the audit, and return its notes about trade incidents."""
     report = audit(household.store, household.clock())
     assert report.exit_code == 0
     return [found.text for found in report.findings if "trade incident" in found.text]
@@ -197,7 +197,7 @@ async def test_a_loan_until_sunday_is_still_due_on_sunday_after_an_edit(lane: St
 
 
 @pytest.mark.slow
-async def test_a_new_return_date_that_the_lender_accepts_leaves_no_mark(lane: Street) -> None:
+async def test_an_agreed_loan_extension_removes_the_overdue_incident(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await lent(ann, ben)
     lane.pass_time(3 * DAY_MS, ann, ben)
@@ -293,7 +293,9 @@ async def test_a_gift_received_short_records_both_quantities_and_settles_without
 
 
 @pytest.mark.slow
-async def test_an_unpaid_carrier_decides_whether_to_accept_a_shortfall(lane: Street) -> None:
+async def test_a_carrier_who_delivers_for_free_can_accept_a_reported_short_delivery(
+    lane: Street,
+) -> None:
     delivery = await Delivery.confirmed(lane, unit="H87", amount=2, price=FREE)
     ann, ben, cyd = delivery.all
     await ann.participant.trading.trade_service.handover(delivery.id, cyd.code(delivery.id), None)
@@ -311,7 +313,9 @@ async def test_an_unpaid_carrier_decides_whether_to_accept_a_shortfall(lane: Str
 
 
 @pytest.mark.slow
-async def test_the_giver_decides_about_a_gift_reported_as_not_received(lane: Street) -> None:
+async def test_a_gift_reported_as_not_received_is_disputed_until_the_giver_accepts_the_report(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await handed(ann, ben, **EGGS)
     await ben.participant.trading.trade_service.receive(trade, 0)
@@ -329,7 +333,9 @@ async def test_the_giver_decides_about_a_gift_reported_as_not_received(lane: Str
 
 
 @pytest.mark.slow
-async def test_a_paid_seller_agrees_to_a_short_delivery_by_accepting(lane: Street) -> None:
+async def test_a_seller_who_is_already_paid_can_settle_a_short_delivery_with_accept(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await handed(ann, ben)
     await ann.participant.trading.trade_service.paid(trade, None)

@@ -183,7 +183,9 @@ async def test_accept_is_not_suggested_once_part_of_a_request_is_unavailable(lan
 
 
 @pytest.mark.slow
-async def test_another_sellers_goods_are_not_shown_as_payment(lane: Street) -> None:
+async def test_a_sellers_trade_list_omits_the_goods_of_other_sellers_in_the_same_trade(
+    lane: Street,
+) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     lamp, bike = await ann.list(**ONE, name="Lamp"), await cyd.list(**ONE, name="Bike")
     await eventually(lambda: ben.has_lot(bike) and ann.has_lot(bike))
@@ -357,7 +359,7 @@ async def test_the_giver_is_asked_to_confirm_a_gift_received_without_a_handover(
 
 
 @pytest.mark.slow
-async def test_a_clock_that_was_temporarily_ahead_hides_no_trade(lane: Street) -> None:
+async def test_open_trades_stay_listed_after_the_clock_jumps_forward_and_back(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     asked = await proposed(ben, ann, await ann.list(**ONE, name="Lamp"))
     agreed = await proposed(ben, ann, await ann.list(**ONE, name="Book"))

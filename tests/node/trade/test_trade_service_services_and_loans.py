@@ -231,7 +231,9 @@ async def test_a_swaps_pickup_code_is_not_accepted_as_a_return_code(lane: Street
     await ben.sees(trade, TradeState.IN_CUSTODY)
 
 
-async def test_a_no_show_is_displayed_as_such_and_awaits_nobody(lane: Street) -> None:
+async def test_a_missed_pickup_is_shown_as_not_picked_up_and_requires_no_action(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await agreed(ann, ben, await ann.list(), 473)
     lane.pass_time(15 * 24 * HOUR_MS, ann, ben)

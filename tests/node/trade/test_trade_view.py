@@ -127,7 +127,7 @@ def test_negative_amounts_of_money_are_formatted_correctly():
     assert money_with_sign(-1050, "EUR") == "-€10.50"
 
 
-async def test_a_reduction_cannot_undo_an_agreed_discount(pair):
+async def test_a_later_price_reduction_message_cannot_undo_a_larger_agreed_discount(pair):
     anna, ben, _ = pair
     trade = await pair.hand_over(await pair.agreed(await pair.listed(4000)))
     await ben.step(trade, "issue", problem="damaged", remedy="discount", amount_minor=3000)

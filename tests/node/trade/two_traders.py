@@ -20,7 +20,7 @@ from passby.protocol.direct_messages import MessageKind, MessageText
 
 
 class Trader:
-    """One household's API."""
+    """Calls the trade and message API of one user's node."""
 
     def __init__(self, household: Household) -> None:
         self.household = household
@@ -72,14 +72,14 @@ class Trader:
 
 
 class Pair(NamedTuple):
-    """Anna, who lists things, and Ben."""
+    """A seller (Anna), a buyer (Ben) and the test network that connects them."""
 
     anna: Trader
     ben: Trader
     street: Street
 
     async def listed(self, minor: int, amount: int = 1, **fields: Any) -> bytes:
-        """Have Anna list `amount` pieces at `minor` each, and wait until Ben has the offer."""
+        """List `amount` pieces at `minor` cents each, and wait until the buyer has the offer."""
         price = {"minor": minor, "per_amount": 1, "currency": "EUR"}
         lot = await self.anna.household.list(
             name="Chair", unit="H87", amount=amount, price=price, **fields

@@ -77,7 +77,7 @@ async def test_the_people_api_does_not_treat_a_private_trades_key_as_a_person(la
 
 
 @pytest.mark.parametrize("revealer", ["buyer", "seller"])
-async def test_either_party_can_name_the_buyer_without_the_price(
+async def test_either_party_can_reveal_a_private_buyer_without_revealing_the_price(
     lane: Street, revealer: str
 ) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")

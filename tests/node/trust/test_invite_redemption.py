@@ -65,7 +65,9 @@ def test_arbitrary_text_parses_as_an_invite_or_raises_usage_error(text: str) -> 
     assert Invite.parse(made.link()) == made
 
 
-async def test_an_invite_vouches_both_ways_and_lifts_the_quota(here: Street) -> None:
+async def test_joining_by_invite_creates_mutual_vouches_and_raises_the_storage_quota(
+    here: Street,
+) -> None:
     ann, ben = await here.open("ann"), await here.open("ben")
     assert await use(ben, invited(ann)) is InviteAnswer.WELCOME
     assert vouched(ann) == [ben.author]

@@ -23,7 +23,7 @@ async def _rate_regardless_of_state(rater: Household, trade: bytes, stars: int) 
     await append_step(node.chains, folded, lambda _at_ms: [draft])
 
 
-async def test_a_review_is_listed_once_goods_have_moved_and_counted_once_settled(
+async def test_a_review_is_listed_after_the_handover_and_counts_once_the_trade_is_settled(
     lane: Street,
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")

@@ -44,7 +44,7 @@ def policy(k: int, *witnesses: Household) -> Policy:
 
 
 async def reserved(ann: Household, ben: Household) -> bytes:
-    """Have Ann list a lot and accept Ben's proposal. Return the trade."""
+    """Have Ann publish an offer and accept Ben's proposal. Return the trade."""
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
@@ -82,7 +82,9 @@ async def test_a_buyer_confirms_once_two_of_three_witnesses_have_cosigned(
             assert tree.root == root_at(ben.participant.chains.reader.tree(ann.author), tree.size)
 
 
-async def test_a_buyer_without_a_policy_waits_for_nobody(lane: Street) -> None:
+async def test_a_buyer_without_a_witness_policy_confirms_without_waiting_for_cosignatures(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await reserved(ann, ben)
     await ben.sees(trade, TradeState.CONFIRMED)
@@ -125,7 +127,7 @@ async def test_a_node_that_is_a_witness_of_its_own_policy_cosigns_for_itself(lan
     assert cover(ben, trade).cosigned == ("ben",)
 
 
-async def test_a_peer_supplies_the_checkpoint_of_an_offline_lister(lane: Street) -> None:
+async def test_a_peer_supplies_the_checkpoint_of_an_offline_seller(lane: Street) -> None:
     ann, ben, carl, dora = await lane.settle("ann", "ben", "carl", "dora")
     carl.policy = policy(1, dora)
     # Carl buys a little later, so his witness has cosigned a checkpoint that covers Ben's trade.
@@ -140,7 +142,9 @@ async def test_a_peer_supplies_the_checkpoint_of_an_offline_lister(lane: Street)
 
 
 @pytest.mark.slow
-async def test_witnesses_that_were_not_needed_once_are_asked_the_next_time(lane: Street) -> None:
+async def test_witnesses_not_needed_for_one_quorum_are_still_asked_for_the_next(
+    lane: Street,
+) -> None:
     ann, ida, ben, *witnesses = await lane.settle("ann", "ida", "ben", "carl", "dora", "emil")
     ben.policy = policy(1, *witnesses)
     trade = await reserved(ann, ben)
@@ -172,7 +176,9 @@ async def test_an_unreadable_policy_blocks_confirmation(lane: Street) -> None:
 
 
 @pytest.mark.slow
-async def test_before_paying_in_advance_old_cosignatures_do_not_count(lane: Street) -> None:
+async def test_the_witness_check_before_an_advance_payment_requires_fresh_cosignatures(
+    lane: Street,
+) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
     ben.policy = policy(1, carl)
     trade = await reserved(ann, ben)
@@ -193,7 +199,7 @@ async def test_before_paying_in_advance_old_cosignatures_do_not_count(lane: Stre
 
 
 @pytest.mark.slow
-async def test_a_buyer_can_check_the_quorum_while_the_lister_is_offline_after_its_commit(
+async def test_a_buyer_can_check_the_quorum_while_the_seller_is_offline_after_its_commit(
     lane: Street,
 ) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
@@ -213,7 +219,7 @@ async def test_a_buyer_can_check_the_quorum_while_the_lister_is_offline_after_it
     assert (await WitnessesApi(ben.participant).check(trade)).state is TradeState.CONFIRMED
 
 
-async def test_no_advance_payment_is_due_before_the_lister_commits(lane: Street) -> None:
+async def test_no_advance_payment_is_due_before_the_seller_commits(lane: Street) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
     with pytest.raises(RefusedError, match="has no witness policy"):
         await WitnessesApi(ben.participant).check(bytes(32))
@@ -241,7 +247,7 @@ async def test_a_node_shows_what_it_cosigned_and_the_witnesses_it_knows(lane: St
     }
 
 
-async def test_checkpoint_queries_do_not_point_to_a_trades_entries(
+async def test_checkpoint_queries_do_not_reveal_which_trade_is_being_checked(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")

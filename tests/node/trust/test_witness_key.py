@@ -93,13 +93,15 @@ def test_a_copied_data_directory_gets_a_new_witness_key_and_the_original_keeps_i
     assert cosign(home) == seed
 
 
-def test_a_missing_guard_causes_a_new_witness_key(home: Home) -> None:
+def test_a_missing_rollback_guard_causes_a_new_witness_key(home: Home) -> None:
     seed = cosign(home, 3)
     home.witness_guard_path.unlink()
     assert cosign(home) != seed
 
 
-def test_a_crash_between_ledger_and_guard_keeps_the_witness_key(home: Home) -> None:
+def test_a_crash_between_writing_the_ledger_and_the_rollback_guard_keeps_the_witness_key(
+    home: Home,
+) -> None:
     seed = cosign(home, 3)
     store = SqliteStore(home.database_path)
     assert store.witness(ORIGIN, store.witnessed(ORIGIN), tree(5))

@@ -347,7 +347,7 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
     }
 
     def code(asker: LocalNode, trade: str, which: str) -> str:
-        """Return the code that the other party shows. The carrier, Cleo, comes before the buyer."""
+        """Return a trade's pickup or return code from another node, trying the carrier first."""
         for home in (other for other in reversed(homes) if other is not asker):
             with suppress(LocalError):
                 if found := home.get(f"/v1/trades/{trade}")[which]:
@@ -436,7 +436,7 @@ def full_homes(folder: Path, *, is_whole: bool = False) -> list[Visitor]:
 
 
 def _seller_with_one_bid(folder: Path, tried: set[tuple[str, ...]]) -> Visitor:
-    """Visit a home page on which a bid is the only task, as only then it has the bid's form."""
+    """Submit the home page's "accept bid" form, which appears only if a bid is the only task."""
     with neighbours(folder, "Dora", "Emil") as homes:
         seller, buyer = homes
         buyer.post("/v1/join", {"address": seller.get("/v1/invite")["link"]})

@@ -20,7 +20,7 @@ DAY_MS: Final = 24 * 3600 * 1000
 
 
 class Story(NamedTuple):
-    """An item and its trade steps. The seller takes each step unless it starts with "<"."""
+    """A listing and the trade steps to run. Steps prefixed with "<" are the buyer's."""
 
     name: str
     steps: str = ""

@@ -38,7 +38,7 @@ async def test_each_message_has_its_time_and_each_day_one_separator() -> None:
 
 @pytest.mark.parametrize("language", ["en", "de"])
 @pytest.mark.parametrize(("is_yes", "is_loan"), [(True, False), (False, False), (False, True)])
-async def test_a_new_time_is_a_system_line_in_the_readers_language(
+async def test_rescheduling_appears_in_the_chat_as_a_system_message_in_the_readers_language(
     language: str, *, is_yes: bool, is_loan: bool
 ) -> None:
     with use_catalogue(catalogue(language)):
@@ -51,7 +51,7 @@ async def test_a_new_time_is_a_system_line_in_the_readers_language(
 
 @pytest.mark.parametrize("language", ["en", "de"])
 @pytest.mark.parametrize("currency", ["EUR", "CHF", "JPY", "SEK"])
-async def test_a_payment_is_a_system_line_in_the_readers_language(
+async def test_a_payment_appears_in_the_chat_as_a_system_message_in_the_readers_language(
     language: str, currency: str
 ) -> None:
     with use_catalogue(catalogue(language)):
@@ -65,7 +65,7 @@ async def test_a_payment_is_a_system_line_in_the_readers_language(
     ]
 
 
-async def test_text_that_a_person_wrote_is_never_replaced() -> None:
+async def test_a_users_chat_text_is_never_replaced_by_a_system_message() -> None:
     for message in (
         {"text": "I have paid 5 more for the cake.", "paid_minor": 1},
         {"text": "Tuesday then", "until_ms": NOON_MS},

@@ -21,6 +21,6 @@ def test_only_our_cookie_is_read(header: bytes) -> None:
     assert _cookies.current(Headers(raw=[(b"cookie", header)])) == {"passby-a": "token"}
 
 
-def test_a_prefixed_cookie_does_not_hide_one_of_another_name() -> None:
+def test_a_host_prefixed_cookie_does_not_hide_a_cookie_with_another_name() -> None:
     headers = Headers({"cookie": "passby-a=guest; __Host-passby-b=operator"})
     assert _cookies.current(headers) == {"passby-a": "guest", "passby-b": "operator"}

@@ -29,7 +29,9 @@ LISTED = [line for one in listed_categories() for line in read_lines(listed_text
         ("Xqzt", "none"),
     ],
 )
-def test_a_listing_gets_a_matching_drawing_or_none(name: str, drawing: str) -> None:
+def test_a_listing_gets_an_illustration_that_matches_its_title_or_none(
+    name: str, drawing: str
+) -> None:
     assert drawing_of({"name": name, "category": "food"}) == drawing
 
 
@@ -40,7 +42,7 @@ def test_every_drawing_exists_as_svg_and_jpeg() -> None:
         assert (FOLDER / f"static/drawn/{drawing}.jpg").is_file()
 
 
-def test_an_age_adjective_does_not_change_which_item_a_name_means() -> None:
+def test_words_like_old_or_used_do_not_change_the_product_that_a_name_refers_to() -> None:
     names, apart = shipped_names(), set()
     for way in (way for line in LISTED for way in line.ways[0]):
         age, _, rest = way.partition(" ")

@@ -27,7 +27,7 @@ def test_a_route_fills_the_map_without_leaving_it(stops: list[tuple[float, float
 
 
 @pytest.mark.parametrize("home", [(52.5, 13.41), (-33.87, 151.2), (1.3, 103.8), (40.7, -74.0)])
-def test_the_frame_contains_every_area_with_listings(home: tuple[float, float]) -> None:
+def test_the_map_viewport_contains_every_area_with_listings(home: tuple[float, float]) -> None:
     projection = _Projection(cell_at(*home, 8))
     for cells in (*([cell] for cell in projection.cells), projection.cells):
         left, top, width, height = _frame([projection.middle(cell) for cell in cells])

@@ -20,7 +20,7 @@ def read(text: str, **fields: str) -> Pick:
 
 
 def again(pick: Pick, **fields: str) -> Pick:
-    """Submit the form that shows `pick`."""
+    """Resubmit the place picker's form in the state `pick`, with `fields` overridden."""
     return read(pick.text, **{"for": pick.text, "at": pick.pin, **fields})
 
 
@@ -41,12 +41,12 @@ def test_a_town_or_a_small_postcode_area_needs_no_confirmation(text: str) -> Non
     assert not read(text).is_pending
 
 
-def test_an_unmoved_pin_keeps_the_exact_result() -> None:
+def test_resubmitting_the_place_picker_without_moving_the_pin_keeps_the_same_place() -> None:
     assert not read("home").is_pending
     assert again(read("home")).place == PLACES.find("home")
 
 
-def test_an_arrow_moves_the_pin_and_renames_it() -> None:
+def test_an_arrow_button_moves_the_map_pin_and_updates_the_place_name() -> None:
     start = read("YO23 1NA")
     moved = again(start, do="east", zoom="7")
     assert moved.is_pending
@@ -55,7 +55,7 @@ def test_an_arrow_moves_the_pin_and_renames_it() -> None:
     assert "YO23" not in moved.title + moved.place.name + moved.place.note
 
 
-def test_new_text_discards_the_old_pin() -> None:
+def test_typing_a_new_place_discards_the_previous_map_pin() -> None:
     assert read("Leeds", **{"for": "York", "at": "53.96000,-1.08000"}).place.name == "Leeds"
 
 

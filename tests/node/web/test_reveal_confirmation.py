@@ -1,4 +1,4 @@
-"""Naming a private buyer in the web app and on the command line, with real daemons."""
+"""Revealing a private buyer's identity in the web app and the CLI, with real daemons."""
 
 from __future__ import annotations
 

@@ -60,7 +60,7 @@ class _ToHere(HTTPSConnection):
     """Connects to loopback, whatever the host name."""
 
     def connect(self) -> None:
-        """Connect."""
+        """Open a TLS connection to loopback, using the host name for SNI and verification."""
         raw = socket.create_connection(("127.0.0.1", self.port), 60)
         context: ssl.SSLContext = self._context  # type: ignore[attr-defined]  # of http.client
         self.sock = context.wrap_socket(raw, server_hostname=self.host)

@@ -44,7 +44,10 @@ http {{
 
 
 class Led:
-    """A node with one nginx port per configuration. Browsers know only the port in its link."""
+    """A node behind nginx, which listens on one port for each proxy configuration under test.
+
+    Browsers know only the port in the node's public URL.
+    """
 
     def __init__(self, folder: Path) -> None:
         listen, pages, guests, *ports = free_ports(3 + 2 * len(SETUPS))

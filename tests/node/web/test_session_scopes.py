@@ -34,7 +34,7 @@ SEEN_BY: Final[dict[str, tuple[Scope, ...]]] = {
 
 @pytest.fixture(scope="module")
 def ids(both: tuple[Browser, Browser]) -> dict[str, list[str]]:
-    """Give Anna everything in `SEEN_BY`, and return the ids that appear in its URLs."""
+    """Create the data listed in `SEEN_BY`, and return its ids by the URL prefix that takes them."""
     anna, bo = both
     lots = [listed(bo, name="Ladder"), listed(bo, name="Violin"), listed(anna, name="Kite")]
     for lot in lots[:2]:
@@ -78,7 +78,7 @@ def addresses(path: str, ids: dict[str, list[str]]) -> list[str]:
 
 @pytest.mark.e2e
 @pytest.mark.parametrize("scope", ["look", "door", "whole"])
-def test_each_scope_sees_exactly_what_the_table_allows(
+def test_each_session_scope_can_access_exactly_what_the_permissions_table_allows(
     both: tuple[Browser, Browser], ids: dict[str, list[str]], scope: Scope
 ) -> None:
     browser, read = Browser(both[0].home, scope), ""

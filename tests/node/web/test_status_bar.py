@@ -1,4 +1,4 @@
-"""The source of the status bar's state."""
+"""The connectivity data that the web app's status bar displays."""
 
 import pytest
 from tests.ledger.people import Person

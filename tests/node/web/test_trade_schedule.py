@@ -61,7 +61,7 @@ def test_a_loan_cannot_be_shortened_because_the_due_date_would_not_change() -> N
         suggested_ms({"date": "2030-04-05", "time": "11:00"}, loan, NOW_MS, ZONE)
 
 
-def test_the_pickers_start_at_the_latest_suggestion() -> None:
+def test_the_date_and_time_pickers_default_to_the_latest_suggested_pickup_time() -> None:
     assert time_picker(_trade(), NOW_MS, ZONE)[:2] == ("2030-03-30", "18:00")
     suggested = _trade() | {"day_asked": {"until_ms": _ms("2030-04-02 07:30")}}
     assert time_picker(suggested, NOW_MS, ZONE)[:2] == ("2030-04-02", "07:30")

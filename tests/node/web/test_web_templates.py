@@ -162,7 +162,7 @@ def test_a_template_imports_only_macros_that_exist(template: str) -> None:
 
 @pytest.mark.parametrize("folder", ["templates", "static"])
 def test_template_and_static_file_names_are_unique(folder: str) -> None:
-    """Files of the core and of all features are looked up by name alone."""
+    """Names must be unique across features, because these files are looked up by name alone."""
     names = [path.name for path in NODE.glob(f"**/{folder}/*") if "lab" not in path.parts]
     assert [name for name, number in Counter(names).items() if number > 1] == []
 

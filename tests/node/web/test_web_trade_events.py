@@ -238,7 +238,7 @@ STORIES = {
 }
 
 
-def test_the_stories_cover_every_step_that_changes_a_trade():
+def test_the_test_scenarios_cover_every_step_that_changes_a_trade():
     covered = {row.step.lstrip("<") for story in STORIES.values() for row in story}
     assert STEPS.keys() - covered == {"check", "queue", "rate"}
 

@@ -24,7 +24,7 @@ class Person(NamedTuple):
 
 @contextmanager
 def living(folder: Path, name: str, *module: str) -> Iterator[Person]:
-    """Run such a node for the duration of the block. `module` is passed to `LocalNode.start`."""
+    """Run a node with a known recovery phrase. `module` is passed to `LocalNode.start`."""
     now_ms = time.time_ns() // 1_000_000
     node = LocalNode(folder / f"{name}-0", name, CELL, *free_ports(1), now_ms)
     node.home, words = create_home(folder / name, node.home.config(), now_ms=now_ms)

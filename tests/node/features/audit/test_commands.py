@@ -203,7 +203,9 @@ def test_listing_and_trade_ids_are_not_interchangeable(town: Town, capsys: Captu
     assert "is not a trade" in capsys.readouterr().err
 
 
-def test_quiet_reports_only_through_the_exit_code(town: Town, capsys: Capture) -> None:
+def test_a_quiet_audit_reports_its_result_only_through_the_exit_code(
+    town: Town, capsys: Capture
+) -> None:
     assert town.run("audit", "--quiet") == 0
     town.cheat()
     assert town.run("audit", "--quiet") == 1
@@ -339,7 +341,7 @@ def test_auditing_a_bundle_gives_the_usual_exit_codes_without_a_data_directory(
 def test_a_flipped_bit_anywhere_in_a_bundle_is_refused_by_the_command(
     town: Town, tmp_path: Path
 ) -> None:
-    """Test the command byte by byte; test_proof_bundle.py flips every bit."""
+    """Flip a bit in every seventh byte. test_proof_bundle.py flips every bit, without the CLI."""
     path = tmp_path / "lot.proof"
     assert town.run("proof", town.deal.offers[0].id.hex(), "--out", str(path)) == 0
     data = path.read_bytes()

@@ -47,7 +47,9 @@ def test_a_comparison_finds_the_skipped_entries_that_the_other_copy_has(
     assert gaps(shorter, shorter) == (0, [])
 
 
-def test_the_html_report_draws_skipped_entries_as_such(tmp_path: Path, capsys: Capture) -> None:
+def test_the_html_report_labels_entries_that_were_skipped_because_of_a_storage_quota(
+    tmp_path: Path, capsys: Capture
+) -> None:
     page = tmp_path / "audit.html"
     passby(capsys, "audit", partial(tmp_path / "partial.db"), "--html", page)
     assert "skipped because of a storage quota" in page.read_text()

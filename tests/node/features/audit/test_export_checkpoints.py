@@ -35,7 +35,7 @@ def audited(capsys: Capture, path: Path, directory: Path, witness: WitnessKey = 
     return passby_json(capsys, "audit", path, "--policy", policy)
 
 
-def test_pruned_entries_are_trusted_only_through_the_given_policy(
+def test_the_audit_trusts_pruned_entries_only_if_the_witness_policy_is_satisfied(
     tmp_path: Path, capsys: Capture, database: Path
 ) -> None:
     lines = exported(capsys, database)

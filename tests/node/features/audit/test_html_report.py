@@ -230,7 +230,7 @@ def test_a_finding_is_marked_at_its_position_in_the_chain() -> None:
     assert len(traced.findings) == len(report.findings)
 
 
-def test_a_bundles_report_states_that_it_is_partial() -> None:
+def test_the_report_for_a_proof_bundle_says_that_it_covers_only_the_bundled_entries() -> None:
     store = MemoryStore()
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     lister = deal.listers[0]
@@ -429,7 +429,7 @@ def test_the_same_ledger_gives_the_same_page(tmp_path: Path) -> None:
     assert len(pages) == 1
 
 
-def test_an_empty_ledger_has_a_page() -> None:
+def test_an_empty_ledger_gets_a_valid_html_report() -> None:
     report, traced, picture = drawn(MemoryStore())
     assert picture.marks == ()
     text = page(report, traced, about="all", now_ms=LATER)

@@ -21,7 +21,9 @@ from passby.node.features.audit.peer_replica import PeerReplica, ReplicaServer
 from passby.protocol.errors import DamagedError, RefusedError
 
 
-async def test_a_fork_and_a_truncation_are_found_at_a_peer(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_comparing_ledgers_with_a_peer_detects_a_fork_and_a_truncated_chain(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(peer_replica, "_PAGE_CHAINS", 1)
     ada, cy = chain(12), chain(9, "cy")
     ours = replica(branch(ada, 7, 10).records, cy.records[:4])

@@ -180,7 +180,7 @@ def test_an_author_bundle_includes_every_proof_of_misbehaviour() -> None:
     assert shown.report.exit_code is AuditExit.PROVEN
 
 
-def test_an_oversold_listing_includes_the_proof_against_its_author() -> None:
+def test_the_bundle_for_an_oversold_listing_includes_the_fraud_proof_against_its_seller() -> None:
     anna, lot = shop()
     anna.adjust(lot, 1)
     replace_stock(anna, -1, remaining=99)

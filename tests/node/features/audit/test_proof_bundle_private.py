@@ -34,7 +34,9 @@ def test_the_stored_test_vectors_match_freshly_generated_private_trade_bundles()
 
 
 @pytest.mark.parametrize("case", VECTORS, ids=lambda case: case["name"])
-def test_a_bundle_is_verified_offline(case: Any, tmp_path: Path, capsys: Capture) -> None:
+def test_the_audit_verifies_a_private_trades_proof_bundle_offline(
+    case: Any, tmp_path: Path, capsys: Capture
+) -> None:
     path, data = tmp_path / "file", bytes.fromhex(case["bundle"])
     path.write_bytes(data)
     code, output = passby(capsys, "audit", path)

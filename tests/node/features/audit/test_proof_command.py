@@ -19,7 +19,7 @@ Capture = pytest.CaptureFixture[str]
 
 @pytest.fixture
 def broken() -> Deal:
-    """A trade that the seller breached, and a fork of the buyer's chain."""
+    """Return a trade that the seller breached by releasing stock after committing to it."""
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.release(1)
     return deal
@@ -46,7 +46,7 @@ def prove(home: Path, identity: str, path: Path, *more: str) -> int:
     return run(["--home", str(home), "proof", identity, "--out", str(path), *more])
 
 
-def test_a_trade_is_proven_on_a_machine_that_has_only_the_file(
+def test_a_trades_proof_file_can_be_audited_without_a_data_directory(
     home: Path, tmp_path: Path, capsys: Capture, broken: Deal, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "trade.proof"

@@ -27,7 +27,7 @@ def write_loginctl(folder: Path, script: str) -> None:
     (folder / "loginctl").chmod(0o755)
 
 
-def test_a_user_unit_passes_the_check_once_lingering_is_enabled(home: Path) -> None:
+def test_the_systemd_lingering_check_passes_once_lingering_is_enabled(home: Path) -> None:
     is_ok, _, hint = _lingering.check(home)
     assert not is_ok
     assert "sudo loginctl enable-linger" in hint
@@ -37,7 +37,7 @@ def test_a_user_unit_passes_the_check_once_lingering_is_enabled(home: Path) -> N
     assert _lingering.check(home)[0]
 
 
-def test_a_missing_or_refusing_loginctl_is_a_failure(home: Path) -> None:
+def test_enabling_lingering_fails_if_loginctl_is_missing_or_returns_an_error(home: Path) -> None:
     assert not _lingering.enable()
     write_loginctl(home.parent, "exit 1")
     assert not _lingering.enable()

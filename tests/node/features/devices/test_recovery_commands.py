@@ -27,7 +27,7 @@ class Again(Neighbour):
 
 
 class Loss(NamedTuple):
-    """The state after Anna has lost her first device."""
+    """The nodes, ids and recovery phrase file of the scenario in which a seller loses a device."""
 
     anna: Neighbour
     bo: Neighbour
@@ -73,7 +73,7 @@ def end(*homes: Neighbour) -> None:
 
 @pytest.fixture(scope="module")
 def loss(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Loss]:
-    """Anna loses her device after agreeing to a trade with Bo for one of three drills."""
+    """Yield a scenario in which a seller agrees to a trade, loses her device and restores it."""
     folder = tmp_path_factory.mktemp("l")
     first = begun(folder, "Anna")
     bo = Neighbour(folder / "b", "Bo", "52.377,4.884")
@@ -107,7 +107,9 @@ def test_the_lost_devices_trades_and_listings_are_shown_as_the_users_own(
     assert (lot["id"], lot["own"], lot["other_device"]) == (loss.drill, False, True)
 
 
-def test_both_parties_can_still_exchange_messages(loss: Loss, capsys: Capture) -> None:
+def test_trade_partners_can_still_exchange_messages_after_one_replaces_a_lost_device(
+    loss: Loss, capsys: Capture
+) -> None:
     anna, bo, mark = loss.anna, loss.bo, loss.trade[:8]
     until(lambda: anna.code("trade", "show", mark) == 0)
     anna.says(capsys, "say", mark, "my laptop is gone")
@@ -116,7 +118,9 @@ def test_both_parties_can_still_exchange_messages(loss: Loss, capsys: Capture) -
     until(lambda: "and the drill?" in anna.shows(capsys, "trade", "show", mark))
 
 
-def test_take_over_moves_the_lost_devices_listings_and_trades(loss: Loss, capsys: Capture) -> None:
+def test_the_take_over_command_moves_a_lost_devices_listings_and_trades_to_the_new_one(
+    loss: Loss, capsys: Capture
+) -> None:
     anna, bo, old = loss.anna, loss.bo, loss.lost[:12]
     assert "--yes" in anna.refuses(capsys, 2, "device", "take-over", old)
     take_over = ["device", "take-over", old, "--yes", "--words-file", loss.words]
@@ -152,7 +156,7 @@ def test_take_over_moves_the_lost_devices_listings_and_trades(loss: Loss, capsys
     assert anna.says(capsys, "audit")["findings"] == []
 
 
-def test_a_buyers_take_over_renews_the_request_and_import_adds_no_duplicates(
+def test_a_buyers_replacement_device_renews_the_request_and_reimports_no_duplicates(
     tmp_path: Path, capsys: Capture
 ) -> None:
     anna, lost = Neighbour(tmp_path / "a", "Anna", "52.377,4.884"), begun(tmp_path, "Bo")

@@ -78,7 +78,7 @@ async def ask_raw(asker: Node, other: Node, packed: bytes) -> bytes:
         return await stream.receive_some()
 
 
-def test_a_key_depends_on_the_cell_the_network_and_the_day() -> None:
+def test_a_dht_key_depends_on_the_cell_the_network_and_the_day() -> None:
     key = cell_key(NETWORK_ID, HERE, NOW_MS)
     assert key == cell_key(NETWORK_ID, HERE, NOW_MS // DAY_MS * DAY_MS)
     others = {
@@ -191,7 +191,7 @@ async def test_providers_per_subnet_and_the_number_of_keys_are_limited(
         assert len(node.dht._records) <= 8
 
 
-async def test_one_ipv6_provider_prefix_cannot_fill_a_key() -> None:
+async def test_one_ipv6_prefix_cannot_take_all_provider_slots_of_a_dht_key() -> None:
     dht = make("node").dht
     for n in range(99):
         dht._store_provider(bytes(32), f"made up {n}", (f"/ip6/2001:db8:{n:x}::1/tcp/1/p2p/x",))

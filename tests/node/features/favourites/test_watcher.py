@@ -24,7 +24,7 @@ def save(node, lot, *, is_saved=True):
 
 
 async def check(user):
-    """Check the prices as after a start, and return the state and title of each favourite."""
+    """Run a new price watcher once, and return the state of each favourite by its title."""
     watcher = Watcher(user.node, user.notices, user._folder / "favourite-prices.json")
     await watcher.check()
     current = map(watcher.current, user.node.part(Favourites).saved())

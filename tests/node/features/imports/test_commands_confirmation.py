@@ -194,7 +194,7 @@ def test_an_exported_inventory_is_imported_as_items_and_not_as_listings(
     assert client.content(f"/v1/pictures/{notes['pictures'][0]}").startswith(b"\xff\xd8")
 
 
-def test_workouts_in_separate_files_add_up_to_a_recurring_route(
+def test_a_commute_is_learnt_from_gps_tracks_in_separate_files(
     anna: Neighbour, capsys: Capture, tmp_path: Path
 ) -> None:
     def learnt(*words: object) -> list[int]:

@@ -42,7 +42,7 @@ async def test_consecutive_batches_read_the_tracking_records_once(
     assert (done, len(reads)) == (["listed", "listed", "same"], 1)
 
 
-async def test_a_dry_run_leaves_no_trace_in_the_next_batch() -> None:
+async def test_a_dry_run_does_not_affect_the_next_import_batch() -> None:
     stock = StockFiles(None, await _node())
     await _sync(stock, EGGS)
     assert await _sync(stock, EGGS | {"amount": 9}, is_dry=True) == "amount"
@@ -69,7 +69,7 @@ async def test_an_import_batch_of_the_maximum_size_is_published_in_one_commit() 
     assert sizes == [API_LOTS_MAX]
 
 
-async def test_a_refusal_of_the_last_row_publishes_none_of_the_others() -> None:
+async def test_an_import_batch_publishes_nothing_if_its_last_row_is_refused() -> None:
     phone, laptop = Shop(), Shop(name="laptop")
     for device in (phone, laptop):
         await device.open()

@@ -29,7 +29,7 @@ NAMES = [
 
 
 def _classifier():
-    """Return a classifier with a correction, which gives it a lexicon with an empty cache."""
+    """Return a classifier with an empty cache. Teaching it a category gives it its own lexicon."""
     classifier = NameClassifier()
     classifier.learn(CORRECTED, "tools")
     return classifier
@@ -98,7 +98,7 @@ async def test_no_process_starts_on_one_core_or_for_few_new_names(processes, cor
     assert not processes
 
 
-async def test_the_node_takes_over_from_a_killed_process(processes, caplog):
+async def test_the_node_classifies_names_itself_if_the_helper_process_is_killed(processes, caplog):
     classifier = _classifier()
     async with _running(classifier) as prefetcher:
         prefetcher.add(NAMES)
@@ -109,7 +109,9 @@ async def test_the_node_takes_over_from_a_killed_process(processes, caplog):
     assert "the classifier process failed" in caplog.text
 
 
-async def test_the_node_takes_over_from_a_stuck_process(processes, monkeypatch, caplog):
+async def test_the_node_classifies_names_itself_if_the_helper_process_hangs(
+    processes, monkeypatch, caplog
+):
     monkeypatch.setattr(classifier_process, "_RESPONSE_TIMEOUT_S", 0.05)
     classifier = _classifier()
     async with _running(classifier) as prefetcher:
@@ -122,7 +124,9 @@ async def test_the_node_takes_over_from_a_stuck_process(processes, monkeypatch, 
 
 
 @pytest.mark.usefixtures("processes")
-async def test_the_node_takes_over_if_the_process_cannot_start(monkeypatch, tmp_path, caplog):
+async def test_the_node_classifies_names_itself_if_the_helper_process_cannot_start(
+    monkeypatch, tmp_path, caplog
+):
     monkeypatch.setattr(sys, "executable", str(tmp_path / "missing"))
     classifier = _classifier()
     async with _running(classifier) as prefetcher:

@@ -168,7 +168,7 @@ async def test_a_retry_after_a_failure_at_any_step_applies_each_change_once(
 
 
 async def test_undo_reverts_imports_one_by_one(shop: Shop) -> None:
-    """A dry run reports the same result and changes nothing."""
+    """Also check that a dry run of the undo reports the same result and changes nothing."""
     await bring(shop, BEFORE, "0")
     await bring(shop, AFTER, "1")
     undo = ImportUndo(shop.stock, shop.node)
@@ -187,7 +187,7 @@ async def test_undo_reverts_imports_one_by_one(shop: Shop) -> None:
 
 
 async def test_undo_reverts_a_row_that_one_import_changed_twice(shop: Shop) -> None:
-    """For example, the same file was read again with a different currency."""
+    """An import changes a row twice if, for example, its file is reread with another currency."""
     await bring(shop, [EGGS, MILK], "0")
     await bring(shop, [EGGS | DEARER, MILK], "0")
     await ImportUndo(shop.stock, shop.node).take_back(is_dry=False)
@@ -218,7 +218,7 @@ async def test_undo_restores_a_listing_that_was_merged_with_a_listing_from_anoth
 
 
 async def test_a_new_file_updates_the_amounts_listed_by_an_earlier_one(shop: Shop) -> None:
-    """A till writes a new file each week. Undoing the later import keeps the earlier one."""
+    """A shop exports a new file each week. Undoing the later import keeps the earlier one."""
     await shop.stock.take("week 1.csv", [("eggs", EGGS), ("milk", MILK)], run="1")
     await shop.stock.take("week 2.csv", [("eggs", EGGS | {"amount": 9}), ("milk", MILK)], run="2")
     assert market(shop) == {("Eggs", 9, 30): 1, ("Milk", 1000, 30): 1}
@@ -240,7 +240,9 @@ async def test_undo_preserves_reservations_made_since_the_import(shop: Shop) -> 
     assert market(shop) == {("Eggs", 4, 30): 1}
 
 
-async def test_rows_adopt_identical_listings_if_the_tracking_records_are_lost(shop: Shop) -> None:
+async def test_an_import_reuses_identical_listings_if_its_tracking_records_are_lost(
+    shop: Shop,
+) -> None:
     await bring(shop, BEFORE)
     listed = market(shop)
     await shop.node.chains.call(lambda store: store.note(NoteChanges(ended_ms=2**62)))
@@ -252,7 +254,7 @@ async def test_rows_adopt_identical_listings_if_the_tracking_records_are_lost(sh
 
 
 async def test_a_row_offered_by_the_users_other_device_is_not_listed_again(shop: Shop) -> None:
-    """This holds even though this device has no tracking records for those rows."""
+    """The duplicate is detected although this device has no record of the other's import."""
     await bring(shop, [EGGS])
     laptop = Shop(name="laptop")
     await laptop.open()

@@ -72,7 +72,9 @@ async def test_files_with_little_overlap_are_tracked_separately(shop: Shop) -> N
     assert market(shop)["Eggs", 6, 30] == market(shop)["Eggs", 6, 40] == 1
 
 
-async def test_a_listing_still_in_a_watched_file_is_not_closed_by_a_copy(shop: Shop) -> None:
+async def test_importing_a_sold_out_row_does_not_close_a_listing_that_a_watched_file_still_has(
+    shop: Shop,
+) -> None:
     await bring(shop, "watched.csv", EGGS)
     shop.stock.watched = frozenset({"watched.csv"})
     assert [one["done"] for one in await bring(shop, "copy.csv", EGGS)] == ["same"]

@@ -108,7 +108,7 @@ def test_a_lost_item_is_not_in_use_until_it_is_found() -> None:
     st.integers(1, 99),
 )
 def test_amounts_and_weights_are_conserved(gone: list[tuple[ItemEventKind, int]], off: int) -> None:
-    """This includes a part that was split off, whose history shares the same beginning."""
+    """Totals must also add up if the item was split into two parts with a shared history."""
     steps = life_of(FLUID, 200, *((2, kind, much) for kind, much in gone))
     refs = {"prev": steps[-1].id, "at_ms": 2 * YEAR_MS, "said": Detail(), "salt": SALT}
     left = next_step(kind=ItemEventKind.SPLIT, amount=off, **refs)

@@ -99,7 +99,9 @@ def test_stating_the_remainder_records_the_amount_used(pair: Pair, capsys: Captu
     assert "You only have 5 pc of marbles left" in refused(anna, capsys, "thing 6 marbles left")[0]
 
 
-def test_the_garage_command_suggests_item_add(pair: Pair, capsys: Capture) -> None:
+def test_the_garage_command_suggests_item_add_for_an_ordinary_household_item(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, _ = pair
     shown = " ".join(refused(anna, capsys, "garage aluminium ladder 3 m"))
     assert "item add aluminium ladder 3 m" in shown

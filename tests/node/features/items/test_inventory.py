@@ -63,7 +63,9 @@ async def test_only_photos_of_items_still_owned_are_retained(ann: Household) -> 
     assert things.photos() == set()
 
 
-async def test_an_event_applies_to_the_items_latest_state(ann: Household) -> None:
+async def test_an_event_recorded_through_a_stale_item_object_applies_to_its_latest_state(
+    ann: Household,
+) -> None:
     things = ann.things
     one, other = await things.add([ThingDraft(product=Product(name="Screws"), amount=50)] * 2)
     mixed = await things.merge(one, other)

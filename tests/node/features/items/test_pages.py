@@ -255,7 +255,9 @@ def _with(page: str, text: str) -> str:
 
 
 @pytest.mark.e2e
-def test_a_recall_is_a_pending_action_until_it_is_answered(both: tuple[Browser, Browser]) -> None:
+def test_a_product_recall_stays_on_the_home_page_until_the_owner_responds(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     product = {"name": "Kettle", "gtin": "4012345678901", "batch": "K1"}
     mint = anna.home.post("/v1/mints", {"product": product, "first": "K01", "last": "K09"})

@@ -43,7 +43,7 @@ async def sell_new(seller: Household, buyer: Household, draft=None) -> tuple[Tra
 
 
 async def findings(auditor: Household, *entries: bytes) -> list[tuple[Severity, bytes | None]]:
-    """Wait for some entries and what they cite, then audit the whole ledger."""
+    """Wait for the entries to sync, and return the audit's findings about item ownership."""
     reader = auditor.participant.chains.reader
     for entry in entries:
         await eventually(lambda entry=entry: reader.record(entry))
@@ -68,7 +68,9 @@ async def test_a_private_buyer_gets_the_item_history_without_writing_to_their_pu
     assert await ben.things.reveals_purchase(item)
 
 
-async def test_a_public_purchase_needs_no_proof_and_no_warning(lane, public_trades):
+async def test_publishing_a_publicly_bought_items_history_needs_no_proof_or_privacy_warning(
+    lane, public_trades
+):
     ann, ben = await lane.settle("ann", "ben")
     (item,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
     await handed(ann, ben, await offered(ann, item), 946)
@@ -79,7 +81,7 @@ async def test_a_public_purchase_needs_no_proof_and_no_warning(lane, public_trad
     assert (await ben.things.history(entry)).startswith(b"passby thing 1\n")
 
 
-async def test_a_bystander_verifies_two_private_resales(lane):
+async def test_a_third_party_can_verify_an_items_ownership_across_two_private_sales(lane):
     ann, ben, cem, dot = await lane.settle("ann", "ben", "cem", "dot")
     _, item = await sell_new(ann, ben)
     await handed(ben, cem, await offered(ben, item), 946)
@@ -169,7 +171,7 @@ async def test_the_history_of_a_merged_item_is_served_without_the_proof_of_its_p
     assert check(read_history(data)).life.amount == 951
 
 
-async def test_buying_an_item_back_is_not_revealed_by_an_old_listing(lane):
+async def test_reusing_an_old_item_reference_does_not_reveal_that_the_item_was_bought_back(lane):
     ann, ben = await lane.settle("ann", "ben")
     _, item = await sell_new(ann, ben)
     await eventually(lambda: not ann.things.get(item.id).is_here)

@@ -21,7 +21,9 @@ from passby.node.features.items._purchase_warning import confirm_reveal
         (False, True, (), False),
     ],
 )
-def test_a_terminal_user_must_agree_to_reveal_a_purchase(reveals, can_ask, typed, is_asked):
+def test_the_cli_asks_for_confirmation_before_revealing_a_private_purchase(
+    reveals, can_ask, typed, is_asked
+):
     session = SimpleNamespace(note=click.echo, can_ask=can_ask, line=str)
 
     @click.command()

@@ -21,7 +21,9 @@ WARNING = "shows everyone, permanently, that you bought it"
         ("Drill", ["offer Drill --price 5EUR", "item link Drill"]),
     ],
 )
-def test_the_result_has_the_warning_only_for_a_private_purchase(both, capsys, name, commands):
+def test_json_output_has_a_privacy_warning_only_when_listing_a_privately_bought_item(
+    both, capsys, name, commands
+):
     def list_with_history(user):
         for command in commands:
             code = run([*command.split(), "--json", "--home", str(user.home.home.path)])

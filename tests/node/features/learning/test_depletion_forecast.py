@@ -51,7 +51,7 @@ async def test_a_rule_requests_more_before_the_item_runs_out(
     )
 
 
-def test_the_rule_is_parsed_from_english_and_german() -> None:
+def test_a_rule_about_running_out_of_stock_is_parsed_from_english_and_german() -> None:
     for said in ("when the oil runs out in 9 days, ask for more",
                  "wenn das Öl in 9 Tagen ausgeht, frage nach mehr"):  # fmt: skip
         rule = read_when(said, "EUR")

@@ -27,7 +27,7 @@ def test_counts_without_overdispersion_are_poisson(most: int, mean: float) -> No
 
 
 def test_overdispersed_counts_are_negative_binomial() -> None:
-    """With a factor of 1 + mean it is the geometric distribution."""
+    """With a dispersion factor of 1 + mean, the negative binomial distribution is geometric."""
     most = np.arange(20.0)
     assert chance_up_to(most, np.array(3.0), np.array(4.0)) == pytest.approx(1 - 0.75 ** (most + 1))
 

@@ -17,13 +17,13 @@ FAMILY, BUILDER = (NAPPIES, PUSHCHAIR, BREAD), (DRILL, SAW, BREAD)
 
 
 def asked() -> tuple[list[int], list[int]]:
-    """Return the requests of 20 families and 20 builders."""
+    """Return sample requests of 20 families and 20 builders, as (user ids, product types)."""
     pairs = [(who, kind) for who in range(40) for kind in (FAMILY if who < 20 else BUILDER)]
     people, kinds = zip(*pairs, strict=True)
     return list(people), list(kinds)
 
 
-def test_nappies_lead_to_a_pushchair_recommendation_with_the_reason() -> None:
+def test_a_product_often_requested_with_the_users_own_is_recommended_with_the_reason() -> None:
     together = learn_together(*asked())
     first = together.suggest([NAPPIES, BREAD], 3)[0]
     assert first.kind == PUSHCHAIR

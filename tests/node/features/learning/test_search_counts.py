@@ -29,7 +29,7 @@ def test_extreme_integers_from_a_peer_do_not_distort_the_result() -> None:
     assert not pooled(np.full((3, CATEGORIES), COUNT_CAP)).any()
 
 
-def test_noise_hides_a_single_search() -> None:
+def test_differential_privacy_noise_hides_a_single_search_in_the_counts() -> None:
     dice = np.random.default_rng(6)
     none, one = (
         np.bincount(noised(np.full(200_000, count), dice) + 40, minlength=100) for count in (0, 1)

@@ -10,7 +10,7 @@ from passby.node.features.learning.trained_models import learn
 from passby.node.features.learning.training_data import COLUMNS, DAY_MS, History, MarketEventType
 
 
-def test_a_request_counts_once_a_day_in_a_file_backed_history(tmp_path: Path) -> None:
+def test_training_from_a_history_file_counts_repeated_requests_once_a_day(tmp_path: Path) -> None:
     now_ms, days = 1_800_000_000_123, 40
     rows = np.zeros(2 * days, COLUMNS)
     # The first and the last moment of each day.

@@ -21,7 +21,9 @@ def after(*fixes: Fix) -> MotionTracker:
     ("north_m", "east_m", "heading_deg"), [(100, 0, 0), (0, 100, 90), (-60, -80, 233.1)]
 )
 @pytest.mark.parametrize("reported_km_h", [None, 0, -1])
-def test_two_fixes_give_heading_and_speed(north_m, east_m, heading_deg, reported_km_h):
+def test_heading_and_speed_are_derived_from_two_gps_positions(
+    north_m, east_m, heading_deg, reported_km_h
+):
     second = Fix(north_m * METRE, east_m * METRE, 5_000, speed_km_h=reported_km_h)
     assert after(Fix(0, 0, 0), second).motion == pytest.approx((heading_deg, 72), abs=0.1)
 

@@ -55,7 +55,9 @@ class _Busy:
         return NoticeStatus.NOT_NOW
 
 
-async def test_reports_for_a_busy_peer_are_queued_one_at_a_time(autojump_clock: MockClock) -> None:
+async def test_only_one_owner_count_report_at_a_time_is_queued_for_a_busy_peer(
+    autojump_clock: MockClock,
+) -> None:
     notices = cast("NoticeSet", SimpleNamespace(brought_by=lambda _notice: "ann"))
     counting = OwnerCounter(notices, PersistentMaps(None), random.Random(3).randbytes)
     async with trio.open_nursery() as nursery:

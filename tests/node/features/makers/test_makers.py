@@ -92,7 +92,7 @@ async def test_a_recall_reaches_an_owner_several_hops_from_the_maker(
     assert cem.author not in volt.participant.chains.heads
 
 
-async def test_an_answer_reaches_the_maker_and_the_reply_reaches_the_owner(
+async def test_an_owner_can_answer_a_recall_and_receive_the_makers_reply(
     lane: Street, autojump_clock: MockClock
 ) -> None:
     volt, _, _, cem = await in_a_row(lane, "volt", "ann", "ben", "cem")
@@ -143,7 +143,7 @@ async def test_a_muted_maker_is_ignored_and_an_item_added_later_gets_its_notice(
     assert not at_anns.heard
 
 
-async def test_an_answer_waits_for_an_offline_intermediate_peer(
+async def test_an_answer_to_a_recall_is_delivered_once_an_intermediate_peer_is_back_online(
     lane: Street, autojump_clock: MockClock
 ) -> None:
     volt, ann, ben = await in_a_row(lane, "volt", "ann", "ben")
@@ -188,7 +188,7 @@ async def test_the_makers_files_identify_no_owner(
         assert owner not in held
 
 
-async def test_without_noise_the_count_is_the_number_of_owning_households(
+async def test_without_privacy_noise_a_maker_counts_exactly_the_households_that_own_a_product(
     lane: Street, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(owner_counts, "noise", lambda _draw: 0)

@@ -86,7 +86,7 @@ def test_only_a_makers_newest_notices_are_kept(monkeypatch: pytest.MonkeyPatch) 
     assert notices.add([notice(VOLT, 5)], "ben") == []
 
 
-def test_the_peer_that_sent_the_most_unknown_notices_is_evicted_from_first(
+def test_notices_of_unknown_makers_are_evicted_first_from_the_peer_that_sent_the_most(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(notice_replication, "NOTICES_OF_UNKNOWN_MAX", 3)

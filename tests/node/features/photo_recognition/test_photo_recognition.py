@@ -35,14 +35,14 @@ def put_model(home: Path) -> None:
 
 @pytest.fixture(scope="module")
 def anna(both: tuple[Browser, Browser]) -> Browser:
-    """Anna has the model installed."""
+    """Return the browser of a user who has the photo recognition model installed."""
     put_model(both[0].home.home.path)
     return both[0]
 
 
 @pytest.fixture(scope="module")
 def bo(both: tuple[Browser, Browser]) -> Browser:
-    """Bo has no model, and offers frying pans."""
+    """Return the browser of a user who offers three frying pans and has no recognition model."""
     for minor in (300, 400, 900):
         price = {"minor": minor, "per_amount": 1, "currency": "EUR"}
         seen(both[0], listed(both[1], name="Old frying pan", price=price))
@@ -73,7 +73,9 @@ def offered(browser: Browser, **form: str) -> dict[str, Any]:
 
 
 @pytest.mark.e2e
-def test_a_photo_gives_a_name_a_category_and_the_local_price(anna: Browser, bo: Browser) -> None:
+def test_photo_recognition_suggests_a_name_a_category_and_the_local_price(
+    anna: Browser, bo: Browser
+) -> None:
     price = {"minor": 400, "currency": "EUR"}
     first, *others = names(anna, photo(RED))
     assert first == {"name": "Frying pan", "category": "kitchen", "price": price, "is_sure": True}
@@ -109,7 +111,7 @@ def test_a_photo_of_a_known_barcode_suggests_the_product_name_without_parsing_it
 
 
 @pytest.mark.e2e
-def test_the_category_follows_the_name_until_one_is_chosen(anna: Browser) -> None:
+def test_the_category_is_inferred_from_the_title_unless_the_user_selects_one(anna: Browser) -> None:
     assert '<option value="">Tools (suggested)<' in anna.get("/offer", what="Hammer").page
     assert 'value="toys" selected' in anna.get("/offer", what="Hammer", category="toys").page
     assert offered(anna, what="Hammer", category="")["category"] == "tools"

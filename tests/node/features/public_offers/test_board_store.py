@@ -1,4 +1,4 @@
-"""A board keeps each owner's latest consent, for a limited time and a limited number of owners."""
+"""The public offer board stores each seller's latest consent, within time and size limits."""
 
 from __future__ import annotations
 
@@ -23,7 +23,9 @@ def test_a_board_file_in_the_stored_format_can_still_be_loaded(tmp_path: Path) -
     assert _store(tmp_path).offers_of(ANNA, 6) == (DRILL,)
 
 
-def test_consent_is_replaced_and_withdrawn_across_restarts(tmp_path: Path) -> None:
+def test_changed_or_withdrawn_consent_to_the_public_board_survives_a_restart(
+    tmp_path: Path,
+) -> None:
     for offers in ((LADDER, DRILL), (DRILL,), ()):
         _store(tmp_path).record(ANNA, offers, 0)
         assert _store(tmp_path).offers_of(ANNA, 1) == offers

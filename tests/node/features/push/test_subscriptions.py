@@ -253,7 +253,7 @@ def _away(*_: object) -> HttpResponse:
     raise LocalError("Nobody there.")
 
 
-async def test_a_rejection_is_reported_and_the_next_notice_tries_again(
+async def test_a_rejected_push_is_reported_and_the_next_notification_is_still_sent(
     home: Home, service: PushService
 ) -> None:
     home.let_in(PushedBrowser(service, "phone"))
@@ -305,7 +305,9 @@ def test_a_known_service_that_resolves_to_a_private_address_is_not_contacted(
     assert service.came == []
 
 
-async def test_an_ntfy_topic_gets_the_same_notification(home: Home, service: PushService) -> None:
+async def test_an_ntfy_topic_receives_a_generic_notification_and_failures_are_reported(
+    home: Home, service: PushService
+) -> None:
     home.config = replace(home.config, ntfy=f"{service.origin}/anna-7f3a")
     teller = home.teller()
     service.answers = [(200, {}), (429, {})]
@@ -322,7 +324,7 @@ async def test_an_ntfy_topic_gets_the_same_notification(home: Home, service: Pus
 async def test_safari_cannot_subscribe_without_a_contact_that_apple_accepts(
     home: Home, service: PushService
 ) -> None:
-    """Nothing is sent here. Apple's service refuses the contact https://localhost."""
+    """Apple's push service refuses the contact https://localhost. This test sends it nothing."""
     keys = PushedBrowser(service, "mac").address.keys
     safari = phones_module.PushAddress("https://web.push.apple.com/mac", keys)
     held = home.passes.holder(home.passes.give("door", "Mac"))

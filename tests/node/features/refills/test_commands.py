@@ -64,7 +64,7 @@ def assert_hidden(bystander: Neighbour, buyer: Neighbour, name: str, trade: str)
     assert (seen["taker_name"], leg["total_minor"]) == ("Private buyer", None)
 
 
-def test_a_second_hand_owner_subscribes_orders_and_cancels(
+def test_a_second_hand_owner_can_subscribe_to_refills_order_them_and_cancel(
     people: Trio, capsys: Capture, tmp_path: Path
 ) -> None:
     ferit, mira, jonas = people

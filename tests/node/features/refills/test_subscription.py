@@ -12,7 +12,7 @@ STORED = """[{"id": "00112233445566778899aabbccddeeff", "maker": "KEY", "maker_n
     "thing": "KEY", "since_ms": 1, "vehicle": "KEY", "since_km": 100000, "deliveries": ["KEY"]}]"""
 
 
-def test_the_first_stored_format_still_opens(tmp_path):
+def test_a_refill_subscription_in_the_first_stored_format_still_loads(tmp_path):
     path = tmp_path / "refills.json"
     path.write_text(STORED.replace("KEY", "ab" * 32))
     (subscription,) = PrivateFile(path, tuple[Subscription, ...], ()).read()
@@ -20,7 +20,7 @@ def test_the_first_stored_format_still_opens(tmp_path):
     assert due == [False, True]
 
 
-def test_a_stored_interval_in_miles_opens(tmp_path):
+def test_a_stored_refill_subscription_with_an_interval_in_miles_loads(tmp_path):
     path = tmp_path / "refills.json"
     path.write_text(STORED.replace("KEY", "ab" * 32).replace("30000", '8047, "miles": 5000'))
     (subscription,) = PrivateFile(path, tuple[Subscription, ...], ()).read()

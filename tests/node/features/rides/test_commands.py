@@ -113,7 +113,7 @@ def ann_once(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Neighbour]:
     neighbour.down()
 
 
-def test_following_a_stream_of_fixes_skips_invalid_lines(
+def test_reading_gps_positions_from_stdin_skips_invalid_lines(
     ann_once: Neighbour, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     nonsense = ("nonsense", "", "52", "nan,4,1,20", "52,4,0001-01-01", "99,4,1,20")

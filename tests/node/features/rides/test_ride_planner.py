@@ -98,7 +98,7 @@ async def test_listings_along_the_route_are_sorted_by_detour() -> None:
     assert start_ms < stops[0].meeting.passing_ms < start_ms + HOUR_MS
 
 
-async def test_a_listing_whose_window_ends_before_the_passing_time_is_not_a_stop() -> None:
+async def test_a_ride_skips_a_listing_whose_pickup_window_ends_before_the_user_passes_it() -> None:
     passer = Passer()
     await passer.lists(aside(3_000), Window(EPOCH_MS, EPOCH_MS + HOUR_MS // 2))
     later = await passer.lists(aside(3_000), Window(EPOCH_MS, EPOCH_MS + 3 * HOUR_MS))
@@ -121,7 +121,7 @@ async def test_a_walker_has_a_smaller_detour_range_than_a_driver() -> None:
     assert not passer.rides.stops(passer.rides.add(eastward(vehicle=Vehicle.FOOT)), 10)
 
 
-async def test_own_listings_are_not_stops() -> None:
+async def test_the_users_own_listings_are_not_suggested_as_stops_on_a_ride() -> None:
     passer = Passer()
     await passer.lists(aside(3_000))
     own = Rides(None, passer.participant.market, passer.participant.chains.author, passer.clock)
@@ -153,7 +153,7 @@ async def test_rides_survive_a_restart_and_expire_when_they_are_over(
     assert again.rides.planned() == []
 
 
-async def test_route_topics_are_announced_and_withdrawn() -> None:
+async def test_adding_and_stopping_a_ride_updates_the_gossip_topics_to_subscribe_to() -> None:
     passer = Passer()
     told: list[frozenset[int]] = []
     passer.rides.on_topics(told.append)
@@ -231,7 +231,7 @@ async def test_a_moving_user_gets_listings_ahead_and_not_behind() -> None:
     assert [stop.lot.id for stop in passer.rides.stops(ride, 10)] == [lot_ahead]
 
 
-async def test_a_new_fix_replaces_the_previous_one_and_keeps_other_rides() -> None:
+async def test_a_new_gps_position_replaces_the_live_ride_and_keeps_planned_rides() -> None:
     rides = Passer().rides
     planned = rides.add(eastward())
     for east_m in (0, 500, 1_000):
@@ -254,7 +254,7 @@ async def test_a_route_with_only_one_place_is_refused() -> None:
             rides.add(eastward(places=places))
 
 
-async def test_a_flexible_departure_matches_later_windows() -> None:
+async def test_a_ride_with_a_flexible_departure_matches_later_pickup_windows() -> None:
     passer = Passer()
     later = Window(EPOCH_MS + 3 * HOUR_MS, EPOCH_MS + 4 * HOUR_MS)
     lot = await passer.lists(aside(3_000), later)
@@ -268,7 +268,7 @@ async def test_a_flexible_departure_matches_later_windows() -> None:
         passer.rides.add(eastward(until_ms=EPOCH_MS + HOUR_MS + 60_000))
 
 
-async def test_a_stops_amount_is_limited_by_the_rides_capacity() -> None:
+async def test_the_amount_to_pick_up_is_limited_by_the_rides_cargo_capacity() -> None:
     passer = Passer()
     await passer.lists(aside(3_000))
     (stop,) = passer.rides.stops(passer.rides.add(eastward(capacity={Unit.PIECE: 4})), 10)
@@ -281,7 +281,7 @@ async def test_a_stops_amount_is_limited_by_the_rides_capacity() -> None:
     assert eastward(capacity={Unit.PIECE: 99}).room_for(coarse) == 0
 
 
-async def test_a_sellers_exact_location_replaces_the_cell() -> None:
+async def test_the_detour_uses_the_sellers_exact_location_once_it_is_known() -> None:
     passer = Passer()
     lot = await passer.lists(aside(3_000, 300))
     told: dict[bytes, MeetingPlace] = {}

@@ -13,7 +13,7 @@ ARNHEM, NIJMEGEN = (51.98, 5.91), (51.84, 5.86)
 
 
 @story
-async def test_only_planned_routes_are_looked_up(driver, seller):
+async def test_public_discovery_looks_up_planned_routes_but_not_live_positions(driver, seller):
     node = driver.service.participant
     area = SearchArea(node)
     price = {"minor": 300, "per_amount": 6, "currency": "EUR"}

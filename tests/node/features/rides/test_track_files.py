@@ -31,7 +31,9 @@ def _in_utc(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 @pytest.mark.parametrize("path", sorted(FILES.iterdir()), ids=lambda path: path.name)
-def test_days_are_separated_regardless_of_the_file_name(path: Path, tmp_path: Path) -> None:
+def test_each_track_format_is_split_into_daily_trips_regardless_of_the_file_name(
+    path: Path, tmp_path: Path
+) -> None:
     renamed = tmp_path / "log"
     renamed.write_bytes(gzip.compress(path.read_bytes()))
     for each in (path, renamed):
@@ -60,7 +62,7 @@ def test_a_stationary_track_has_no_trips() -> None:
     assert ways([[(*HOME, 0), (*HOME, 5 * MINUTE_MS)]], 10) == []
 
 
-def test_a_ride_follows_the_first_trip_that_is_not_over() -> None:
+def test_a_ride_from_a_track_file_uses_the_first_trip_that_has_not_ended() -> None:
     trips = list(read_trips(FILES / "one-track.gpx").values())
     assert next_way(trips, STARTS_MS[1])[0][2] == STARTS_MS[1]
     assert next_way(trips, STARTS_MS[2] * 2)[0][2] == STARTS_MS[2]
@@ -173,7 +175,7 @@ def test_a_csv_column_of_measurements_is_not_mistaken_for_the_trip_name(
     assert found == [(48.0, 48.1)] * 3
 
 
-def test_a_track_number_still_separates_trips(tmp_path: Path) -> None:
+def test_a_numeric_track_column_splits_a_csv_log_into_trips(tmp_path: Path) -> None:
     found = drives(tmp_path, ",track", lambda day, minute, at: f"{at},{2 * day + (minute > 5)}")
     assert found == [(48.0, 48.05), (48.06, 48.1)] * 3
 
@@ -214,7 +216,7 @@ def test_times_without_seconds_lose_no_points(tmp_path: Path) -> None:
     assert len(read_trips(path)[""]) == 60
 
 
-def test_a_recorder_file_with_spaces_for_tabs_is_read(tmp_path: Path) -> None:
+def test_an_owntracks_recorder_file_is_read_even_if_its_tabs_became_spaces(tmp_path: Path) -> None:
     path = tmp_path / "pasted.rec"
     path.write_text((FILES / "owntracks.rec").read_text().expandtabs())
     assert read_trips(path) == read_trips(FILES / "owntracks.rec")

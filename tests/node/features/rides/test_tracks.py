@@ -78,7 +78,9 @@ def test_an_empty_track_cannot_be_used_for_the_demo(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("north", "east", "heading"), [(1, 0, 0), (0, 1, 90), (-1, 0, 180), (0, -1, 270), (1, 1, 45)]
 )
-def test_two_fixes_give_heading_and_speed(north: int, east: int, heading: int) -> None:
+def test_heading_and_speed_are_derived_from_two_gps_positions(
+    north: int, east: int, heading: int
+) -> None:
     (place,) = [(AMSTERDAM[0] + north / 1112, AMSTERDAM[1] + east / 679)]
     course = moving((*AMSTERDAM, NOON_MS), (*place, NOON_MS + 10_000))
     assert course is not None

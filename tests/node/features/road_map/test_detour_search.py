@@ -1,4 +1,4 @@
-"""Detour tables in a town with a river."""
+"""Detour times computed from the road map of a test town that a river divides."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_a_river_stops_cars_but_not_walkers_with_a_footbridge(built):
     assert stop(table(built, vehicle=Vehicle.FOOT, limit_s=4500), ACROSS)
 
 
-def test_a_motorway_brings_a_far_village_into_reach_but_has_no_stops(built):
+def test_a_motorway_makes_a_distant_village_reachable_but_a_route_cannot_end_on_it(built):
     found = table(built, limit_s=1800)
     assert stop(found, VILLAGE).detour_s == pytest.approx(1_750, abs=30)
     assert cell_at(*VILLAGE) in found.reachable_cells(8)
@@ -65,7 +65,9 @@ def test_a_motorway_brings_a_far_village_into_reach_but_has_no_stops(built):
         ([(BRIDGE, {"route": "ferry", "motorcar": "yes", "duration": "2"})], (), True),
     ],
 )
-def test_a_crossing_counts_if_cars_can_use_it_both_ways(tmp_path, ways, barriers, is_in_reach):
+def test_a_river_crossing_is_used_for_detours_only_if_cars_can_use_it_both_ways(
+    tmp_path, ways, barriers, is_in_reach
+):
     path = write_extract(tmp_path / "x.osm.pbf", *ways, barriers=barriers)
     worker.build(str(path), tmp_path / "map")
     found = table(tmp_path / "map", limit_s=2000 if "route" in ways[0][1] else 700)
@@ -78,12 +80,12 @@ def test_a_trip_does_not_start_on_an_unconnected_street(tmp_path):
     assert table(tmp_path / "map", car_park[0], END).length_m == pytest.approx(4_448, abs=5)
 
 
-def test_an_end_beyond_the_map_gives_no_table(built):
+def test_a_route_with_an_endpoint_outside_the_map_gets_no_detour_table(built):
     assert table(built, UNMAPPED, END) is None
     assert table(built, (52.37, 4.88), (52.09, 5.12)) is None
 
 
-def test_a_given_duration_scales_all_times(built):
+def test_a_user_supplied_trip_duration_scales_detour_and_passing_times(built):
     plain = table(built)
     slow = table(built, duration_s=round(2 * plain.line()[-1][2]))
     for field in ("detour_s", "passing_ms"):
@@ -91,7 +93,7 @@ def test_a_given_duration_scales_all_times(built):
         assert getattr(stop(slow, at(4, 0)), field) == pytest.approx(doubled, rel=0.02)
 
 
-def test_each_leg_of_a_round_trip_passes_at_its_own_time(built):
+def test_a_round_trip_passes_a_stop_at_different_times_on_the_way_out_and_back(built):
     found = table(built, START, END, START)
     assert stop(found, ROADSIDE, Window(0, 640_000)).passing_ms == pytest.approx(
         325_000, abs=90_000

@@ -14,7 +14,7 @@ from passby.node.features._road_map.failures import MapError
     ("line", "limit_file"),
     [("0::/a/b", "a/memory.max"), ("4:memory:/a/b", "memory/memory.limit_in_bytes")],
 )
-def test_the_limit_of_an_enclosing_control_group_counts(tmp_path, line, limit_file):
+def test_the_memory_limit_of_a_parent_cgroup_applies(tmp_path, line, limit_file):
     files = {
         "proc/self/cgroup": line,
         "sys/fs/cgroup/a/b/memory.max": "max",

@@ -1,4 +1,4 @@
-"""A complete node matches, times and subscribes by its routes' detour tables."""
+"""A node uses detours precomputed from the road map to match offers and subscribe to areas."""
 
 from __future__ import annotations
 
@@ -48,7 +48,9 @@ async def passings(driver):
 
 @pytest.mark.core
 @story
-async def test_offers_are_found_and_timed_along_the_roads(driver, seller, built):
+async def test_offers_along_a_route_are_matched_using_travel_times_from_the_road_map(
+    driver, seller, built
+):
     install(driver.service.home, built)
     await driver.search()
     roadside, _, village, unmapped = await publish(seller, ROADSIDE, ACROSS, VILLAGE, UNMAPPED)
@@ -83,7 +85,9 @@ async def test_adding_and_removing_a_map_changes_existing_routes(driver, seller,
 
 
 @story
-async def test_the_node_subscribes_to_the_areas_that_only_the_table_reaches(driver, seller, built):
+async def test_the_node_subscribes_to_extra_areas_that_the_road_map_shows_to_be_reachable(
+    driver, seller, built
+):
     subscribed = []
     driver.service.feature(RidesFeature).rides.on_topics(subscribed.append)
     await add_route(driver, limit_s=4800)
@@ -95,7 +99,9 @@ async def test_the_node_subscribes_to_the_areas_that_only_the_table_reaches(driv
 
 
 @story
-async def test_tables_survive_a_restart_and_go_with_their_route(driver, seller, built):
+async def test_detour_tables_survive_a_restart_and_are_deleted_with_their_route(
+    driver, seller, built
+):
     install(driver.service.home, built)
     route = await add_route(driver)
     tables = driver.service.home / "roads/tables"
@@ -116,7 +122,9 @@ async def test_tables_survive_a_restart_and_go_with_their_route(driver, seller, 
 
 
 @story
-async def test_a_route_falls_back_to_the_estimate_and_says_why(driver, seller, built):
+async def test_detours_are_estimated_if_the_route_is_off_the_map_or_the_map_is_damaged(
+    driver, seller, built
+):
     install(driver.service.home, built)
     assert (await add_route(driver, UNMAPPED, END))["detours"] == "off_map"
     (_road_map_files.folder_of(driver.service.home, "01") / "edges.npy").write_bytes(b"damaged")
@@ -125,7 +133,9 @@ async def test_a_route_falls_back_to_the_estimate_and_says_why(driver, seller, b
 
 
 @story
-async def test_a_given_duration_and_a_single_ride_use_the_map(driver, seller, built):
+async def test_the_road_map_respects_a_custom_trip_duration_and_applies_to_one_off_rides(
+    driver, seller, built
+):
     install(driver.service.home, built)
     assert (await add_route(driver, duration_s=1200))["duration_s"] == 1200
     roadside, _ = await publish(seller, ROADSIDE, ACROSS)

@@ -19,7 +19,9 @@ from passby.node.features._road_map import worker_process
         ("passby", "Install passby from source"),
     ],
 )
-def test_the_hint_suits_the_installation(tmp_path, monkeypatch, marker, hint):
+def test_the_install_hint_for_the_roads_extra_matches_how_passby_was_installed(
+    tmp_path, monkeypatch, marker, hint
+):
     (tmp_path / marker).mkdir()
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
     monkeypatch.setattr(sysconfig, "get_path", lambda _: str(tmp_path))

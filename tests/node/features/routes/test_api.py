@@ -69,7 +69,7 @@ STORED_BIDS = """[{"lot": "LOT", "amount": 473, "total_minor": 236, "passing_ms"
 
 
 @story
-async def test_the_first_stored_formats_of_routes_and_bids_still_open(driver, seller):
+async def test_routes_and_bids_in_their_first_stored_formats_still_load(driver, seller):
     await driver.search()
     lot = await seller.publish()
     await driver.stop()

@@ -15,7 +15,7 @@ async def passings(driver, lot):
 
 
 @story
-async def test_matches_follow_the_new_times_and_places(driver, seller):
+async def test_editing_a_routes_times_or_destination_updates_its_matches(driver, seller):
     route, lot = await driver.add_route(), await seller.publish()
     await driver.search()
     await trio.sleep(10)
@@ -33,7 +33,9 @@ async def test_matches_follow_the_new_times_and_places(driver, seller):
 
 
 @story
-async def test_only_requests_along_changed_trips_are_withdrawn(driver, seller):
+async def test_editing_a_route_withdraws_only_the_requests_published_along_changed_trips(
+    driver, seller
+):
     route = await driver.add_route()
     await ask_sellers(driver, route, "out", name="Engine oil")
     await ask_sellers(driver, route, "back")

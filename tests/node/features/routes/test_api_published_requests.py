@@ -21,7 +21,7 @@ async def wanted(home, **query):
 
 
 @story
-async def test_lists_show_one_request_per_item_and_trip(driver, seller):
+async def test_a_request_published_along_a_route_is_listed_once_per_item_and_trip(driver, seller):
     route = await driver.add_route()
     await ask_sellers(driver, route)
     await ask_sellers(driver, route)
@@ -36,7 +36,9 @@ async def test_lists_show_one_request_per_item_and_trip(driver, seller):
 
 
 @story
-async def test_closing_a_request_closes_its_copies_and_no_other(driver, seller):
+async def test_closing_a_route_request_closes_it_in_every_cell_and_leaves_other_requests_open(
+    driver, seller
+):
     route = await driver.add_route()
     await ask_sellers(driver, route)
     (request,) = await wanted(driver, own=1)

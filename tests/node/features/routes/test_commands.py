@@ -120,7 +120,7 @@ def test_a_sentence_about_a_recurring_journey_saves_a_route_and_publishes_nothin
         "I drive to Utrecht tomorrow at 10am with 2 people",
     ],
 )
-def test_a_single_journey_is_private_until_a_seat_is_offered(
+def test_a_one_off_ride_publishes_nothing_until_the_user_offers_a_seat(
     lotte: Neighbour, capsys: Capture, line: str
 ) -> None:
     shown = printed(lotte, capsys, line)
@@ -151,7 +151,9 @@ def test_seats_without_a_clear_departure_are_refused(
     assert public(lotte, capsys) == []
 
 
-def test_a_terminal_asks_before_seats_are_published(lotte: Neighbour, capsys: Capture) -> None:
+def test_the_cli_asks_for_confirmation_before_publishing_seats_on_a_ride(
+    lotte: Neighbour, capsys: Capture
+) -> None:
     line = "ride to Utrecht tomorrow 14:00, 2 seats"
     with pytest.raises(AssertionError, match=r"(?s)Seat in a car.*2 seats.*Publish this ride\?"):
         at_terminal(lotte, line, "n")  # raises because the exit code is not 0

@@ -31,7 +31,7 @@ async def test_unsuitable_offers_do_not_cost_a_detour_computation_per_trip(drive
 
 
 @story
-async def test_offers_off_the_route_do_not_hide_one_on_it(driver, seller):
+async def test_many_offers_off_the_route_do_not_crowd_out_an_offer_on_the_route(driver, seller):
     await seller.publish_many(8, lat=START[0] + 0.04, lon=START[1] - 0.04)
     await seller.publish_many(8, **OFF_ROUTE)
     await seller.publish_many(8, **NEAR_MISS)

@@ -27,7 +27,9 @@ async def ready(driver):
 
 
 @story
-async def test_a_match_is_delivered_within_five_seconds_with_the_price_at_passing(driver, seller):
+async def test_a_route_match_is_notified_within_five_seconds_with_the_price_at_pickup_time(
+    driver, seller
+):
     delivered = []
 
     async def deliver(_config, payload):
@@ -115,7 +117,7 @@ async def test_offers_that_are_off_route_unavailable_or_not_a_match_cause_no_not
 
 
 @story
-async def test_an_unseen_notification_is_retracted_when_its_listing_goes(driver, seller):
+async def test_an_unseen_notification_is_retracted_when_its_listing_is_closed(driver, seller):
     await ready(driver)
     lot, other = await seller.publish(), await seller.publish()
     await trio.sleep(5)
@@ -125,7 +127,7 @@ async def test_an_unseen_notification_is_retracted_when_its_listing_goes(driver,
 
 
 @story
-async def test_the_first_trip_with_time_to_arrange_and_an_acceptable_price_is_chosen(
+async def test_a_notification_suggests_the_first_trip_with_enough_notice_and_a_suitable_price(
     driver, seller
 ):
     await driver.add_route(depart_minute=11 * 60 + 45, return_minute=None)

@@ -49,7 +49,7 @@ async def test_a_seller_is_not_notified_unless_a_route_request_matches_an_offer_
 
 
 @story
-async def test_a_preview_publishes_nothing(driver, seller):
+async def test_previewing_a_request_along_a_route_publishes_nothing(driver, seller):
     route = await driver.add_route()
     preview = await driver.post(f"/v1/routes/{route}/publish", lot=REQUEST, preview=True)
     await trio.sleep(5)

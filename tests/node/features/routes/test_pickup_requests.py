@@ -18,7 +18,7 @@ FALLING = price(800, (monday(12), 800), (monday(20), 0))
 
 @pytest.fixture
 def older_seller(monkeypatch):
-    """Publish offers as an older node does, which cannot accept the price of a later time."""
+    """Publish offers like an older node, which does not support pricing at the pickup time."""
     encode = listing._encode_checked
     monkeypatch.setattr(
         listing,
@@ -133,7 +133,7 @@ async def test_terms_that_the_driver_did_not_see_are_refused(driver, seller):
 
 
 @story
-async def test_a_smaller_amount_than_the_driver_saw_is_refused(driver, seller):
+async def test_a_pickup_request_is_refused_if_less_is_available_than_the_driver_saw(driver, seller):
     lot = await offered(driver, seller, amount=300)
     with pytest.raises(LocalError, match="has changed"):
         await driver.post(f"/v1/pickups/{lot}/request", amount=473)
@@ -176,7 +176,9 @@ async def test_an_accepted_bid_replaces_a_more_expensive_request_for_the_same_am
 
 @pytest.mark.parametrize("is_late", [False, True])
 @story
-async def test_only_an_address_sent_after_the_agreement_is_notified(driver, seller, is_late):
+async def test_the_pickup_address_gets_its_own_notification_only_if_sent_after_acceptance(
+    driver, seller, is_late
+):
     lot, node = await offered(driver, seller), seller.service.participant
     node.trading.contact_details.come_to(None if is_late else "Dorpsstraat 3")
     trade = (await driver.post(f"/v1/pickups/{lot}/request"))["trade"]
@@ -210,7 +212,9 @@ async def test_a_request_for_an_offer_with_a_falling_price_uses_the_price_at_pic
 
 @pytest.mark.parametrize(("lowest", "state"), [(236, "CONFIRMED"), (237, "PROPOSED")])
 @story
-async def test_the_sellers_lowest_price_applies_to_the_pickup_price(driver, seller, lowest, state):
+async def test_the_sellers_minimum_price_is_compared_with_the_price_at_pickup_time(
+    driver, seller, lowest, state
+):
     lot = await offered(driver, seller, price=FALLING)
     seller.service.participant.trading.lowest_prices.keep(bytes.fromhex(lot), lowest, 473)
     await driver.post(f"/v1/pickups/{lot}/request")
@@ -262,7 +266,9 @@ async def test_the_purchase_preview_says_whether_the_purchase_will_be_public_or_
 
 @pytest.mark.parametrize("way", ["fixed price", "falling price", "published request"])
 @story
-async def test_a_bystander_does_not_learn_who_buys_on_the_way(driver, seller, stranger, way):
+async def test_a_third_party_cannot_identify_the_buyer_of_a_pickup_along_a_route(
+    driver, seller, stranger, way
+):
     minor = 800_001
     route = await driver.add_route()
     await driver.search(2 * minor)
@@ -290,7 +296,7 @@ async def test_a_bystander_does_not_learn_who_buys_on_the_way(driver, seller, st
 
 
 @story
-async def test_an_offer_that_turns_public_while_it_is_requested_is_refused(
+async def test_a_pickup_request_is_refused_if_the_offer_stops_allowing_private_purchases(
     driver, seller, monkeypatch
 ):
     lot, node = await offered(driver, seller), driver.service.participant

@@ -49,6 +49,8 @@ def test_after_moving_to_a_routes_destination_its_start_is_named_after_the_old_t
     assert after_move(tmp_path, HOME, UTRECHT).name == "Haarlem → Work"
 
 
-def test_coordinates_from_an_api_client_are_kept(tmp_path: Path) -> None:
+def test_moving_house_does_not_change_route_coordinates_set_by_an_api_client(
+    tmp_path: Path,
+) -> None:
     start = Waypoint("home", 52.381, 4.637)
     assert after_move(tmp_path, start, BREDA).places[0] == start

@@ -1,4 +1,4 @@
-"""A driver and a seller with complete nodes on virtual time, and the places of their story."""
+"""Fixtures for route tests: a driver's and a seller's node on virtual time, and locations."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ _TASKS = (
 
 
 def monday(hour: int, minute: int = 0, days: int = 0) -> int:
-    """Return a local time on the Monday on which every story starts at noon, or `days` later."""
+    """Return the timestamp in ms of a local time on the tests' first day, or `days` later.
+
+    Every route test starts at noon on that day, a Monday.
+    """
     at = datetime(2027, 3, 1, hour, minute, tzinfo=local_zone()) + timedelta(days)
     return int(at.astimezone(UTC).timestamp() * 1000)
 

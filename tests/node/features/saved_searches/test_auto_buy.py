@@ -366,7 +366,7 @@ def pass_time(lane: Street, ms: int, ann: Household, *wishers: Wisher) -> None:
 
 
 def standing(ann: Household, lot: bytes) -> dict[bytes, int]:
-    """Return the bidders who hold a place in Ann's queue, with their bids."""
+    """Return the bids in the seller's auction queue for a listing, keyed by bidder."""
     queued = ann.participant.auctions._queued.get(lot)
     held = queued.counter.queue.held if queued else []
     return {bid.who: bid.worth for bid in held}
@@ -461,7 +461,9 @@ async def test_fake_competing_bids_raise_a_bid_at_most_halfway_to_its_maximum(
     assert 250 < max(bids) <= 300
 
 
-async def test_a_stranger_gets_no_place_in_a_queue_at_any_bid(lane: Street, tmp_path: Path) -> None:
+async def test_an_auction_refuses_a_strangers_bid_however_high_it_is(
+    lane: Street, tmp_path: Path
+) -> None:
     ann, (ben,), lot = await bidding(lane, tmp_path, 150)
     await eventually(lambda: standing(ann, lot).keys() == {ben.house.author})
     eve = await lane.open("eve")

@@ -1,4 +1,4 @@
-"""The `garage` commands together with `thing` and `offer`, on real nodes."""
+"""The `garage` commands, which manage the user's vehicles and appliances, on real nodes."""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ async def pair(tmp_path: Path, nursery: trio.Nursery) -> AsyncIterator[Pair]:
     await mira.stop()
 
 
-async def test_an_owner_is_notified_once_despite_a_saved_search_an_edit_and_a_restart(
+async def test_a_compatible_part_is_notified_once_despite_a_saved_search_an_edit_and_a_restart(
     autojump_clock: object, pair: Pair
 ) -> None:
     jonas, mira = pair
@@ -65,7 +65,7 @@ async def test_an_owner_is_notified_once_despite_a_saved_search_an_edit_and_a_re
     assert await news(mira) == expected
 
 
-async def test_no_notification_for_own_offers_supplies_requests_or_other_models(
+async def test_own_offers_requests_and_parts_for_models_not_owned_cause_no_notification(
     autojump_clock: object, pair: Pair
 ) -> None:
     jonas, mira = pair

@@ -1,4 +1,4 @@
-"""The garage as a view of the inventory, and the migration of `garage.json`."""
+"""The garage lists the inventory's vehicles and appliances. An old `garage.json` is migrated."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ async def test_only_vehicles_and_appliances_are_in_the_garage(
     await ann.stop()
 
 
-async def test_removing_an_entry_keeps_its_history(
+async def test_removing_a_vehicle_from_the_garage_keeps_it_in_the_inventory(
     autojump_clock: object, tmp_path: Path, nursery: trio.Nursery
 ) -> None:
     (ann,) = homes(tmp_path, nursery, "Ann")
@@ -132,7 +132,7 @@ async def test_a_backup_of_an_older_release_restores_the_garage(
     await ann.stop()
 
 
-async def test_the_words_before_a_vehicle_are_not_part_of_its_name(
+async def test_a_leading_phrase_like_i_drive_a_is_stripped_from_a_vehicles_name(
     autojump_clock: object, tmp_path: Path, nursery: trio.Nursery
 ) -> None:
     (ann,) = homes(tmp_path, nursery, "Ann")

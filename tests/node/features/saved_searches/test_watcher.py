@@ -1,4 +1,4 @@
-"""Saved searches and the garage are matched locally and never published."""
+"""Saved searches and the user's vehicles are matched to offers locally and never published."""
 
 from __future__ import annotations
 
@@ -120,7 +120,7 @@ def test_a_compatibility_entry_does_not_match_the_names_of_other_models(
     assert not fits(said, name)
 
 
-def test_the_garage_stores_entries_and_finds_those_that_a_product_fits(
+def test_the_garage_stores_vehicles_and_finds_those_compatible_with_a_product(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "garage.json"

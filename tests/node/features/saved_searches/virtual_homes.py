@@ -1,4 +1,4 @@
-"""Whole nodes on a simulated network and clock, for the tests of the garage."""
+"""Complete nodes on a simulated network, for tests of the user's vehicles and appliances."""
 
 from __future__ import annotations
 

@@ -96,7 +96,7 @@ async def test_two_sensors_on_one_trip_count_once_and_outliers_are_dropped() -> 
     assert all(point[0] > 50 for point in commute.track)
 
 
-async def test_a_commute_outlives_its_positions_for_a_limited_time(
+async def test_a_learnt_commute_is_retained_for_a_limited_time_without_new_gps_positions(
     tmp_path: Path,
 ) -> None:
     passer = Passer(tmp_path / "rides.json")

@@ -240,7 +240,9 @@ async def test_editing_a_rule_does_not_reset_its_budget(lane: Street) -> None:
     assert [(one.state, one.alone) for one in drafts.every()] == [("open", False), ("undone", True)]
 
 
-async def test_spending_records_are_not_evicted_by_other_drafts(lane: Street) -> None:
+async def test_records_of_automatic_spending_are_not_evicted_by_newer_rule_drafts(
+    lane: Street,
+) -> None:
     (ann,) = await lane.settle("ann")
     drafts, _ = watching(ann)
     spent = RuleDraft(
@@ -292,7 +294,7 @@ async def test_a_rule_for_all_items_opens_at_most_twenty_drafts_at_a_time(lane: 
 
 
 @pytest.mark.slow
-async def test_a_reading_rechecks_only_its_item_and_items_of_the_same_product(
+async def test_a_sensor_reading_rechecks_rules_only_for_items_of_the_same_product(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (ann,) = await lane.settle("ann")
@@ -335,7 +337,9 @@ async def test_an_offer_drafted_by_a_rule_is_updated_as_the_item_is_used_up(lane
         await drafts.agree(draft.id)
 
 
-async def test_a_drafts_reason_shows_the_latest_reading(lane: Street) -> None:
+async def test_the_explanation_of_a_restock_suggestion_reflects_the_latest_sensor_reading(
+    lane: Street,
+) -> None:
     (ann,) = await lane.settle("ann")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=1000)])
     now_ms = ann.clock()
@@ -364,7 +368,9 @@ async def test_a_drafts_reason_shows_the_latest_reading(lane: Street) -> None:
 
 
 @pytest.mark.parametrize("alone", [True, False])
-async def test_a_rule_offers_a_private_purchase_without_its_history(lane: Street, alone) -> None:
+async def test_an_inventory_rule_lists_a_privately_bought_item_without_publishing_its_history(
+    lane: Street, alone
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     _, item = await sell_new(ann, ben)
     drafts, _ = watching(ben, InventoryRule(unused_days=0, then="give", alone=alone))

@@ -75,7 +75,7 @@ async def test_compatible_units_are_converted_and_others_are_flagged(clock: Cloc
     assert (sensors.now("s").value, sensors.now("s").doubt) == (500, Doubt.UNIT)
 
 
-async def test_a_retained_message_counts_as_stale(clock: Clock) -> None:
+async def test_a_reading_from_a_retained_mqtt_message_counts_as_stale(clock: Clock) -> None:
     sensors = await listening(clock, "level")
     await sensors.take([reading(50, None)])
     assert (sensors.now("s").value, sensors.now("s").is_stale) == (50, True)

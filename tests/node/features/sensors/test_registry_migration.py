@@ -14,7 +14,7 @@ NOW_MS = 1_800_000_000_000
 JAR = "zigbee2mqtt/jar#level"
 
 
-async def test_a_legacy_sensor_keeps_its_item_and_series_and_learns_its_id(
+async def test_a_migrated_sensor_keeps_its_item_and_readings_and_acquires_a_device_id(
     tmp_path: Path,
 ) -> None:
     path = Path(shutil.copy(FORMER, tmp_path / "series.db"))

@@ -26,7 +26,7 @@ HOST = Config(name="Ada", cell=CELL, guests="127.0.0.1:4490", map_tiles=True)
         ({"tile_server": "https://tiles.example/{z}/{x}/{y}.png"}, 0),
     ],
 )
-def test_only_a_host_who_proxies_openstreetmap_is_asked_for_a_contact(
+def test_only_a_host_that_proxies_openstreetmap_tiles_is_asked_for_a_contact_address(
     tmp_path: Path, changes: dict[str, Any], count: int
 ) -> None:
     node = SimpleNamespace(

@@ -30,5 +30,5 @@ def test_a_tiles_cache_lifetime_comes_from_its_headers_and_defaults_to_a_week(
 
 
 @pytest.mark.parametrize(("value", "seconds"), [("120", 120), (ONE_HOUR, 3000), ("later", 0)])
-def test_retry_after_is_a_duration_or_a_date(value: str, seconds: int) -> None:
+def test_the_retry_after_header_is_parsed_as_a_duration_or_a_date(value: str, seconds: int) -> None:
     assert retry_after_s({"retry-after": value}, now_s=600) == seconds

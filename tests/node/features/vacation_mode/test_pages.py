@@ -12,7 +12,7 @@ from tests.node.web.every_state import neighbours
 pytestmark = pytest.mark.e2e
 
 
-def test_a_holiday_covers_the_picked_days(tmp_path: Path) -> None:
+def test_holiday_mode_covers_the_days_selected_in_the_date_pickers(tmp_path: Path) -> None:
     today = date.today()  # noqa: DTZ011 - the node has the same clock
     first, last = (str(today + timedelta(days)) for days in (3, 10))
     with neighbours(tmp_path, "Anna") as (node,):

@@ -35,7 +35,9 @@ def submit(buyer, answer):
     ("command", "warning", "total"),
     [(("remove",), "“Desk” is no longer available.", 5), (("edit", "--price", "9EUR"), "Desk", 14)],
 )
-def test_nothing_is_sent_if_an_item_changes_during_the_review(both, command, warning, total):
+def test_a_multi_item_request_is_not_sent_if_an_item_changes_before_confirmation(
+    both, command, warning, total
+):
     anna, bo = both
     lamp, desk = (listed(anna, name=name, price=PRICE) for name in ("Lamp", "Desk"))
     page, before = review(key_of(anna), bo, lamp, desk), len(bo.home.get("/v1/trades")["trades"])

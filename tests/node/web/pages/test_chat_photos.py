@@ -87,7 +87,7 @@ def test_the_command_sends_a_photo_with_or_without_a_caption(both, tmp_path, cap
     assert run(["message", "send", "nobody's name", *options]) == 2
 
 
-def test_a_reply_has_a_photo_that_the_recipient_saves_and_exports(both, tmp_path, capsys):
+def test_a_photo_sent_in_a_reply_can_be_saved_and_exported_by_the_recipient(both, tmp_path, capsys):
     anna, bo = both
     thread = ask(anna, bo, "Cello", "Any cracks?")
 

@@ -15,7 +15,9 @@ pytestmark = pytest.mark.e2e
 HOUR_MS = 3_600_000
 
 
-def test_a_new_alert_match_is_on_top_until_it_is_opened(both: tuple[Browser, Browser]) -> None:
+def test_a_new_alert_match_stays_at_the_top_of_the_home_page_until_it_is_opened(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     bo.post("/look", what="a trumpet", who="me")
     path = seen(bo, listed(anna, name="Trumpet"))

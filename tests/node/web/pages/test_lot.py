@@ -166,7 +166,7 @@ def test_a_deleted_listing_can_be_erased(both: tuple[Browser, Browser]) -> None:
     assert "for something" not in activity
 
 
-def test_my_things_opens_while_a_closed_offer_is_still_listed_as_paused(
+def test_the_my_listings_page_opens_even_if_a_closed_offer_is_still_recorded_as_paused(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, _ = both
@@ -232,7 +232,9 @@ def test_the_home_page_shows_alert_matches_and_unread_messages(
     wait_for("the question", lambda: "Bo sent you a message about Trumpet" in anna.read("/"))
 
 
-def test_the_map_counts_what_is_listed(both: tuple[Browser, Browser]) -> None:
+def test_the_listing_counts_on_the_map_equal_the_number_of_search_results(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     seen(bo, listed(anna, name="Harp"))
     anna.post("/look", what="a rowing boat", who="all")
@@ -256,7 +258,9 @@ def test_the_preview_shows_the_same_drawing_as_the_listing(both: tuple[Browser, 
     assert "/art/bicycle.svg" in anna.get(up).page
 
 
-def test_see_all_opens_the_search_in_the_area_of_the_listing(both: tuple[Browser, Browser]) -> None:
+def test_the_more_in_this_area_link_opens_a_search_in_the_listings_cell(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     path, _ = (seen(bo, listed(anna, name=name)) for name in ("Spade", "Rake"))
     (link,) = re.findall(r'More in this area</h2><a href="([^"]+)"', bo.get(path).page)

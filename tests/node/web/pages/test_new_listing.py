@@ -89,7 +89,7 @@ def test_quick_fill_tells_wanted_listings_from_offers(both: tuple[Browser, Brows
         ("Bread, biweekly, 3 euro", "Keep “biweekly” as text", "sell", "Bread, biweekly"),
     ],
 )
-def test_a_quick_fill_question_is_answered_with_a_button(
+def test_ambiguous_quick_fill_text_shows_a_button_for_each_interpretation(
     both: tuple[Browser, Browser], sentence: str, answer: str, way: str, title: str
 ) -> None:
     anna, _ = both
@@ -101,7 +101,7 @@ def test_a_quick_fill_question_is_answered_with_a_button(
     assert (filled["way"], filled["name"]) == (way, title)
 
 
-def test_quick_fill_is_shown_before_it_is_published_and_keeps_typed_values(
+def test_quick_fill_shows_a_preview_before_publishing_and_keeps_manually_typed_values(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, _ = both
@@ -308,7 +308,7 @@ def test_editing_the_condition_replaces_the_grade(both: tuple[Browser, Browser])
         ("unit", {"per": "all", "split": "no"}, 4),
     ],
 )
-def test_the_minimum_order_follows_an_edit(
+def test_editing_a_listing_updates_its_minimum_order(
     both: tuple[Browser, Browser], per: str, edit: dict[str, str], minimum: int
 ) -> None:
     anna, _ = both
@@ -333,7 +333,9 @@ def test_an_hourly_rate_offers_several_hours_which_are_booked_in_hours(
     assert "€30" in bo.read(bo.post(f"{path}/ask", customary="HUR", amount="2").goes_to)
 
 
-def test_a_small_stock_is_ordered_in_the_unit_of_its_price(both: tuple[Browser, Browser]) -> None:
+def test_the_order_form_uses_kg_for_a_small_stock_that_is_priced_per_kg(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     lot = lot_of(anna, submit(anna, name="Plums", quantity="1.5", unit="KGM", price="2"))
     assert "Quantity (kg)" in bo.read(seen(bo, lot["id"]))

@@ -66,7 +66,7 @@ def test_a_blank_name_is_refused(anna: LocalNode, owner: tuple[str, str]) -> Non
     assert anna.home.config().name == "Anna"
 
 
-def test_the_port_for_phones_closes_and_opens_at_once(anna: LocalNode) -> None:
+def test_toggling_phone_access_closes_and_opens_its_port_without_a_restart(anna: LocalNode) -> None:
     def is_closed(origin: str) -> bool:
         try:
             ask(origin, "/")

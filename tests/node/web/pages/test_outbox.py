@@ -25,7 +25,7 @@ def _texts(browser: Browser, chat: str) -> list[str]:
     return [message["text"] for message in thread["messages"] if message["text"]]
 
 
-def test_a_retry_sends_nothing_but_the_same_text_with_a_new_id_does(
+def test_queued_messages_are_deduplicated_by_id_and_not_by_text(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both

@@ -109,7 +109,9 @@ def test_the_offer_form_asks_for_a_single_items_original_price_without_a_quantit
     assert "What did it cost new?" in both[0].read("/offer", what="Yeast, expires in 2 weeks")
 
 
-def test_a_route_stays_out_of_public_titles(both: tuple[Browser, Browser]) -> None:
+def test_a_commute_described_in_a_listing_form_is_never_published_in_the_title(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, _ = both
     route = "I commute from Rotterdam to Utrecht Monday to Friday, leaving at 8 and home by 6"
     what = f"Looking for cat food. {route}"

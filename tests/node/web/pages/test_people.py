@@ -21,7 +21,7 @@ pytestmark = pytest.mark.e2e
 _UNKNOWN_TYPE = 200
 
 
-def test_the_log_opens_although_a_payload_is_not_a_map(tmp_path: Path) -> None:
+def test_the_ledger_entries_page_opens_even_if_a_payload_is_not_a_dict(tmp_path: Path) -> None:
     node = LocalNode(tmp_path / "Anna", "Anna", CELL, free_ports(1)[0], machine_clock())
     key = node.home.ledger_key()
     try:

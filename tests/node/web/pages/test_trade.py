@@ -123,7 +123,9 @@ def test_both_sides_can_settle_a_short_delivery(both: tuple[Browser, Browser]) -
     assert "Bo received only 2 of 3" not in anna.read("/") + anna.read(trade)
 
 
-def test_an_overdue_loan_is_the_borrowers_turn(both: tuple[Browser, Browser]) -> None:
+def test_an_overdue_loan_prompts_the_borrower_to_return_the_item(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     trade = _agreed(anna, bo, listed(anna, name="Pasta machine", lent_s=1))
     _handed_over(anna, bo, trade)

@@ -10,7 +10,7 @@ pytestmark = pytest.mark.e2e
 
 
 @pytest.mark.parametrize(("form", "remaining"), [({}, 1), ({"pause": "1"}, 0)])
-def test_only_the_checkbox_pauses_the_listing(
+def test_cancelling_a_trade_pauses_its_listing_only_if_the_checkbox_is_ticked(
     both: tuple[Browser, Browser], form: dict[str, str], remaining: int
 ) -> None:
     anna, bo = both

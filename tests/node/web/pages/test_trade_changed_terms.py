@@ -75,7 +75,7 @@ def _asked_for(bo: Browser, lot: str) -> list[dict[str, Any]]:
 
 
 class Asking:
-    """Bo requests three vases while Anna edits her offer."""
+    """A scenario in which the seller edits an offer while the buyer reviews a request for it."""
 
     name = "Vase"
 
@@ -101,7 +101,7 @@ class Asking:
 
 
 class Swapping(Asking):
-    """Bo swaps a lamp for the vases, and first reviews what he would get."""
+    """A scenario in which the seller edits an offer while the buyer reviews a swap for it."""
 
     def __init__(self, anna: Browser, bo: Browser) -> None:
         super().__init__(anna, bo)
@@ -121,7 +121,7 @@ class Swapping(Asking):
 
 
 class Haggling(Asking):
-    """Anna accepts Bo's bid while he sends another."""
+    """A scenario in which the buyer sends a new bid while the seller reviews the previous one."""
 
     name = "Mirror"
 
@@ -157,7 +157,7 @@ class Haggling(Asking):
 
 
 class PuttingOff(Asking):
-    """Bo accepts a new day while Anna proposes yet another."""
+    """A scenario in which the seller changes a proposed pickup time while the buyer reviews it."""
 
     def __init__(self, anna: Browser, bo: Browser) -> None:
         super().__init__(anna, bo)
@@ -214,7 +214,7 @@ TABLE = [
 
 
 @pytest.mark.parametrize(("value", "refusal"), QUANTITY_REFUSALS.items())
-def test_buy_requests_nothing_if_the_confirmed_quantity_is_gone(
+def test_buy_sends_no_request_if_the_confirmed_quantity_is_no_longer_available(
     value: str, refusal: str, both: tuple[Browser, Browser]
 ) -> None:
     matter = Asking(*both)
@@ -351,7 +351,7 @@ def _typed(who: Browser, line: str) -> None:
 def test_a_request_is_accepted_at_the_reduced_price_that_the_buyer_was_told(
     both: tuple[Browser, Browser],
 ) -> None:
-    """Anna accepts, at a terminal and on the page, a request that Bo made at 15 euro."""
+    """The seller cuts the price after the request, and accepts in the CLI or the web app."""
     anna, bo = both
     for says_yes in (
         lambda trade: _typed(anna, f"accept {trade[:12]}"),

@@ -92,7 +92,7 @@ TRUE: Final = {
 
 @pytest.fixture(scope="module")
 def trades(both: tuple[Browser, Browser]) -> dict[str, str]:
-    """Return the ID of the trade for each story, and of an expired request for "Wecker"."""
+    """Create a trade for each of `STORIES` and an expired one. Return their IDs by listing name."""
     anna, bo = (browser.home for browser in both)
     anna.post("/v1/settings", {"key": "place", "value": "Elderstraat 14"})
     (clock,) = listed(anna, lot("Wecker"))
@@ -161,7 +161,7 @@ def test_every_trade_has_a_conversation_with_a_message_box(
     wait_for("the message", lambda: "Schade" in anna.read(f"/trade/{trades['Besen']}"))
 
 
-def test_every_state_from_an_older_node_has_a_status(
+def test_every_trade_state_has_a_status_label_even_in_json_from_an_older_node(
     both: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
     shown = both[0].home.get(f"/v1/trades/{trades['Hammer']}")
@@ -219,7 +219,7 @@ def test_a_request_that_is_accepted_at_a_lower_price_leads_to_the_new_trade(
     assert first not in _all_rows(bo)
 
 
-def test_an_issue_holds_the_payment_and_an_accepted_return_has_a_code(
+def test_an_issue_puts_the_payment_on_hold_and_an_accepted_return_shows_a_return_code(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both
@@ -250,10 +250,10 @@ def test_a_deposit_is_among_the_terms_of_a_loan(both: tuple[Browser, Browser]) -
         assert "deposit" in _claims(browser, trade_id)
 
 
-def test_an_acceptance_waits_for_an_offline_buyer(
+def test_an_accepted_trade_shows_as_awaiting_confirmation_while_the_buyer_is_offline(
     both: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
-    """This stops Bo's node, so it comes last."""
+    """This test must come last in the file, because it stops the shared buyer's node."""
     anna, bo = both
     bo.home.stop()
     do(anna.home, bo.home, trades["Zange"], "accept")

@@ -34,7 +34,7 @@ def test_a_buyer_who_asked_about_a_listing_is_notified_when_its_price_drops(both
     shows(bo, "/notifications", "Price drop: “Bookcase” is now €24 (was €30).")
 
 
-def test_an_accepted_offer_is_called_accepted_everywhere(both):
+def test_an_accepted_price_offer_is_labelled_as_accepted_on_every_page(both):
     anna, bo = both
     listing = seen(bo, listed(anna, name="Mirror", price=PRICE))
     assert bo.post(f"{listing}/ask", price="20").status == 303

@@ -81,7 +81,7 @@ async def test_dead_remembered_servers_do_not_hide_a_working_bootstrap_node(
         assert bootstrap.providers[key_of(ann.topic)]
 
 
-async def test_one_response_cannot_aim_many_dials_at_one_network(autojump_clock):
+async def test_one_dht_response_can_trigger_only_a_few_dials_to_the_same_network(autojump_clock):
     dht = SimulatedDht(21)
     for number, server in enumerate(dht.servers[1:]):
         server.entry = entry(peer_id(f"false {number}"), f"/ip4/99.9.9.9/tcp/{number + 1}")

@@ -36,7 +36,7 @@ def rounds(home: SimulatedHome) -> int:
 
 
 def flood(number: int) -> dict[str, str]:
-    """Return false records that are each in a network group of their own."""
+    """Return fake DHT provider records, each with an address in a different /16 network."""
     return {
         peer_id(f"false {n}"): f"/ip4/{20 + n // 250}.{n % 250}.0.9/tcp/1" for n in range(number)
     }
@@ -278,7 +278,9 @@ async def test_a_response_beyond_the_read_limit_still_yields_records(autojump_cl
         assert 1000 < ann.discovery.progress()["candidates"] <= 3072
 
 
-async def test_the_daily_budget_ends_the_dials_that_a_flood_causes(monkeypatch, autojump_clock):
+async def test_dials_caused_by_a_flood_of_fake_records_stop_at_the_daily_limit(
+    monkeypatch, autojump_clock
+):
     monkeypatch.setattr("passby.node.features.discovery.public.dialler.DIALS_PER_DAY", 30)
     dht = SimulatedDht(1)
     dht.plant(key_of(TOPIC), flood(100))

@@ -186,7 +186,9 @@ def test_the_summary_names_some_ignored_columns_and_counts_the_rest(tmp_path: Pa
     assert found.unused == tuple(shelves)
 
 
-def test_a_missing_column_error_explains_map_and_lists_the_columns(tmp_path: Path) -> None:
+def test_a_missing_column_error_suggests_the_map_option_and_lists_the_columns(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "stock.csv"
     path.write_text("Item,Tally,Worth\nTeapot,blue,many\nKettle,red,few\n")
     with pytest.raises(UsageError, match="no column for the price") as refused:

@@ -60,7 +60,9 @@ def test_a_description_that_serves_as_the_name_is_not_lost(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("suffix", ["csv", "jsonld"])
-def test_our_own_export_is_never_read_as_html(tmp_path: Path, suffix: str) -> None:
+def test_importing_a_passby_export_does_not_strip_html_like_text(
+    tmp_path: Path, suffix: str
+) -> None:
     item = {"@type": "Product", "name": MARKUP, "description": MARKUP, "brand": MARKUP}
     offer = {"@type": "Offer", "@id": EXPORT_ID, "price": "2", "itemOffered": item}
     path = tmp_path / f"lots.{suffix}"

@@ -215,7 +215,7 @@ def test_an_export_with_a_column_removed_still_skips_closed_listings_when_import
         without("thing")
 
 
-def test_sold_to_someone_means_sold_out_but_sold_by_the_piece_does_not(
+def test_a_remark_like_sold_to_juan_marks_a_row_sold_out_but_sold_by_the_piece_does_not(
     tmp_path: Path,
 ) -> None:
     gone = ("VENDU à Mme Petit", "vendue à un voisin", "Vendido a Juan", "sold on 3 May")

@@ -40,7 +40,7 @@ def events_of(*happened: tuple[ItemEventKind, int]) -> list[dict[str, Any]]:
 
 
 @given(lives())
-def test_a_history_round_trips(steps: list[LifeStep]) -> None:
+def test_an_item_history_round_trips_through_epcis(steps: list[LifeStep]) -> None:
     document = json.loads(json.dumps(epcis_document(steps, NOW_MS)))
     check_document(document)
     document["epcisBody"]["eventList"].reverse()
@@ -109,7 +109,7 @@ def test_a_document_with_a_gap_is_refused() -> None:
 # --- third-party documents -----------------------------------------------------------------
 
 
-def test_a_document_about_several_items_gives_a_draft_for_each() -> None:
+def test_an_epcis_document_about_several_items_imports_as_one_draft_per_item() -> None:
     read = read_epcis(WORKSHOP)
     assert not read.steps
     assert [(one.product.name, one.product.serial, one.amount) for one in read.drafts] == [
@@ -130,7 +130,7 @@ def test_a_document_about_several_items_gives_a_draft_for_each() -> None:
     assert [(one.line, "parcel" in one.reason) for one in read.refused] == [(6, True)]
 
 
-def test_every_draft_is_a_valid_history() -> None:
+def test_every_item_imported_from_epcis_has_a_valid_history() -> None:
     for draft in read_epcis(WORKSHOP).drafts:
         steps = [
             next_step(

@@ -153,7 +153,7 @@ def test_an_altered_passport_fails_verification() -> None:
 
 
 def test_a_proof_matches_the_known_test_vector() -> None:
-    """The value comes from code that reproduced the vectors in B.3 of the suite's standard."""
+    """The expected signature comes from code that reproduced the cryptosuite's B.3 vectors."""
     document = {"@context": ["https://www.w3.org/ns/credentials/v2"], "name": "Ü", "n": 0.25}
     proof = prove(document, KEY, NOW_MS)["proof"]
     assert proof["verificationMethod"].startswith("did:key:z6Mk")

@@ -124,7 +124,9 @@ def test_a_wrapped_passport_is_read_and_a_bad_signature_is_reported() -> None:
 
 
 @pytest.mark.parametrize("kind", ["ConformityAttestation", "RegisteredIdentity", "Facility"])
-def test_a_certificate_or_a_company_is_not_an_item(kind: str) -> None:
+def test_a_credential_about_a_certificate_or_a_company_is_not_imported_as_an_item(
+    kind: str,
+) -> None:
     with pytest.raises(UsageError, match="not an item"):
         unwrapped({"credentialSubject": {"type": [kind], "name": "Pots Ltd"}})
 
@@ -171,7 +173,7 @@ def test_events_are_sorted_by_date_and_unit_codes_are_displayed_as_symbols() -> 
         ("8010/9520123ABC/8011/123", "9520123ABC/123"),
     ],
 )
-def test_only_the_number_of_an_individual_crate_or_part_is_a_serial(
+def test_a_gs1_asset_code_has_a_serial_number_only_if_it_identifies_a_single_object(
     path: str, serial: str | None
 ) -> None:
     code = read_code(f"https://id.gs1.org/{path}", 0, UTC)
