@@ -52,7 +52,9 @@ class ConfirmationWaiter:
 
     def _has_pending_automatic_step(self, trade: Trade) -> bool:
         node = self._node
-        connected_authors = {node.peer_identities.of(peer) for peer in node.network.peers()}
+        connected_authors = {
+            node.peer_identities.of(peer) for peer in node.network.connected_since()
+        }
         return any(
             step.automatic
             and step.type in _AUTOMATIC_TYPES

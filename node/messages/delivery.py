@@ -328,7 +328,7 @@ class Delivery:
             recipient
         )
         async with limiter:
-            peers = list(self._network.peers())
+            peers = list(self._network.connected_since())
             # A stalled peer costs a timeout, so likely recipients go first.
             peers.sort(key=lambda peer: not self._is_recipient(peer, recipient))
             peers.sort(key=lambda peer: peer != self._last_peer_of.get(recipient))
@@ -391,7 +391,7 @@ class Delivery:
     def _delay_without_path(self, recipient: bytes) -> Delay:
         if self.is_here(recipient):
             return "deferred"
-        return "unreachable" if self._network.peers() else "no_peers"
+        return "unreachable" if self._network.connected_since() else "no_peers"
 
     def _set_delay(self, recipient: bytes, delay: Delay | None) -> None:
         previous = self._delays.pop(recipient, None)

@@ -189,7 +189,9 @@ class Forwarder:
         )
         if message.kind is MessageKind.PHOTO:
             return (await self._send_photo(recipient, request, refusal)).status
-        peers = [peer for peer in self._network.peers() if self._authors.get(peer) != recipient]
+        peers = [
+            peer for peer in self._network.connected_since() if self._authors.get(peer) != recipient
+        ]
         route = self._routes.pop(box_key[:KEY_ID_BYTES], None)
         outcome = await self._ask_all([peer for peer in peers if peer == route], request, refusal)
         if outcome.peer is None:
@@ -210,7 +212,7 @@ class Forwarder:
         self, recipient: bytes, request: ForwardRequest, refusal: bytes
     ) -> _Outcome:
         """Send an attachment to its recipient if it is connected, or else along the known path."""
-        peers = list(self._network.peers())
+        peers = list(self._network.connected_since())
         claimants = [peer for peer in peers if self._authors.get(peer) == recipient]
         outcome = await self._ask_all(self._sample(claimants), request._replace(hops=0), refusal)
         if outcome.peer is not None:

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Awaitable, Callable, Sequence
+from functools import lru_cache
 from typing import Any, Final, Protocol
 from weakref import WeakSet
 
 import trio
 from libp2p.abc import INotifee
 from libp2p.peer.id import ID
+from multiaddr import Multiaddr
 
 from passby.node.net_libp2p.hardening import GuardedHost, is_relayed
 from passby.node.net_libp2p.links import CLOSE_TEXTS, Link, surplus_links
@@ -23,6 +25,14 @@ REVIEW_EVERY_S: Final = 5
 """Seconds between checks for expired infrastructure links and for changed public addresses."""
 
 _log = logging.getLogger("passby.net")
+_CACHED_MAX: Final = 2048
+"""Peer ids and addresses whose conversion is cached, as each snapshot of the peers needs all."""
+_parsed_id: Final = lru_cache(_CACHED_MAX)(ID.from_base58)
+
+
+@lru_cache(_CACHED_MAX)
+def _address_text(encoded: bytes) -> str:
+    return str(Multiaddr(encoded))
 
 
 class LinkObserver(AddressPolicy, Protocol):
@@ -80,13 +90,13 @@ class Connections:
 
     def to(self, peer: PeerId) -> list[Any]:
         """Return the open libp2p connections to a peer."""
-        connections = self._swarm.connections.get(ID.from_base58(peer), [])
+        connections = self._swarm.connections.get(_parsed_id(peer), [])
         return [connection for connection in connections if not connection.is_closed]
 
     def remote_addresses(self, peer: PeerId) -> list[str]:
         """Return the remote multiaddrs of the open connections to a peer."""
         return [
-            str(address)
+            _address_text(address.to_bytes())
             for connection in self.to(peer)
             for address in connection.get_transport_addresses()
         ]

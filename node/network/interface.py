@@ -21,10 +21,10 @@ from typing import Final, NamedTuple, Protocol, TypeAlias
 
 import trio
 
-from passby.node.network import limits
+from passby.node.network import _peer_ips, limits
 from passby.node.network.connection_gate import Gate
 from passby.node.network.counts import DialFailure
-from passby.node.network.subnets import Address, ip_in
+from passby.node.network.subnets import Address
 from passby.protocol.errors import Code, LocalError, RemoteError
 
 _log = logging.getLogger("passby.net")
@@ -276,8 +276,7 @@ class RelayingNetwork(Network, Protocol):
 def ip_of(network: Network, peer: PeerId) -> Address | None:
     """Return a peer's IP address, or None if it is disconnected or only relayed."""
     connection = network.peers().get(peer)
-    addresses = () if connection is None else connection.addresses
-    return next((ip for address in addresses if (ip := ip_in(address)) is not None), None)
+    return None if connection is None else _peer_ips.first_ip(connection.addresses)
 
 
 class DialError(LocalError):

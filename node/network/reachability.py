@@ -17,6 +17,7 @@ from typing import Final
 
 import trio
 
+from passby.node.network import _peer_ips
 from passby.node.network.interface import Network, PeerConnection, PeerId, Stream, ip_of
 from passby.node.network.limits import ASK_WITHIN_S, REACH_BURST
 from passby.node.network.rpc import ask, read_framed
@@ -187,12 +188,8 @@ class Reachability:
             self._next_test_s, self._retry_delay_s = now_s + REACH_EVERY_S, REACH_AGAIN_FIRST_S
 
     def _public_peers(self) -> list[PeerId]:
-        peers = self._network.peers()
-        return [
-            peer
-            for peer in peers
-            if (ip := ip_of(self._network, peer)) and not self._is_private(ip)
-        ]
+        ips = _peer_ips.of_all(self._network)
+        return [peer for peer, ip in ips.items() if not self._is_private(ip)]
 
     async def ask(self) -> ReachResult:
         """Ask up to REACH_ASKED_MAX peers outside the LAN to dial back, and return the result.

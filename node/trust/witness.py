@@ -400,7 +400,7 @@ class WitnessPeers:
                 keys_by_peer[peer] = key
 
         async with trio.open_nursery() as nursery:
-            for peer in self._network.peers():
+            for peer in self._network.connected_since():
                 nursery.start_soon(query_peer, peer)
         return dict(sorted(keys_by_peer.items()))
 
@@ -416,7 +416,7 @@ class WitnessPeers:
         if peer is None:
             return self._own.verifier
         now_s = trio.current_time()
-        connected = self._network.peers()
+        connected = self._network.connected_since()
         cached = self._key_cache.get(peer)
         # After a reconnect, the peer may have a new key or may respond where it did not before.
         if (

@@ -17,8 +17,9 @@ from typing import Final
 import trio
 
 from passby.geo.cells import topics_around
+from passby.node.network import _peer_ips
 from passby.node.network.dial_race import connect_first
-from passby.node.network.interface import PeerId, ip_of
+from passby.node.network.interface import PeerId
 from passby.node.network.subnets import ip_in
 from passby.node.network.token_bucket import Bucket, Buckets
 from passby.node.participant import Participant
@@ -52,17 +53,17 @@ Addresses = Mapping[PeerId, tuple[str, ...]]
 def unreplicated_cells(node: Participant, cells: Iterable[int]) -> set[int]:
     """Return those of the topic cells that no connected peer replicates as its home area."""
     remaining = set(cells)
-    for peer in node.network.connected_since() if remaining else ():
+    for peer in node.network.connected_since().keys() - _guests(node) if remaining else ():
         replicated = node.replication.cells_of(peer)
         # A peer with more than a home area is a traveller, which may be as cut off as we are.
-        if len(replicated) <= _HOME_CELLS and not _is_guest(node, peer):
+        if len(replicated) <= _HOME_CELLS:
             remaining -= replicated
     return remaining
 
 
-def _is_guest(node: Participant, peer: PeerId) -> bool:
-    address = ip_of(node.network, peer) if node.messenger.has_guests else None
-    return address is not None and address.is_loopback
+def _guests(node: Participant) -> set[PeerId]:
+    ips = _peer_ips.of_all(node.network) if node.messenger.has_guests else {}
+    return {peer for peer, ip in ips.items() if ip.is_loopback}
 
 
 class RoutePeerFinder:
@@ -99,9 +100,8 @@ class RoutePeerFinder:
 
     def _follow_guests(self) -> None:
         node = self._node
-        guests = [peer for peer in node.network.peers() if _is_guest(node, peer)]
         node.followed_chains.host(
-            cell for guest in guests for cell in node.replication.cells_of(guest)
+            cell for guest in _guests(node) for cell in node.replication.cells_of(guest)
         )
 
     def uncovered(self) -> set[int]:
@@ -123,7 +123,8 @@ class RoutePeerFinder:
         self._asked_s = {
             key: at_s for key, at_s in self._asked_s.items() if now_s - at_s < _ASK_AGAIN_S
         }
-        peers = [peer for peer in self._node.network.peers() if not _is_guest(self._node, peer)]
+        guests = _guests(self._node)
+        peers = [peer for peer in self._node.network.connected_since() if peer not in guests]
         peers.sort(key=lambda peer: peer not in self._found)
         for peer in peers:
             cells = {cell for cell in uncovered if (peer, cell) not in self._asked_s}

@@ -148,7 +148,9 @@ class RouteSellerFinder:
             missing = self.missing()
             for candidate, addresses in answer.items():
                 owner = self._owners.get(candidate)
-                if candidate not in network.peers() and (owner is None or owner in missing):
+                if candidate not in network.connected_since() and (
+                    owner is None or owner in missing
+                ):
                     self._candidates[candidate] = addresses
 
     async def _dial(self, peer: PeerId, addresses: tuple[str, ...]) -> None:

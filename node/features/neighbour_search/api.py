@@ -66,7 +66,9 @@ class NeighbourSearchFeature(NodeFeature):
 
     def _neighbours(self, discovered: Collection[str]) -> list[Neighbour]:
         node = self._node
-        authors = {peer: node.peer_identities.of(peer) for peer in sorted(node.network.peers())}
+        authors = {
+            peer: node.peer_identities.of(peer) for peer in sorted(node.network.connected_since())
+        }
         return [
             {
                 "peer_id": peer,

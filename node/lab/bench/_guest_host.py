@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import secrets
+import shutil
 import subprocess
 import threading
 import time
@@ -88,7 +89,10 @@ def _create(release: Release, home: Home, count: int) -> list[Guest]:
     records = home.path.with_name("records")
     records.write_bytes(_neighbours_records())
     run_script("growth_ingest.py", records, home.database_path)
-    return [Guest(Guests(home.path).home(name), gateway, cookies[name]) for name in cookies]
+    guests = [Guest(Guests(home.path).home(name), gateway, cookies[name]) for name in cookies]
+    for guest in guests:
+        shutil.copy(home.database_path, guest.home.database_path)
+    return guests
 
 
 def _neighbours_records() -> bytes:
