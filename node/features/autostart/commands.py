@@ -15,6 +15,7 @@ from typing import Final
 
 import click
 
+from passby.node import _machine
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, command
 from passby.node.cli.text_streams import use_utf8_output
@@ -148,7 +149,9 @@ def _already_running_error(session: Session) -> LocalError:
 def _memory_max(home: Home) -> int:
     """Return the service's memory limit in bytes, higher if it hosts other users' nodes."""
     takes_guests = home.config_path.exists() and home.config().guests != "off"
-    return HOST_MEMORY_MAX if takes_guests else DAEMON_MEMORY_MAX
+    if not takes_guests:
+        return DAEMON_MEMORY_MAX
+    return max(HOST_MEMORY_MAX, _machine.memory_bytes() * 3 // 4 // 2**30 * 2**30)
 
 
 def _manage_system_unit(session: Session, action: str) -> None:

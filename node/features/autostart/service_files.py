@@ -24,7 +24,7 @@ from passby.protocol.i18n import gettext as _
 DAEMON_MEMORY_MAX: Final = 1024**3
 """Memory limit of the service in bytes: three times the use of a node with a million listings."""
 HOST_MEMORY_MAX: Final = 4 * 1024**3
-"""Memory limit in bytes for a node that hosts guests. Fifty take 2 GiB, and more when busy."""
+"""Lowest memory limit in bytes for a node that hosts guests. It may use 75% of a large machine."""
 
 
 DAEMON_FILES_MAX: Final = 4096

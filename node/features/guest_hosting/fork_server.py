@@ -82,7 +82,6 @@ class _Worker:
 
     pid: int
     channel: _channel.Channel
-    started_s: float
     stuck: set[str] = field(default_factory=set)
 
 
@@ -193,8 +192,6 @@ class ForkServer:
         for group, worker in self._workers.items():
             if not self._placement.members(group):
                 _send_signal(worker.pid, signal.SIGTERM)
-            elif time.monotonic() - worker.started_s > STEADY_AFTER_S:
-                self._placement.mark_stable(group)
 
     def _start_whoever_is_due(self) -> float:
         """Start the children that are due, and return the seconds until the next check."""
@@ -238,7 +235,7 @@ class ForkServer:
         if not pid:
             ours.close()
             return None
-        self._workers[group] = _Worker(pid, ours, time.monotonic())
+        self._workers[group] = _Worker(pid, ours)
         return self._workers[group]
 
     def _stop_all(self, wakeup_read_fd: int) -> None:

@@ -1,15 +1,16 @@
-"""Runs a guest's node in a child of the fork server, with limits on CPU, memory and files."""
+"""Runs one guest's node in a forked process, with limits on CPU, memory and files.
+
+Only `end_with_parent` is still in use. The rest is deprecated, because guests share `_workers`.
+"""
 
 from __future__ import annotations
 
 import ctypes
 import logging
 import os
-import random
 import resource
 import signal
 import sys
-import tempfile
 import time
 import traceback
 from collections.abc import Callable
@@ -17,6 +18,7 @@ from contextlib import suppress
 from typing import Final, NoReturn
 
 from passby.node.daemon.main import serve
+from passby.node.features.guest_hosting._workers import isolation as _isolation
 from passby.node.features.guest_hosting.guest_store import enforce_settings
 from passby.node.features.guest_hosting.limits import (
     GUEST_FILES_MAX,
@@ -46,7 +48,10 @@ def run_guest(home: Home, neighbour: str, link: str | None) -> NoReturn:
     """
     exit_code = Exit.FAILED
     try:
-        _isolate_from_parent(home)
+        end_with_parent()
+        _redirect_output(home)
+        _isolation.isolate(home.path, GUEST_MEMORY_MAX)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (GUEST_FILES_MAX, GUEST_FILES_MAX))
         CpuThrottle().keep()
         home = Home.open(home.path)
         enforce_settings(home, neighbour, link)
@@ -62,22 +67,6 @@ def run_guest(home: Home, neighbour: str, link: str | None) -> NoReturn:
             sys.stdout.flush()
             sys.stderr.flush()
         os._exit(exit_code)
-
-
-def _isolate_from_parent(home: Home) -> None:
-    """Drop the signal handlers, files and random state of the parent, and set resource limits."""
-    end_with_parent()
-    os.setsid()
-    _redirect_stdio(home)
-    os.closerange(3, resource.getrlimit(resource.RLIMIT_NOFILE)[0])
-    resource.setrlimit(resource.RLIMIT_NOFILE, (GUEST_FILES_MAX, GUEST_FILES_MAX))
-    resource.setrlimit(resource.RLIMIT_DATA, (GUEST_MEMORY_MAX, GUEST_MEMORY_MAX))
-    # Spool uploaded photos in the data directory, because the system's temporary directory may be
-    # held in memory.
-    tempfile.tempdir = str(home.path)
-    random.seed()
-    if (numpy_random := sys.modules.get("numpy.random")) is not None:
-        numpy_random.seed()
 
 
 def end_with_parent() -> None:
@@ -96,8 +85,8 @@ def end_with_parent() -> None:
         os._exit(Exit.FAILED)
 
 
-def _redirect_stdio(home: Home) -> None:
-    """Redirect stdin to /dev/null, and stdout and stderr to the guest's log file.
+def _redirect_output(home: Home) -> None:
+    """Redirect stdout and stderr to the guest's log file.
 
     A log larger than `GUEST_LOG_MAX` is truncated first.
     """
@@ -106,9 +95,8 @@ def _redirect_stdio(home: Home) -> None:
         if home.log_path.stat().st_size > GUEST_LOG_MAX:
             flags |= os.O_TRUNC
     log_fd = os.open(home.log_path, flags, 0o600)
-    null_fd = os.open(os.devnull, os.O_RDONLY)
-    for source_fd, target_fd in ((null_fd, 0), (log_fd, 1), (log_fd, 2)):
-        os.dup2(source_fd, target_fd)
+    for target_fd in (1, 2):
+        os.dup2(log_fd, target_fd)
 
 
 # CPU throttling: a guest's node gets an average share of one core, plus a burst allowance.

@@ -9,7 +9,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -22,7 +22,7 @@ from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import memory_of
 from passby.node.home.data_directory import Home
 from passby.node.lab.bench.growth_ledger import Size, shop_records
-from passby.node.lab.bench.growth_nodes import Release
+from passby.node.lab.bench.growth_nodes import Daemon, Release, wait_until_idle
 from passby.node.lab.bench.harness import children
 from passby.node.lab.bench.large_ledger_startup import CENTRE
 from passby.node.lab.demo.local_cluster import free_ports, wait_for
@@ -32,7 +32,8 @@ from passby.protocol.keys import Certificate, SigningKey
 
 LISTINGS: Final = 2_000
 _LISTINGS_PER_NEIGHBOUR: Final = 20
-_SAMPLE_EVERY_S: Final = 3
+_SIZE: Final = Size(_LISTINGS_PER_NEIGHBOUR, LISTINGS - _LISTINGS_PER_NEIGHBOUR, trades=0)
+_SAMPLE_EVERY_S: Final = 5
 _SCRIPTS: Final = Path(__file__).parent
 
 
@@ -60,10 +61,50 @@ class Host:
 @contextmanager
 def running(release: Release, count: int) -> Iterator[Host]:
     """Start a host with `count` new guests and `LISTINGS` listings, without waiting for it."""
-    with TemporaryDirectory(prefix="passby-bench-") as folder, ExitStack() as stack:
-        home = Home(Path(folder) / "ada")
+    with TemporaryDirectory(prefix="passby-bench-") as folder:
+        template, home = Home(Path(folder) / "template"), Home(Path(folder) / "ada")
+        _index_listings(release, template)
         guests = _create(release, home, count)
-        log = stack.enter_context(home.log_path.open("ab"))
+        for target in (home, *(guest.home for guest in guests)):
+            for path in (template.database_path, template.books_path, template.words_path):
+                shutil.copy(path, target.path)
+        with _daemon(release, home) as process:
+            host, stopped = Host(Client(home, ""), process.pid, guests), threading.Event()
+            threading.Thread(target=_sample_memory, args=(host, stopped), daemon=True).start()
+            try:
+                yield host
+            finally:
+                stopped.set()
+
+
+def _index_listings(release: Release, home: Home) -> None:
+    """Create a node that has stored and indexed the listings, as an established guest's has."""
+    _create(release, home, 0)
+    records = home.path.with_name("records")
+    records.write_bytes(_neighbours_records())
+    _run_script(release, "growth_ingest.py", records, home.database_path)
+    with _daemon(release, home) as process:
+        daemon = Daemon(release, home, process)
+        daemon.wait_until_loaded(_SIZE)
+        wait_until_idle(daemon)
+
+
+def _create(release: Release, home: Home, count: int) -> list[Guest]:
+    port, gateway_port = free_ports(2)
+    gateway = f"127.0.0.1:{gateway_port}" if count else "off"
+    arguments = (home.path, cell_text(cell_at(*CENTRE)), port, gateway, count)
+    cookies = json.loads(_run_script(release, "_guest_setup.py", *arguments))
+    return [Guest(Guests(home.path).home(name), gateway, cookies[name]) for name in cookies]
+
+
+def _run_script(release: Release, name: str, *arguments: object) -> bytes:
+    command = release.command(_SCRIPTS / name, *map(str, arguments))
+    return subprocess.check_output(command)  # noqa: S603  # our own script
+
+
+@contextmanager
+def _daemon(release: Release, home: Home) -> Iterator[subprocess.Popen[bytes]]:
+    with home.log_path.open("ab") as log:
         process = subprocess.Popen(  # noqa: S603  # passby itself
             release.command("-m", "passby.node.cli", "--home", home.path, "up"),
             stdin=subprocess.DEVNULL,
@@ -71,28 +112,12 @@ def running(release: Release, count: int) -> Iterator[Host]:
             stderr=log,
             start_new_session=True,
         )
-        stack.callback(_stop, process, Guests(home.path))
-        host, stopped = Host(Client(home, ""), process.pid, guests), threading.Event()
-        stack.callback(stopped.set)
-        threading.Thread(target=_sample_memory, args=(host, stopped), daemon=True).start()
-        yield host
-
-
-def _create(release: Release, home: Home, count: int) -> list[Guest]:
-    def run_script(name: str, *arguments: object) -> bytes:
-        command = release.command(_SCRIPTS / name, *map(str, arguments))
-        return subprocess.check_output(command)  # noqa: S603  # our own script
-
-    port, gateway_port = free_ports(2)
-    gateway, cell = f"127.0.0.1:{gateway_port}", cell_text(cell_at(*CENTRE))
-    cookies = json.loads(run_script("_guest_setup.py", home.path, cell, port, gateway, count))
-    records = home.path.with_name("records")
-    records.write_bytes(_neighbours_records())
-    run_script("growth_ingest.py", records, home.database_path)
-    guests = [Guest(Guests(home.path).home(name), gateway, cookies[name]) for name in cookies]
-    for guest in guests:
-        shutil.copy(home.database_path, guest.home.database_path)
-    return guests
+    try:
+        yield process
+    finally:
+        process.terminate()
+        process.wait()
+        wait_for("the end of the guests' nodes", lambda: Guests(home.path).launcher() is None)
 
 
 def _neighbours_records() -> bytes:
@@ -100,8 +125,7 @@ def _neighbours_records() -> bytes:
     root, key = (SigningKey(secrets.token_bytes(32)) for _ in range(2))
     certificate = Certificate.issue(root, key.public, now_ms)
     first = Identity(key, "Ben", certificate.raw, secrets.token_bytes(SALT_BYTES), b"")
-    size = Size(_LISTINGS_PER_NEIGHBOUR, LISTINGS - _LISTINGS_PER_NEIGHBOUR, trades=0)
-    records = shop_records(first, size, now_ms, _per_neighbour=_LISTINGS_PER_NEIGHBOUR)
+    records = shop_records(first, _SIZE, now_ms, _per_neighbour=_LISTINGS_PER_NEIGHBOUR)
     return b"".join(map(encode_record, records))
 
 
@@ -112,9 +136,3 @@ def _sample_memory(host: Host, stopped: threading.Event) -> None:
 
 def _tree_memory(pid: int) -> int:
     return memory_of(pid) + sum(map(_tree_memory, children(pid)))
-
-
-def _stop(process: subprocess.Popen[bytes], guests: Guests) -> None:
-    process.terminate()
-    process.wait()
-    wait_for("the end of the guests' nodes", lambda: guests.launcher() is None)

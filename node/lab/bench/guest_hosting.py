@@ -1,6 +1,6 @@
 """Benchmark of a node that hosts many guests (`passby dev bench guests`).
 
-There are 2,000 listings of 100 neighbours nearby, which all ledgers hold from the start. Every
+There are 2,000 listings of 100 neighbours nearby, which all nodes have already indexed. Every
 guest has an alert and a route, and has opened the app. Every tenth guest is *active*: it loads a
 page every few seconds through the gateway, and listens for live updates.
 

@@ -358,3 +358,18 @@ async def test_a_confirmed_external_address_overrides_the_one_the_router_reports
     assert me.reach.outside(said) == [first.replace("80.1.0.2", "80.9.9.9"), by_v6]
     me.reach.found = ReachResult(IPv4Address("80.9.9.9"), 8080, reached=False)
     assert me.reach.outside(said) == [first, by_v6]
+
+
+@pytest.mark.slow
+async def test_a_larger_capacity_admits_more_peers_and_all_guests_in_addition(monkeypatch):
+    monkeypatch.setattr("passby.node.net_libp2p.host.INBOUND_MAX", 2)
+    monkeypatch.setattr("passby.node.net_libp2p.limits.CONNECTIONS_MAX", 4)
+    host = make("host")
+    clients = [make(f"client {number}", listens=False) for number in range(10)]
+    guests = frozenset(client.network.peer_id for client in clients[5:])
+    async with up(host, *clients):
+        host.network.gate.capacity.update(scale=2, guests=guests)
+        for client in clients:
+            await client.network.connect(host.address, keep=False)
+        await eventually(lambda: guests <= host.network.peers().keys())
+        await eventually(lambda: len(host.network.peers().keys() - guests) == 4)

@@ -23,14 +23,15 @@ class Placement:
         self._crashed: set[int] = set()
 
     def group_of(self, name: str) -> int:
-        """Return a guest's group. A new guest joins the smallest one that has not crashed."""
+        """Return a guest's group. A new guest prefers a small one that has not crashed."""
         if name not in self._groups:
             sizes = Counter(self._groups.values())
-            self._groups[name] = (
-                next(self._numbers)
-                if len(sizes) < self._groups_max
-                else min(sizes, key=lambda group: (group in self._crashed, sizes[group]))
-            )
+
+            def rank(group: int) -> tuple[bool, bool, int]:
+                return sizes[group] > GUESTS_PER_WORKER, group in self._crashed, sizes[group]
+
+            has_room = len(sizes) < self._groups_max
+            self._groups[name] = next(self._numbers) if has_room else min(sizes, key=rank)
         return self._groups[name]
 
     def members(self, group: int) -> list[str]:
@@ -51,8 +52,6 @@ class Placement:
         if has_spare and len(leaving) < len(members):
             new_group = next(self._numbers)
             self._crashed.add(new_group)
+            if suspects:
+                self._crashed.remove(group)
             self._groups.update(dict.fromkeys(leaving, new_group))
-
-    def mark_stable(self, group: int) -> None:
-        """Let a group that has crashed take new guests again."""
-        self._crashed.discard(group)

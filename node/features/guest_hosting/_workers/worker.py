@@ -10,12 +10,9 @@ import faulthandler
 import gc
 import logging
 import os
-import random
-import resource
 import select
 import signal
 import sys
-import tempfile
 import time
 import traceback
 from collections import Counter
@@ -27,6 +24,7 @@ from passby.node.daemon._thread_logs import ThreadLogs
 from passby.node.daemon.memory_tuning import GIVE_BACK_EVERY_S
 from passby.node.features.guest_hosting._workers.channel import Channel, Kind
 from passby.node.features.guest_hosting._workers.guest_thread import GuestThread, LoopMeter
+from passby.node.features.guest_hosting._workers.isolation import isolate
 from passby.node.features.guest_hosting._workers.placement import GUESTS_PER_WORKER
 from passby.node.features.guest_hosting.guest_process import end_with_parent
 from passby.node.features.guest_hosting.guest_store import Guests
@@ -41,6 +39,7 @@ from passby.protocol.errors import Exit
 CHECK_EVERY_S: Final = 5
 STUCK_AFTER_CHECKS: Final = 12
 """Checks without progress before a thread counts as hung. Unlike time, they stop in a suspend."""
+_BLOCKED_MAX_S: Final = 60
 _MEMORY_MAX: Final = GUEST_MEMORY_MAX + GUESTS_PER_WORKER * 128 * 2**20
 """RLIMIT_DATA of a worker. Most of it is for thread stacks, which are hardly touched."""
 
@@ -51,7 +50,9 @@ def run_worker(guests: Guests, address: str, origin: str | None, channel: Channe
     """Run a worker in this newly forked process until SIGTERM, and then exit the process."""
     exit_code = Exit.FAILED
     try:
-        _isolate_from_parent(guests, channel)
+        end_with_parent()
+        isolate(guests.path / ".uploads", _MEMORY_MAX, channel.fileno())
+        _machine.allow_open_files(GUESTS_PER_WORKER * GUEST_FILES_MAX)
         exit_code = _Worker(guests, address, origin, channel).run()
     except BaseException:  # noqa: BLE001 - log the bug, never return to the parent's code
         traceback.print_exc()
@@ -59,25 +60,6 @@ def run_worker(guests: Guests, address: str, origin: str | None, channel: Channe
         with suppress(OSError, ValueError):
             sys.stderr.flush()
         os._exit(exit_code)
-
-
-def _isolate_from_parent(guests: Guests, channel: Channel) -> None:
-    """Drop the signal handlers, files and random state of the parent, and set resource limits."""
-    end_with_parent()
-    os.setsid()
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    os.closerange(3, channel.fileno())
-    os.closerange(channel.fileno() + 1, resource.getrlimit(resource.RLIMIT_NOFILE)[0])
-    _machine.allow_open_files(GUESTS_PER_WORKER * GUEST_FILES_MAX)
-    with suppress(ValueError):  # a lower limit applies already
-        resource.setrlimit(resource.RLIMIT_DATA, (_MEMORY_MAX, _MEMORY_MAX))
-    # Spool uploads on disk, because the system's temporary directory may be held in memory.
-    spool = guests.path / ".uploads"
-    spool.mkdir(mode=0o700, exist_ok=True)
-    tempfile.tempdir = str(spool)
-    random.seed()
-    if (numpy_random := sys.modules.get("numpy.random")) is not None:
-        numpy_random.seed()
 
 
 class _Worker:
@@ -101,7 +83,7 @@ class _Worker:
         check_at_s = trim_at_s = time.monotonic()
         while self._exit_code is None:
             # This timer needs no GIL, so it also ends a worker in which one C call blocks all.
-            faulthandler.dump_traceback_later(CHECK_EVERY_S * STUCK_AFTER_CHECKS, exit=True)
+            faulthandler.dump_traceback_later(_BLOCKED_MAX_S, exit=True)
             select.select([self._channel.fileno(), self._wakeups], [], [], CHECK_EVERY_S)
             with suppress(BlockingIOError):
                 os.read(self._wakeups, 4096)

@@ -99,17 +99,10 @@ def test_a_process_within_its_cpu_share_or_its_burst_never_pauses(
 
 
 @pytest.mark.e2e
-def test_only_guests_are_throttled_and_others_answer_while_one_is_paused(
+def test_other_guests_answer_while_one_worker_is_frozen(
     ada: Operator, greedy: MovedIn, other: MovedIn
 ) -> None:
-    def handles_cpu_timer(pid: int) -> bool:
-        caught = re.findall(r"SigCgt:\s*(\w+)", Path(f"/proc/{pid}/status").read_text())[0]
-        return bool(int(caught, 16) >> (signal.SIGPROF - 1) & 1)
-
     pid = ada.wait_for_guest("Max")
-    assert ada.pid
-    assert handles_cpu_timer(pid)
-    assert not handles_cpu_timer(ada.pid)
     os.kill(pid, signal.SIGSTOP)
     try:
         assert other.get("/node/phone").status == 200
@@ -151,12 +144,12 @@ class SlowForm:
 def test_a_guest_can_upload_only_one_form_with_photos_at_a_time(
     ada: Operator, greedy: MovedIn, other: MovedIn
 ) -> None:
-    home, pid = ada.guests.home("Max").path, ada.wait_for_guest("Max")
+    spool, pid = ada.guests.path / ".uploads", ada.wait_for_guest("Max")
 
     def on_their_way() -> int:
         """Return the number of uploads in progress, which are unlinked temporary files."""
         opened = (one.readlink() for one in Path(f"/proc/{pid}/fd").iterdir() if one.is_symlink())
-        return sum(one.parent == home and one.name.startswith("#") for one in opened)
+        return sum(one.parent == spool and one.name.startswith("#") for one in opened)
 
     forms = [SlowForm(greedy) for _ in range(3)]
     wait_for("a file", on_their_way)

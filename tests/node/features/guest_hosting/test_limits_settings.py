@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,6 +12,7 @@ from tests.private_state import stored_bytes, with_database
 from tests.shell import run_passby
 
 from passby.node.clock import machine_clock
+from passby.node.features.guest_hosting._capacity import guests_max, open_places
 from passby.node.features.guest_hosting.guest_store import (
     _CHOSEN,
     _FIXED_SETTINGS,
@@ -22,8 +24,6 @@ from passby.node.features.guest_hosting.guest_store import (
 from passby.node.features.guest_hosting.limits import (
     COMING_FOR_MS,
     COMING_MAX,
-    GUESTS_MAX,
-    KEPT_FREE,
     MachineResources,
     check_load,
     check_space,
@@ -89,16 +89,16 @@ def test_a_full_or_overloaded_host_accepts_no_more_guests(tmp_path: Path) -> Non
     check_load(fine)
     check_space(fine)
     with pytest.raises(RefusedError, match="too busy"):
-        check_load(fine._replace(load=5.0))
+        check_load(fine._replace(load=5.0 * os.cpu_count()))
     for short in (fine._replace(memory=200 * 2**20 - 1), fine._replace(disk=2**30 - 1)):
         with pytest.raises(RefusedError, match="for another guest"):
             check_space(short)
 
     guests = Guests(tmp_path)
-    for number in range(GUESTS_MAX):
+    for number in range(guests_max(guests)):
         guests.invite(f"Flat {number}", 1)
     guests.invite("Flat 3", 1)  # a replacement link for an existing guest
-    with pytest.raises(RefusedError, match="50 guests"):
+    with pytest.raises(RefusedError, match=f"{guests_max(guests)} guests"):
         guests.invite("One more", 1)
 
 
@@ -113,7 +113,7 @@ def test_pending_open_signups_are_limited(tmp_path: Path, monkeypatch: pytest.Mo
     with pytest.raises(RefusedError, match="can't accept new guests"):
         let_come(guests, "Eva", 1)
     assert let_come(guests, "Eva", COMING_FOR_MS + 1)
-    for number in range(GUESTS_MAX - KEPT_FREE):
+    for number in range(open_places(guests)):
         guests.invite(f"Flat {number}", COMING_FOR_MS * 2)
     with pytest.raises(RefusedError, match="can't accept new guests"):
         let_come(guests, "Eva", COMING_FOR_MS * 3)

@@ -7,7 +7,7 @@ import os
 import pytest
 from tests.node.features.road_map.river_town import ROADSIDE, install, needs_extra
 
-from passby.node.features._road_map import pbf_blocks, resources, worker
+from passby.node.features._road_map import pbf_blocks, worker
 from passby.node.features._road_map.failures import Failure, MapError
 from passby.node.home import _streets
 
@@ -79,7 +79,7 @@ def test_a_bad_download_is_refused(origin, tmp_path, name, failure):
 def test_an_import_that_needs_too_much_memory_does_not_start(
     origin, extract, tmp_path, monkeypatch
 ):
-    monkeypatch.setattr(resources, "memory_limit", lambda: 300 * 10**6)
+    monkeypatch.setattr("passby.node._machine.memory_bytes", lambda: 300 * 10**6)
     assert failure_of(extract, tmp_path / "file") is Failure.LOW_MEMORY
     assert failure_of(f"{origin}/latest.osm.pbf", tmp_path) is Failure.LOW_MEMORY
     assert (tmp_path / "map/scratch/extract").stat().st_size == 0

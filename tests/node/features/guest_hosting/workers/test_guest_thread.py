@@ -1,0 +1,31 @@
+"""The CPU limit of a guest's event loop, on a simulated clock."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from passby.node.features.guest_hosting._workers import guest_thread
+from passby.node.features.guest_hosting.limits import WORK_AT_ONCE_S, WORK_SHARE
+
+
+@pytest.mark.parametrize(
+    ("own_share", "is_alone", "is_throttled"),
+    [(1, False, True), (0.2, False, False), (0.2, True, True)],
+)
+def test_a_guest_in_a_busy_process_pauses_only_for_work_that_is_its_own(
+    monkeypatch, own_share, is_alone, is_throttled
+):
+    worked_s, pauses = 0, []
+    clock = SimpleNamespace(
+        monotonic=lambda: worked_s + sum(pauses), thread_time=lambda: own_share * worked_s
+    )
+    monkeypatch.setattr(guest_thread, "time", clock)
+    monkeypatch.setattr(guest_thread, "os", SimpleNamespace(times=lambda: [worked_s]))
+    meter = guest_thread.LoopMeter(lambda: is_alone, pauses.append)
+    while worked_s < 100:
+        worked_s += 0.01
+        meter.before_io_wait(0)
+        assert worked_s > WORK_AT_ONCE_S or not pauses
+    expected_s = (100 - WORK_AT_ONCE_S) / WORK_SHARE if is_throttled else 100
+    assert clock.monotonic() == pytest.approx(expected_s, rel=0.02)
+    assert max(pauses, default=0) <= 1
