@@ -22,9 +22,9 @@ from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import memory_of
 from passby.node.home.data_directory import Home
 from passby.node.lab.bench.growth_ledger import Size, shop_records
-from passby.node.lab.bench.growth_nodes import Daemon, Release, wait_until_idle
+from passby.node.lab.bench.growth_nodes import Daemon, Release
 from passby.node.lab.bench.harness import children
-from passby.node.lab.bench.large_ledger_startup import CENTRE
+from passby.node.lab.bench.large_ledger_startup import CENTRE, UP_WITHIN_S
 from passby.node.lab.demo.local_cluster import free_ports, wait_for
 from passby.node.trust.own_device_identity import Identity
 from passby.protocol.entry import SALT_BYTES, encode_record
@@ -34,6 +34,7 @@ LISTINGS: Final = 2_000
 _LISTINGS_PER_NEIGHBOUR: Final = 20
 _SIZE: Final = Size(_LISTINGS_PER_NEIGHBOUR, LISTINGS - _LISTINGS_PER_NEIGHBOUR, trades=0)
 _SAMPLE_EVERY_S: Final = 5
+_IDLE_CPU_S: Final = 0.08
 _SCRIPTS: Final = Path(__file__).parent
 
 
@@ -86,7 +87,14 @@ def _index_listings(release: Release, home: Home) -> None:
     with _daemon(release, home) as process:
         daemon = Daemon(release, home, process)
         daemon.wait_until_loaded(_SIZE)
-        wait_until_idle(daemon)
+        wait_for("the end of indexing", lambda: _is_idle(daemon), UP_WITHIN_S)
+
+
+def _is_idle(daemon: Daemon) -> bool:
+    """Watch a node for some seconds, because its classifier pauses between batches."""
+    before_s = daemon.cpu_s()
+    time.sleep(_SAMPLE_EVERY_S)
+    return daemon.cpu_s() - before_s < _IDLE_CPU_S
 
 
 def _create(release: Release, home: Home, count: int) -> list[Guest]:

@@ -57,13 +57,16 @@ def test_guests_in_one_process_see_only_their_own_data_and_language(host):
     guests = {name: host.take(name) for name in NAMES}
     assert len({host.wait_for_guest(name) for name in NAMES}) == 1
     languages = dict(zip(NAMES, ("de", "en", "de"), strict=True))
+    paths = {}
     for name in NAMES:
         item = {"product": {"name": f"Diary of {name}"}, "amount": 1}
-        host.node(name).call("POST", "/v1/things", body={"things": [item]})
+        stored = host.node(name).call("POST", "/v1/things", body={"things": [item]})
+        paths[name] = f"/at-home/{stored['things'][0]['id']}"
+    assert "Diary" not in guests["Bruno"].get(paths["Marta"]).page
 
     def load(name):
         headers = {"Cookie": guests[name].cookie, "Accept-Language": languages[name]}
-        return name, ask(guests[name].origin, "/at-home", **headers).page
+        return name, ask(guests[name].origin, paths[name], **headers).page
 
     with ThreadPoolExecutor(6) as pool:
         for name, page in pool.map(load, NAMES * 15):
