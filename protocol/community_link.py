@@ -1,7 +1,9 @@
 """Community links: the permanent, public address of a community node.
 
     link = "passby://join/c-" ‖ base64url(data ‖ crc32(data) u32)
-    data = msgpack [key b32, [multiaddr text], cell u64, name text]
+    data = msgpack [key b32, [multiaddr text], cell u64, name text, [[key b32, [multiaddr text]]]]
+
+The last element names the other nodes of the community, and is omitted if there are none.
 
 The key is that of the node's peer id, which the addresses omit to keep the QR code small. A link is
 copied from paper and wrapped by mail programs, so it has a checksum. It needs no signature, because
@@ -13,8 +15,9 @@ from __future__ import annotations
 import base64
 import re
 import zlib
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, Self
 
 from passby.protocol.codec import Value, decode, encode
@@ -47,12 +50,14 @@ class CommunityLink:
         addresses: its public multiaddrs without the peer id, best first.
         cell: the H3 topic cell of the community's area.
         name: the node's display name.
+        others: the community's other nodes. The link has only their keys and addresses.
     """
 
     key: bytes
     addresses: tuple[str, ...]
     cell: int
     name: str
+    others: tuple[CommunityLink, ...] = ()
 
     @property
     def peer_id(self) -> str:
@@ -62,10 +67,22 @@ class CommunityLink:
         """Return the addresses in a form that can be dialled, with the peer id."""
         return tuple(f"{address}/p2p/{self.peer_id}" for address in self.addresses)
 
+    def with_others(self, others: Iterable[CommunityLink]) -> CommunityLink:
+        """Return a link that names as many of the community's other nodes as fit."""
+        link = replace(self, others=())
+        for other in others:
+            node = CommunityLink(other.key, other.addresses, self.cell, self.name)
+            longer = replace(link, others=(*link.others, node))
+            is_new = all(node.key != known.key for known in (link, *link.others))
+            if is_new and len(longer.text()) <= COMMUNITY_LINK_MAX:
+                link = longer
+        return link
+
     def text(self) -> str:
         """Return the link. The caller must check it against `COMMUNITY_LINK_MAX`."""
         addresses: list[Value] = list(self.addresses)
-        data = encode([self.key, addresses, self.cell, self.name])
+        others: list[Value] = [[other.key, [*other.addresses]] for other in self.others]
+        data = encode([self.key, addresses, self.cell, self.name, *([others] if others else [])])
         encoded = base64.urlsafe_b64encode(data + _checksum(data))
         return COMMUNITY_PREFIX + encoded.rstrip(b"=").decode()
 
@@ -86,16 +103,32 @@ class CommunityLink:
         except (ValueError, RemoteError):
             fields = None
         match fields:
-            case [bytes(key), list(addresses), int(cell), str(name), *_unknown] if (
-                len(key) == KEY_BYTES
-                and 1 <= len(addresses) <= COMMUNITY_ADDRESSES_MAX
-                and all(isinstance(item, str) and _ADDRESS.fullmatch(item) for item in addresses)
+            case [bytes(key), list(addresses), int(cell), str(name), *rest] if _is_node(
+                key, addresses
             ):
-                return cls(key, tuple(map(str, addresses)), cell, name)
+                others = _other_nodes(rest[0] if rest else None, cell, name)
+                return cls(key, tuple(map(str, addresses)), cell, name, tuple(others))
         raise UsageError(
             _("This community link is incomplete or damaged."),
             _("Scan its QR code again, or copy the whole link without spaces or line breaks."),
         )
+
+
+def _is_node(key: bytes, addresses: list[Value]) -> bool:
+    return (
+        len(key) == KEY_BYTES
+        and 1 <= len(addresses) <= COMMUNITY_ADDRESSES_MAX
+        and all(isinstance(item, str) and _ADDRESS.fullmatch(item) for item in addresses)
+    )
+
+
+def _other_nodes(nodes: Value, cell: int, name: str) -> Iterator[CommunityLink]:
+    for node in nodes if isinstance(nodes, list) else ():
+        match node:
+            case [bytes(key), list(addresses), *_unknown] if _is_node(key, addresses):
+                yield CommunityLink(key, tuple(map(str, addresses)), cell, name)
+            case _:
+                pass
 
 
 def community_link_in(text: str) -> str | None:

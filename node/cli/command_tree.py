@@ -84,7 +84,7 @@ _ITEM_VERBS: Final = (
     "list show add keep note open use measure put take lose find recycle throw-away sold split "
     "merge undo offer give lend link history account scan label import export notices answer mute"
 )
-_COMMUNITY_VERBS: Final = "on off status open link leave"
+_COMMUNITY_VERBS: Final = "on off status open link leave nodes add-node remove-node"
 
 _MOVES: Final = {
     "search": "book",

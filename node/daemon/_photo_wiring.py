@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from passby.geo.book_lots import Side
+from passby.node._community import Community
 from passby.node.home._persistent_maps import LazyMaps
 from passby.node.market._own_retractions import is_live
 from passby.node.market._retractions import Retractions
@@ -31,7 +32,13 @@ def make_pictures(node: Participant, path: Path) -> Pictures:
 
     is_member = partial(node.part(Grants).has, Reason.MEMBER)
     held = HeldPhotos(
-        path, node.chains, node.part(LazyMaps), node.part(Uptime), offers_of, is_member
+        path,
+        node.chains,
+        node.part(LazyMaps),
+        node.part(Uptime),
+        offers_of,
+        is_member,
+        node.part(Community),
     )
     if not node.identity.trip:  # it may be on a metered connection
         node.replication.on_introduced(held.introduced)

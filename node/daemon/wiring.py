@@ -10,12 +10,14 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from typing import Final
 
 import trio
 
 from passby.geo.cells import parse_cell
 from passby.ledger.witness_policy import Policy
+from passby.node import _community
 from passby.node.api.service import Service
 from passby.node.clock import Clock, machine_clock
 from passby.node.daemon import _photo_wiring
@@ -30,6 +32,7 @@ from passby.node.home.config import Config
 from passby.node.home.crash_log import DaemonRuns
 from passby.node.home.data_directory import Home
 from passby.node.home.follow_list import FollowedAuthors
+from passby.node.messages import _own_prekeys
 from passby.node.messages.backup_host import BackupKeeper, BackupStore
 from passby.node.messages.daily_backup import DailyBackup
 from passby.node.net_libp2p import Libp2pNetwork
@@ -206,23 +209,36 @@ def make_service(
 def keep_backups(home: Home, node: Participant) -> BackupKeeper:
     """Store backups for the user's other devices and peers whose mailbox this node hosts."""
     root_key = None if home.is_trip else Certificate.parse(home.certificate).root
-    store = BackupStore(home.backups_path, node.clock)
-    return BackupKeeper(node.network, node.chains, store, node.holds_for, root_key)
+    community = node.part(_community.Community)
+    store = BackupStore(home.backups_path, node.clock, _partners=community)
+    return BackupKeeper(
+        node.network, node.chains, store, node.holds_for, root_key, _partners=community
+    )
 
 
 def make_daily_backup(
     home: Home, node: Participant, *, _is_read_only: Callable[[], bool] = bool
 ) -> DailyBackup:
     """Build the component that uploads an encrypted backup of this node to peers every day."""
+    hosted = node.part(_community.Hosted)
 
     def fit(
-        peers: Sequence[str], now_ms: int, bytes_max: int | None
+        peers: Sequence[str], now_ms: int, bytes_max: int | None, *extra: tuple[str, bytes]
     ) -> tuple[bytes, tuple[str, ...]]:
         # This runs in a thread while the node modifies its peer list, so read the list from disk.
         addresses = [*peers, *bootstrap_addresses_for_backup(home)]
         backup = Backup.of(home, addresses, now_ms, _bytes_max=bytes_max)
         notes = _backup_parts.notes_in(backup.files)
-        return backup.seal(), notes.left_out if notes else ()
+        return replace(backup, files=backup.files + extra).seal(), notes.left_out if notes else ()
+
+    def fit_upload(
+        peers: Sequence[str], now_ms: int, bytes_max: int
+    ) -> tuple[bytes, tuple[str, ...]]:
+        if not hosted.has_partners():
+            return fit(peers, now_ms, bytes_max)
+        # The next device needs them to read the mail that the host's partners hold.
+        prekeys = node.part(_own_prekeys.OwnPrekeys).for_backup()
+        return fit(peers, now_ms, bytes_max - len(prekeys[1]), prekeys)
 
     def sealed_backup(peers: Sequence[str], now_ms: int) -> bytes:
         is_guest = home.path.parent.name == "guests"
@@ -243,7 +259,8 @@ def make_daily_backup(
         node.identity.key,
         sealed_backup,
         home.kept_path,
-        _fit=fit,
+        _fit=fit_upload,
+        _hosted=hosted,
         _obstacle=obstacle,
     )
 

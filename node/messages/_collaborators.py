@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from passby.node._community import Hosted
 from passby.node.messages._copy_outbox import CopyOutbox
 from passby.node.messages._deletions import Deletions
 from passby.node.messages._own_prekeys import OwnPrekeys
@@ -14,6 +15,7 @@ from passby.node.messages._request_receipts import RequestReceipts
 from passby.node.network.interface import PeerId
 from passby.protocol.direct_messages import Message, Status
 from passby.protocol.entry import Record
+from passby.protocol.sealed_box import BoxKey
 
 LoadContext = Callable[[Message], Awaitable[None]]
 """Stores the ledger entries that a message brings or needs."""
@@ -40,6 +42,8 @@ class Collaborators:
         deletions: the messages that must not be stored again.
         photos: a fourth outbox, for the attachments that carry photos.
         receive_photo: stores such an attachment.
+        former_boxes: the box keys of the devices from whose backups this one was restored.
+        hosted: protects a guest's messages against the loss of the host.
     """
 
     requests: RequestReceipts | None = None
@@ -53,3 +57,5 @@ class Collaborators:
     deletions: Deletions | None = None
     photos: PhotoOutbox | None = None
     receive_photo: Callable[[Message, AcceptMessage, LoadContext], Awaitable[Status]] = _refuse
+    former_boxes: Sequence[BoxKey] = ()
+    hosted: Hosted = field(default_factory=Hosted)

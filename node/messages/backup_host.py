@@ -3,12 +3,16 @@
 A node stores backups for the user's other devices, and for devices whose mailbox it runs. Only a
 backup's owner can decrypt it. A peer that asks to fetch a backup must first prove that it has the
 owner's root key, and learns nothing about the stored backups otherwise.
+
+The backups of guests, whether of this node or of another in its community, have no rate limit and
+no fixed total. The free disk space limits them.
 """
 
 from __future__ import annotations
 
 import logging
 import re
+import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -17,6 +21,7 @@ from typing import Final
 
 import trio
 
+from passby.node import _community
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import (
     files_in,
@@ -90,7 +95,10 @@ class BackupKeeper:
         store: BackupStore,
         holds_for: Callable[[bytes], bool],
         person: bytes | None,
+        *,
+        _partners: _community.Community | None = None,
     ) -> None:
+        self._community = _partners or _community.Community()
         self._network = network
         self._chains = chains
         self.store = store
@@ -105,7 +113,8 @@ class BackupKeeper:
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S) as scope:
             request = parse_keeper_request(await read_framed(stream, KEEP_MAX))
-            if not self._rate_limits.take(stream.peer, trio.current_time()):
+            is_guests = isinstance(request, KeepBackup) and self._is_guests(request, stream.peer)
+            if not is_guests and not self._rate_limits.take(stream.peer, trio.current_time()):
                 await _send_status(stream, KeepStatus.NOT_NOW)
                 return
             try:
@@ -117,6 +126,15 @@ class BackupKeeper:
             except LocalError as error:
                 log.warning("could not store another user's backup: %s", error)
                 await _send_status(stream, KeepStatus.NOT_NOW)
+
+    def _is_guests(self, request: KeepBackup, peer: PeerId) -> bool:
+        """Return whether an upload is the backup of a guest of this node, or of the uploader."""
+        community, device = self._community, request.certificate.device
+        is_partners = community.is_partner(peer) and device in community.partner_guests
+        return is_partners or device in community.guests()
+
+    def _is_busy(self) -> bool:
+        return self._active_transfers >= BACKUPS_CARRIED_MAX * self._community.scale
 
     @contextmanager
     def _transfer(self, scope: trio.CancelScope) -> Iterator[None]:
@@ -131,7 +149,7 @@ class BackupKeeper:
     async def _receive_upload(
         self, stream: Stream, asked: KeepBackup, scope: trio.CancelScope
     ) -> None:
-        status = self._check_upload(asked)
+        status = self._check_upload(asked, is_guests=self._is_guests(asked, stream.peer))
         if status is not KeepStatus.SEND:
             await _send_status(stream, status)
             return
@@ -141,19 +159,25 @@ class BackupKeeper:
             if not asked.is_about(data):
                 raise RemoteError(Code.BAD_FIELD, "backup does not match its signature")
             is_stored = await self.store.put(asked, data)
+        for callback in self._community.on_backup if is_stored else ():
+            await callback(asked.certificate.device, asked.made_at_ms)
         await _send_status(stream, KeepStatus.KEPT if is_stored else KeepStatus.NOT_NOW)
 
-    def _check_upload(self, request: KeepBackup) -> KeepStatus:
+    def _check_upload(self, request: KeepBackup, *, is_guests: bool) -> KeepStatus:
         """Return SEND if the announced backup may be uploaded, else the reason for refusing."""
         certificate = request.certificate
         if self._chains.is_closed(certificate.device):
             # Someone who has a lost or stolen device must not be able to overwrite a good backup.
             return KeepStatus.NOT_SERVED
-        if certificate.root != self._own_root and not self._is_hosted(certificate.device):
+        if not (
+            is_guests or certificate.root == self._own_root or self._is_hosted(certificate.device)
+        ):
             return KeepStatus.NOT_SERVED
         if request.size > KEPT_BACKUP_MAX:
             return KeepStatus.TOO_LARGE
         existing = self.store.of_device(certificate.device)
+        if is_guests and existing == _metadata(request):  # the earlier response was lost
+            return KeepStatus.KEPT
         # A stored backup that is dated in the future came from a wrong clock, so any backup may
         # replace it.
         if (
@@ -161,7 +185,7 @@ class BackupKeeper:
             and request.made_at_ms <= existing.made_at_ms <= self._chains.now_ms()
         ):
             return KeepStatus.NOT_NOW
-        if self._active_transfers >= BACKUPS_CARRIED_MAX or not self.store.has_room(request):
+        if self._is_busy() or not self.store.has_room(request):
             return KeepStatus.NOT_NOW
         return KeepStatus.SEND
 
@@ -179,7 +203,7 @@ class BackupKeeper:
         challenge = fetching_backup(nonce, self._network.peer_id, stream.peer)
         if len(signature) != SIGNATURE_BYTES or not verify(request.root, signature + challenge):
             raise RemoteError(Code.BAD_SIGNATURE, "another's backup asked for")
-        if self._active_transfers >= BACKUPS_CARRIED_MAX:
+        if self._is_busy():
             await _send_status(stream, KeepStatus.NOT_NOW)
             return
         with self._transfer(scope):
@@ -205,13 +229,18 @@ BACKUPS_OF_PERSON_MAX: Final = 8
 Beyond this, the oldest backup is deleted.
 """
 BACKUPS_BYTES_MAX: Final = 256 * 2**20
-"""Maximum total size in bytes of the backups stored for others, about that of a ledger."""
+"""Maximum total size in bytes of the backups stored for others, about that of a ledger.
+
+A community node on a larger machine allows a multiple of it.
+"""
 BACKUP_FOR_S: Final = 366 * 24 * 3600
 """Age in seconds after which a backup that was not renewed may be deleted.
 
 Someone who has lost all their devices has a year to restore.
 """
 
+_FREE_BYTES_MIN: Final = 256 * 2**20
+"""Disk space that guests' backups always leave free."""
 _LENGTH_MAX = 2
 """Maximum size in bytes of the uvarint length prefix of a KEEP header."""
 
@@ -234,7 +263,10 @@ class BackupStore:
         clock: returns the time in Unix milliseconds, to decide which backups have expired.
     """
 
-    def __init__(self, path: Path, clock: Clock) -> None:
+    def __init__(
+        self, path: Path, clock: Clock, *, _partners: _community.Community | None = None
+    ) -> None:
+        self._community = _partners or _community.Community()
         self._path = path
         self._clock = clock
         self._metadata: dict[bytes, HeldBackup] = {}
@@ -275,9 +307,20 @@ class BackupStore:
 
     def has_room(self, asked: KeepBackup) -> bool:
         """Return whether the backup fits within the total size limit after evictions."""
-        evicted = self._evicted_by(asked)
-        used_bytes = sum(backup.size for backup in self._metadata.values() if backup not in evicted)
-        return used_bytes + asked.size <= BACKUPS_BYTES_MAX
+        evicted, community = set(self._evicted_by(asked)), self._community
+        guests = {*community.guests(), *community.partner_guests}
+        is_guests = asked.certificate.device in guests
+        total_bytes = asked.size + sum(
+            backup.size
+            for backup in self._metadata.values()
+            if backup not in evicted and (backup.device in guests) == is_guests
+        )
+        if not is_guests:
+            return total_bytes <= BACKUPS_BYTES_MAX * community.scale
+        # At least as much space as these backups take stays free for the accounts themselves.
+        growth = asked.size - sum(backup.size for backup in evicted)
+        free_bytes = shutil.disk_usage(self._path.parent).free - growth
+        return growth <= 0 or free_bytes >= max(total_bytes, _FREE_BYTES_MIN)
 
     def _evicted_by(self, request: KeepBackup) -> Sequence[HeldBackup]:
         """Return the backups that storing the new one would remove.

@@ -5,6 +5,8 @@ a day when it is connected. Among neighbours, one copy is enough. The order of p
 device's mailbox, then a previous keeper, then any other trusted peer. A peer whose user has not
 agreed to store backups refuses, and is tried again later.
 
+A guest in a community of several nodes uploads after each change instead, and hardly while idle.
+
 The module also has the client side of the backup protocol, including fetching a backup for a
 restore.
 """
@@ -22,6 +24,7 @@ from typing import Final, NamedTuple
 import msgspec
 import trio
 
+from passby.node import _community
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.data_directory import SEED_BYTES
 from passby.node.messages.backup_host import BACKUP_PROTOCOL
@@ -67,6 +70,12 @@ The peer's user may agree at any time, and will then want to see that it works.
 BACKUP_PLACES_MAX: Final = 16
 """Maximum number of keepers to remember: the user's other devices and a few neighbours."""
 
+_UNCHANGED_S: Final = 20 * 24 * 3600
+"""Age at which a guest's backup is renewed without a change, before it counts as outdated."""
+_GUEST_PAUSE_S: Final = 30
+"""Minimum seconds between a guest's uploads."""
+_GUEST_BYTES_PER_S: Final = 64 * 1024
+"""A large backup extends that pause, to under five minutes, which spares the hosts' disks."""
 MakeBackup = Callable[[Sequence[str], int], bytes]
 """A function that builds an encrypted backup.
 
@@ -144,7 +153,10 @@ class DailyBackup:
         *,
         _fit: Callable[[Sequence[str], int, int], _Fitted] | None = None,
         _obstacle: Callable[[], str] = str,
+        _hosted: _community.Hosted | None = None,
     ) -> None:
+        self._hosted = _hosted or _community.Hosted()
+        self._paused_until_s = float("-inf")
         self._fit = _fit or self._full_or_small
         self._refusing: set[bytes] = set()
         self._obstacle = _obstacle
@@ -195,6 +207,8 @@ class DailyBackup:
         while True:
             await self._upload_if_due(self._certificate)
             await trio.sleep(BACKUP_LOOK_S)
+            if self._hosted.changed_ms is not None:
+                await trio.sleep_until(self._paused_until_s)
 
     async def _upload_if_due(self, certificate: Certificate) -> None:
         keepers = list(self._due_keepers())
@@ -241,6 +255,8 @@ class DailyBackup:
             if len(data) == refused:
                 break
             header, refused = sign(data), len(data)
+            pause_s = _GUEST_PAUSE_S + len(data) / _GUEST_BYTES_PER_S
+            self._paused_until_s = trio.current_time() + pause_s
             try:
                 status = await leave_backup(self._network, keeper.peer, header, data)
             except _TooLargeForRelayError as error:
@@ -256,6 +272,8 @@ class DailyBackup:
                 return True
             log.debug("%s keeps no backup: %s", keeper.peer, status.name)
             if status is KeepStatus.NOT_SERVED or len(data) <= _SHRUNK_BYTES_MIN:
+                break
+            if self._hosted.changed_ms is not None:  # a busy host must not cost a guest's photos
                 break
             # NOT_NOW means busy or full. Only a peer that refuses in two rounds counts as full.
             if keeper.author not in self._refusing:
@@ -279,8 +297,9 @@ class DailyBackup:
     def _due_keepers(self) -> Iterator[_Keeper]:
         """Yield the connected peers that are due to receive our backup, in order of preference."""
         now_s = trio.current_time()
+        is_patient = self._hosted.changed_ms is None or self.fault
         for key, at_s in list(self._attempted_at_s.items()):
-            if now_s >= at_s + BACKUP_ASK_AGAIN_S:
+            if now_s >= at_s + (BACKUP_ASK_AGAIN_S if is_patient else _GUEST_PAUSE_S):
                 del self._attempted_at_s[key]
         fresh = {place.author for place in self.places() if self._is_fresh(place)}
         has_neighbour = any(self._is_fresh(place) for place in self.places() if not place.own)
@@ -299,7 +318,11 @@ class DailyBackup:
 
     def _is_fresh(self, place: BackupPlace) -> bool:
         # A backup dated in the future came from a wrong clock and does not count as fresh.
-        return 0 <= self._chains.now_ms() - place.made_at_ms < BACKUP_EVERY_S * 1000
+        now_ms, changed_ms = self._chains.now_ms(), self._hosted.changed_ms
+        if changed_ms is not None and place.made_at_ms <= changed_ms <= now_ms:
+            return False
+        fresh_s = BACKUP_EVERY_S if changed_ms is None else _UNCHANGED_S
+        return 0 <= now_ms - place.made_at_ms < fresh_s * 1000
 
     def _connected_keepers(self) -> Iterator[_Keeper]:
         """Yield the connected peers that may store our backup.

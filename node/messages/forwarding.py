@@ -129,7 +129,10 @@ class Forwarder:
         key_of: Callable[[bytes], bytes | None],
         receive: Callable[[bytes], Awaitable[tuple[Status, bytes]]],
         draw: Callable[[int], bytes],
+        *,
+        _former_keys: Iterable[bytes] = (),
     ) -> None:
+        self._former_key_ids = tuple(key[:KEY_ID_BYTES] for key in _former_keys)
         self._network = network
         self._own_key_id = box_key[:KEY_ID_BYTES]
         self._key_of = key_of
@@ -223,7 +226,8 @@ class Forwarder:
     async def _serve(self, stream: Stream, request_max: int = FORWARD_REQUEST_MAX) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
             request = parse_forward(await read_framed(stream, request_max))
-            if request.envelope.startswith(self._own_key_id):
+            is_inherited = not request.hops and request.envelope.startswith(self._former_key_ids)
+            if is_inherited or request.envelope.startswith(self._own_key_id):
                 outcome = await self._accept(request.envelope, stream.peer)
             else:
                 outcome = await self._forward(request, stream.peer)

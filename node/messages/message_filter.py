@@ -29,6 +29,7 @@ from collections.abc import Callable
 from functools import cache
 from typing import Final
 
+from passby.node.messages import _inheritance
 from passby.node.messages.message_store import MessageStore, is_trade_record
 from passby.node.messages.retention_limits import TALK_FOR_S
 from passby.node.storage.chains import Chains
@@ -100,7 +101,8 @@ class MessageFilter:
         from the stranger who has the most stored messages.
         """
         own_author, author = self._chains.author, message.author
-        if message.to != own_author or author == own_author or self._is_blocked(author):
+        is_ours = _inheritance.receives_for(self._chains, own_author, message.to)
+        if not is_ours or author == own_author or self._is_blocked(author):
             return Status.REFUSED
         if message.at_ms < now_ms - TALK_FOR_S * 1000:
             return Status.REFUSED
@@ -228,9 +230,9 @@ class MessageFilter:
         # An unsolicited message from the listing's author would be advertising.
         written_to = {stored.message.to for stored in self._store if stored.state != "in"}
         written_to |= self._deleted()
-        return _VERDICT[
-            speaks_for(chains, author, {listing.author}) and speaks_for(chains, author, written_to)
-        ]
+        # A lost device's last questions may be missing from its backup.
+        is_answer = message.to != chains.author or speaks_for(chains, author, written_to)
+        return _VERDICT[is_answer and speaks_for(chains, author, {listing.author})]
 
     def _responds_to_own_entry(self, message: Message, subject: Entry, kind: EntryType) -> bool:
         """Return whether the entry `subject` that a message is about is ours and has type `kind`.
@@ -238,14 +240,17 @@ class MessageFilter:
         Returns False if the sender's chain is frozen.
         """
         return (
-            self._chains.private_trades.buyer_of(subject) == self._chains.author
+            self._chains.private_trades.buyer_of(subject) == message.to
             and subject.body.type == kind
             and not self._chains.is_frozen(message.author)
         )
 
     def _has_bid(self, message: Message) -> bool:
-        """Return whether we sent the author a bid (BID) or queue bid (SEEK) for the same offer."""
-        return any(
+        """Return whether we sent the author a bid (BID) or queue bid (SEEK) for the same offer.
+
+        That is assumed of a lost device, whose last bids may be missing from its backup.
+        """
+        return message.to != self._chains.author or any(
             bid.to == message.author and bid.about == message.about
             for kind in (MessageKind.BID, MessageKind.SEEK)
             for bid in self._store.said(kind)

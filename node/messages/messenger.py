@@ -32,6 +32,7 @@ from passby.node.messages import (
     _collaborators,
     _deletions,
     _event_store,
+    _inheritance,
     _introduction,
     _own_prekeys,
     _peer_prekeys,
@@ -166,7 +167,14 @@ class Messenger:
                 delivery = delivery_of(outbox.messages, retry_s=MAIL_ASK_AGAIN_S, _chat=self._store)
                 outbox.on_queued(delivery.look)
                 self._deliveries.append(delivery)
-        self._forwarder = Forwarder(network, box.public, sealing.key_of, self.receive, chains.draw)
+        self._forwarder = Forwarder(
+            network,
+            box.public,
+            sealing.key_of,
+            self.receive,
+            chains.draw,
+            _former_keys=[former.public for former in others.former_boxes],
+        )
         for delivery in self._deliveries:
             delivery.forwarder = self._forwarder
         self.on_delay = self._delivery.on_delay
@@ -484,7 +492,7 @@ class Messenger:
         Raises:
             RemoteError: the data is encrypted to this device but is not a valid message.
         """
-        message = await self._own_prekeys.open(sealed, self._box)
+        message = await self._own_prekeys.open(sealed, self._box) or self._open_inherited(sealed)
         if message is None:
             return Status.NOT_MINE, b""
         if message.kind is MessageKind.PHOTO:
@@ -498,11 +506,24 @@ class Messenger:
             status = await self._others.receive_copies(message, self._load_context)
         if status is Status.TAKEN:
             await self._peer_prekeys.learn(message)
-            if not await self.try_save():
+            if not await self.try_save() or not await self._survives_host(message):
                 return Status.NOT_NOW, b""
         if status is Status.REFUSED:
             return status, _refusal_proof.refusal_proof(message.receipt, message.raw)
         return status, message.receipt if status is Status.TAKEN else b""
+
+    def _open_inherited(self, sealed: bytes) -> Message | None:
+        """Decrypt a message to a revoked device that this one has replaced."""
+        chains = self._chains
+        message = self._own_prekeys.open_former(sealed, self._others.former_boxes)
+        if message is None or message.to == chains.author:
+            return None
+        return message if _inheritance.receives_for(chains, chains.author, message.to) else None
+
+    async def _survives_host(self, message: Message) -> bool:
+        """On a guest's node, have an accepted message copied to the host's partners."""
+        is_resent = message.kind in TRANSIENT_KINDS or _copies.packed_in(message) is not None
+        return is_resent or await self._others.hosted.keep_received(message)
 
     async def _load_context(self, message: Message) -> None:
         """Store an unknown sender's first entries, or fetch a subject that a quota has skipped."""

@@ -24,7 +24,10 @@ deleted it.
 MAIL_FOR_S: Final = TALK_FOR_S
 """Seconds for which a mailbox stores a message. The recipient would refuse an older one."""
 MAIL_OWNERS_MAX: Final = 64
-"""Maximum number of trusted or named devices that a mailbox serves. Members do not count."""
+"""Maximum number of trusted or named devices that a mailbox serves.
+
+Members and guests do not count. A community node on a larger machine allows a multiple of it.
+"""
 MAIL_BOX_MAX: Final = 256
 """Maximum number of messages that a mailbox stores for one device.
 

@@ -2,7 +2,7 @@
 
 The node fetches them with ordinary photo requests, so this works for sellers of every version, and
 nobody can deposit a photo that no stored offer refers to. Every direct peer stores thumbnails. An
-always-on node stores both sizes.
+always-on node stores both sizes. A community node also fetches those of its partners' users.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ import msgspec
 import trio
 
 from passby.ledger.open_lots import cell_until, said_in
+from passby.node._community import SCALE_MAX, Community
 from passby.node.home._persistent_maps import PersistentMaps
 from passby.node.network._uptime import Uptime
 from passby.node.network.backoff import Backoff
@@ -29,7 +30,7 @@ from passby.protocol.payloads import Offer
 from passby.protocol.picture import HASH_BYTES, PictureRequest, PictureSize
 
 HELD_BYTES_MAX: Final = 192 * 2**20
-"""Maximum bytes of all held photos on a community node."""
+"""Maximum bytes of all held photos on a community node, before `Community.scale`."""
 NEIGHBOUR_BYTES_MAX: Final = 32 * 2**20
 """Maximum bytes of all held photos on any other node."""
 MEMBER_BYTES_MAX: Final = 48 * 2**20
@@ -87,14 +88,22 @@ class HeldPhotos:
         uptime: Uptime,
         offers_of: Callable[[bytes], Iterable[bytes]],
         is_member: Callable[[bytes], bool],
+        community: Community | None = None,
     ) -> None:
+        self._community = community or Community()
+        self._due: dict[bytes, Backoff] = {}
+        """When to fetch next for each user of a partner."""
+        self._partner_wakeup = trio.Event()
+        self._community.on_changed(self._on_partners_changed)
         # Two stores, because a store erases both sizes of a photo together.
         self._stores = {
-            size: PictureStore(path / f"held-{size.name.lower()}", chains.now_ms)
+            size: PictureStore(path / f"held-{size.name.lower()}", chains.now_ms, _scale=SCALE_MAX)
             for size in PictureSize
         }
         self._held = {
-            size: maps.map(f"{size.name.lower()} photos", _Held, HELD_BYTES_MAX // _FILE_BYTES_MIN)
+            size: maps.map(
+                f"{size.name.lower()} photos", _Held, SCALE_MAX * HELD_BYTES_MAX // _FILE_BYTES_MIN
+            )
             for size in PictureSize
         }
         self._chains, self._maps, self._uptime = chains, maps, uptime
@@ -126,6 +135,33 @@ class HeldPhotos:
         for peer, event in self._changed.items():
             if self._sellers.get(peer) in changed:
                 event.set()
+        for author in changed & self._due.keys():
+            self._due[author].reset()
+            self._partner_wakeup.set()
+
+    def _on_partners_changed(self) -> None:
+        self._due = {
+            author: self._due.get(author) or Backoff(_RETRY_FIRST_S, _RETRY_MAX_S)
+            for author in self._community.partner_users
+        }
+        self._partner_wakeup.set()
+
+    async def _follow_partners(self, fetch: Fetch) -> None:
+        """Fetch the photos that the partners hold for their users, one seller at a time."""
+        while True:
+            due_s = min((retry.until_s for retry in self._due.values()), default=float("inf"))
+            with trio.move_on_at(due_s):
+                await self._partner_wakeup.wait()
+            await trio.sleep(_RETRY_FIRST_S)  # the partner has to fetch them first
+            self._partner_wakeup = trio.Event()
+            for author, retry in self._due.items():
+                peer = self._community.partner_users.get(author, "")
+                if retry.take(trio.current_time()) and peer in self._sellers:
+                    await trio.lowlevel.checkpoint()
+                    try:
+                        await self._fetch_all(peer, author, await self._photos_of(author), fetch)
+                    except LocalError as error:
+                        log.info("could not store a neighbour's photo: %s", error)
 
     def _on_erased(self) -> None:
         self._has_erasures = True
@@ -135,6 +171,7 @@ class HeldPhotos:
         """Follow each connected seller, and delete the photos of ended offers, until cancelled."""
         sweep_s = trio.current_time() + _FIRST_SWEEP_S
         async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._follow_partners, fetch)
             while True:
                 self._wakeup = trio.Event()
                 if self._has_erasures or trio.current_time() >= sweep_s:
@@ -208,11 +245,13 @@ class HeldPhotos:
                 await self._store((picture, size), photo, response)
 
     def _quota_of(self, author: bytes) -> int:
-        return MEMBER_BYTES_MAX if self._is_member(author) else SELLER_BYTES_MAX
+        is_member = self._is_member(author) or self._community.serves(author)
+        return MEMBER_BYTES_MAX if is_member else SELLER_BYTES_MAX
 
     async def _make_room(self, new: _Held, ranks: dict[_Key, int], rank: int) -> bool:
         """Evict from the seller who uses the most. Return False if `new` has the weakest claim."""
         total_max = HELD_BYTES_MAX if self._uptime.is_community_node else NEIGHBOUR_BYTES_MAX
+        total_max *= self._community.scale
         while True:
             own_bytes = self._usage[new.author] + new.weight
             is_within_quota = own_bytes <= self._quota_of(new.author)

@@ -60,7 +60,8 @@ class PictureStore:
         clock: the current time, used to find expired photos.
     """
 
-    def __init__(self, path: Path, clock: Clock) -> None:
+    def __init__(self, path: Path, clock: Clock, *, _scale: int = 1) -> None:
+        self._scale = _scale
         self._path = path
         self._clock = clock
         self._stored_files: OrderedDict[_Key, _StoredFile] = OrderedDict()
@@ -158,7 +159,7 @@ class PictureStore:
 
     def _eviction_candidates(self, needed_bytes: int, *, is_own: bool) -> list[_Key]:
         """Return the photos to evict so that `needed_bytes` additional bytes fit in the store."""
-        free, victims = PICTURES_BYTES_MAX - self._total_bytes, list[_Key]()
+        free, victims = PICTURES_BYTES_MAX * self._scale - self._total_bytes, list[_Key]()
         pinned = self.stay() if free < needed_bytes else ()
         for key, stored in self._stored_files.items():
             if free >= needed_bytes:

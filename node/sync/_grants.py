@@ -25,12 +25,16 @@ _SENIORITY_MAX_MS: Final = 60 * _DAY_MS
 """A renewed grant lasts longer by its age, up to this. A flood of new keys thus expires first."""
 GRANTS_MAX: Final = 4096
 """Maximum number of grants of each kind. The one that expires first makes room."""
+_PARTNER_GRANTS_MAX: Final = 65_536
+"""The limit for partners' users instead. Only nodes that the operator has added can name any."""
 _EXPIRY_CHECK_S: Final = 3600
 
 
 class Reason(Enum):
     """Why an author has a grant, with the entries per chain and the size of the shared pool."""
 
+    PARTNER = ("partner users", 16_384, 512)
+    """The author is a guest or member of another node of this node's community."""
     LOADED = ("loaded", 16_384, 64)
     """The user has asked for all of the author's listings."""
     MEMBER = ("members", 16_384, 64)
@@ -42,6 +46,10 @@ class Reason(Enum):
 
     def __init__(self, table: str, entries: int, pool_mib: int) -> None:
         self.table, self.entries, self.pool_bytes = table, entries, pool_mib * 2**20
+
+
+def _limit(reason: Reason) -> int:
+    return _PARTNER_GRANTS_MAX if reason is Reason.PARTNER else GRANTS_MAX
 
 
 class _Grant(msgspec.Struct, frozen=True):
@@ -57,7 +65,7 @@ class Grants:
         """Called with the authors who have gained or lost a grant."""
         self._maps = maps
         self._chains = chains
-        self._grants = {reason: maps.map(reason.table, _Grant, GRANTS_MAX) for reason in Reason}
+        self._grants = {reason: maps.map(reason.table, _Grant, _limit(reason)) for reason in Reason}
         self._changed: dict[bytes, None] = {}
         self._wakeup = trio.Event()
         chains.trade_index.on_changed(self._on_trade)
@@ -84,7 +92,7 @@ class Grants:
             since_ms = previous.since_ms if previous else now_ms
             until_ms = at_ms + _GRANT_MS + min(max(at_ms - since_ms, 0), _SENIORITY_MAX_MS)
             if previous is None:
-                if len(grants) >= GRANTS_MAX:
+                if len(grants) >= _limit(reason):
                     self._end(reason, min(grants.items(), key=lambda item: item[1].until_ms)[0])
                 self._changed[author] = None
             elif until_ms < previous.until_ms + _DAY_MS:

@@ -6,6 +6,7 @@ A node replicates the chains of:
     authors who are active in the topic cells around the user's home or along the user's routes
     people whom the user follows, the user's other devices, and the people they vouch for
     the other parties of the user's trades, and the devices that replace their revoked ones
+    the guests and areas of the other nodes of this node's community
     private purchases (*trade chains*) from any of these, which are subscribed to only while open
 
 Peers are sent the *scope*: the cells, plus the authors who are wanted wherever they are active.
@@ -27,6 +28,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from passby.ledger.limits import SPOKEN_CELLS_MAX
+from passby.node import _community
 from passby.node.callbacks import Callbacks
 from passby.node.home import _private_trades
 from passby.node.home.atomic_files import FOLLOWED_MAX
@@ -88,7 +90,10 @@ class FollowedChains:
         *,
         _owners: DeviceOwners | None = None,
         _trade_chains: _TradeChains | None = None,
+        _partners: _community.Community | None = None,
     ) -> None:
+        self._community = _partners or _community.Community()
+        self._community.on_changed(self._update_scope)
         self._trade_chains = _trade_chains or _TradeChains(chains)
         self._owners = _owners or DeviceOwners(chains)
         self._chains = chains
@@ -286,8 +291,8 @@ class FollowedChains:
     def _make_scope(self) -> Scope:
         own_author = self._chains.author
         own_cells = self._home_cells | self._route_cells
-        guest_cells = sorted(self._guest_cells - own_cells)[: SCOPE_CELLS_MAX - len(own_cells)]
-        cells = own_cells.union(guest_cells)
+        hosted = sorted((self._guest_cells | self._community.partner_cells) - own_cells)
+        cells = own_cells.union(hosted[: SCOPE_CELLS_MAX - len(own_cells)])
         partners = reversed(self._private_partners.values())
         parties = [(party, False) for trade in partners for party in trade.devices]
         parties += ((party, True) for party in reversed(self._public_parties))
@@ -301,6 +306,8 @@ class FollowedChains:
         parties += (
             (member, True) for member in circle.members() if not circle.is_private_member(member)
         )
+        # A member who has listed nothing has no public tie to the community, so is not named.
+        parties += ((guest, False) for guest in self._community.partner_guests)
         named = (
             party
             for party, is_public in parties

@@ -20,6 +20,7 @@ import trio
 
 from passby.node.callbacks import Callbacks
 from passby.node.home._persistent_maps import PersistentMaps
+from passby.node.messages import _inheritance
 from passby.node.messages._collaborators import AcceptMessage, LoadContext
 from passby.node.messages._deletions import Deletions
 from passby.node.messages._photo_outbox import PhotoDelivery, PhotoOutbox
@@ -182,7 +183,8 @@ class ChatPhotos:
             message, picture, response = open_attachment(attachment.body)
         except RemoteError:  # not the fault of the peer that has passed it on
             return Status.REFUSED
-        if attachment.to != self._chains.author or self._is_refused(message.author):
+        is_ours = _inheritance.receives_for(self._chains, self._chains.author, attachment.to)
+        if not is_ours or self._is_refused(message.author):
             return Status.REFUSED
         if (message.author, message.to) == (sender, attachment.to):
             status = await accept(message)

@@ -16,6 +16,7 @@ import hmac
 import logging
 import re
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from enum import IntEnum
 from typing import Final
 
@@ -267,7 +268,7 @@ class Joining:
         if prove and invite.community and invite.community.peer_id in self._network.peers():
             # The link replaces the saved one, and may come from an outdated poster.
             await probe_any(self._network, invite.addresses)
-        peer, _ = await connect_first(self._network, invite.addresses, is_requested=True)
+        peer, invite = await self._connect(invite)
         if invite.community is not None:
             for callback in self.on_community:
                 callback(invite.community, prove)
@@ -277,6 +278,23 @@ class Joining:
             for hook in self._hooks.on_joined:
                 await hook(_join_hooks.Joined(peer, invite.addresses, is_community, prove))
         return peer, answer
+
+    async def _connect(self, invite: Invite) -> tuple[PeerId, Invite]:
+        """Connect to an invite's node, or else to another node of its community.
+
+        Returns the peer, and an invite that names it first.
+        """
+        network, link = self._network, invite.community
+        try:
+            return (await connect_first(network, invite.addresses, is_requested=True))[0], invite
+        except LocalError:
+            # In random order, so that the members of a lost node spread over the others.
+            for other in sorted(link.others if link else (), key=lambda _: self._random_bytes(4)):
+                with suppress(LocalError):
+                    peer, _ = await connect_first(network, other.multiaddrs(), is_requested=True)
+                    assert link is not None
+                    return peer, Invite.parse(other.with_others([link, *link.others]).text())
+            raise
 
     async def _present_token(self, peer: PeerId, invite: Invite) -> InviteAnswer | None:
         if invite.author is None or invite.token is None or invite.author == self._chains.author:

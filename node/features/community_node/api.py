@@ -6,11 +6,13 @@ the offers that the node hides.
 
 from __future__ import annotations
 
+import shutil
 import sys
 from typing import TYPE_CHECKING, Annotated, Final
 
 from msgspec import Meta
 
+from passby.node import _community
 from passby.node.feature import NodeFeature, route
 from passby.node.features.community_node.responses import (
     CommunityServices,
@@ -29,6 +31,7 @@ from passby.protocol.i18n import use_catalogue
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from pathlib import Path
 
     from passby.node.api.service import Service
     from passby.node.features.community_node.offer_moderation import OfferFlag, TakenDownOffer
@@ -41,6 +44,8 @@ _REASONS: Final[dict[ReportReason, FlagReason]] = {
     "nothing": FlagReason.TAKEN_BACK,
 }
 _REASON_NAMES: Final = {why: name for name, why in _REASONS.items()}
+_DISK_PER_SCALE: Final = 2**30
+"""Free disk space for each step of `Community.scale`, which allows about 250 MiB more data."""
 _LotId = Annotated[str, Meta(max_length=64)]
 _ShortText = Annotated[str, Meta(max_length=500)]
 """Free text of a few sentences in an API request."""
@@ -69,6 +74,8 @@ class CommunityNodeFeature(NodeFeature):
         from passby.node.network._uptime import Uptime
 
         self._register_boot_check()
+        if self.is_on or self._service.config().guests != "off":
+            self._node.part(_community.Community).scale = _scale(self._service.home)
         uptime = self._node.part(Uptime)
         uptime.is_community_node = self.is_on
         uptime.is_open = self.is_on and self._service.config().relay_for == "anybody"
@@ -102,6 +109,7 @@ class CommunityNodeFeature(NodeFeature):
         from passby.node.trust.limits import WITNESS_CHAINS_MAX
 
         node, relayed = self._node, self._service.relay_use()
+        community = node.part(_community.Community)
         members = node.part(Grants).holders(Reason.MEMBER) if self.is_on else set()
         mail, backups = self._mailbox.room.all(), self._service.others_backups.all()
         users_by_service: dict[str, set[bytes]] = {
@@ -131,7 +139,7 @@ class CommunityNodeFeature(NodeFeature):
             ],
             "most": {
                 "relay": relayed.most,
-                "mailbox": MAIL_OWNERS_MAX,
+                "mailbox": MAIL_OWNERS_MAX * community.scale + len(community.guests()),
                 "witness": WITNESS_CHAINS_MAX,
             },
             "disk_bytes": sum(message.size for message in mail)
@@ -345,6 +353,13 @@ class OfferReportsFeature(NodeFeature):
         except LocalError as error:
             return error.message
         return ""
+
+
+def _scale(home: Path) -> int:
+    from passby.node._machine import scaled
+
+    by_disk = max(shutil.disk_usage(home).free // _DISK_PER_SCALE, 1)
+    return min(scaled(1), by_disk, _community.SCALE_MAX)
 
 
 def _original_id(record: Record) -> bytes:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, Literal
 
 import click
 
+from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.file_arguments import FILE
 from passby.node.cli.framework import CommandGroup, Session, clean, command
@@ -15,6 +16,7 @@ from passby.node.cli.peers import check_picture, save_qr
 from passby.node.cli.resolve_names import spoken_of, which
 from passby.node.features.autostart import _lingering
 from passby.node.features.autostart.commands import start_with_computer
+from passby.node.features.community_node import _partner_api
 from passby.node.features.community_node.api import CommunityNodeFeature, OfferReportsFeature
 from passby.node.features.community_node.link_api import CommunityLinkFeature, OwnCommunityLink
 from passby.node.features.community_node.membership_api import MembershipFeature
@@ -170,6 +172,70 @@ def _street_leave(session: Session, *, words: tuple[str, ...]) -> None:
             command=session.line(f"neighbour block {left['peer_id']}"),
         )
     )
+
+
+@street_command.add("nodes", "passby community nodes")
+def _street_nodes(session: Session) -> None:
+    """List the other nodes that run your community."""
+    _print_nodes(session, session.call(_partner_api.PartnersFeature.show))
+
+
+@street_command.add("add-node", "passby community add-node LINK")
+@click.argument("link")
+def _street_add_node(session: Session, *, link: str) -> None:
+    """Run your community together with another node.
+
+    LINK is that node's community link, and its operator runs this command with yours. The nodes
+    then store each other's mail, photos and encrypted guest backups. Add only a node whose operator
+    you trust: they can add and remove further nodes, and your guests may move there.
+    """
+    _print_nodes(session, session.call(_partner_api.PartnersFeature.add, link))
+
+
+@street_command.add(
+    "remove-node", "passby community remove-node Oak Lane", "passby community remove-node --self"
+)
+@click.argument("words", nargs=-1, metavar="[NAME]")
+@click.option(
+    "--self", "is_self", is_flag=True, help="Take this node out. The others stay together."
+)
+def _street_remove_node(session: Session, *, words: tuple[str, ...], is_self: bool) -> None:
+    """Remove a node from your community, on all of its nodes.
+
+    Its guests can still move to the remaining nodes.
+    """
+    typed = " ".join(words)
+    matches = [
+        node["peer_id"]
+        for node in session.call(_partner_api.PartnersFeature.show)["nodes"]
+        if typed == node["peer_id"] or folded(typed) == folded(node["name"])
+    ]
+    if is_self:
+        matches = [] if words else [admin_endpoints.get_identity(session)["peer_id"]]
+    if len(matches) != 1:
+        raise UsageError(
+            _("Specify one node by its name or peer ID."), session.line("community nodes")
+        )
+    _print_nodes(session, session.call(_partner_api.PartnersFeature.remove, matches[0]))
+
+
+def _print_nodes(session: Session, response: _partner_api.PartnerNodes) -> None:
+    states = {
+        "online": _("Connected"),
+        "offline": _("Not connected"),
+        "waiting": _("Not confirmed"),
+    }
+    lines = [
+        f"{node['peer_id']}  {clean(node['name'])}: {states[node['state']]}"
+        + (f", {node['url']}" if node["url"] else "")
+        for node in response["nodes"]
+    ]
+    command = session.line("community add-node LINK")
+    alone = _("Your community has no other node. To add one: {command}", command=command)
+    session.out(response, lambda: lines or [alone])
+    if any(node["state"] == "waiting" for node in response["nodes"]):
+        command = f"passby community add-node {session.call(CommunityLinkFeature.show)['link']}"
+        session.note(_("To confirm, run this on the other node: {command}", command=command))
 
 
 @street_command.add("status", "passby community status", "passby community status --json")

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Literal, TypedDict
 
 from msgspec import Meta
 
+from passby.node import _community
 from passby.node.feature import NodeFeature, route
 from passby.node.features.community_node.api import CommunityNodeFeature
 from passby.protocol.errors import LocalError, UsageError
@@ -93,6 +94,7 @@ class CommunityLinkFeature(NodeFeature):
         link = self._link(addresses)
         while not _fits(link):  # the setting was edited by hand
             link = self._link(link.addresses[:-1])
+        link = link.with_others(self._node.part(_community.Community).partner_links)
         is_on = self._service.feature(CommunityNodeFeature).is_on
         is_open = is_on and self._service.settings.relay_for == "anybody"
         problems = self._problems(link.addresses, is_open=is_open)

@@ -13,11 +13,18 @@ if TYPE_CHECKING:
 
 
 def _services() -> Sequence[type[NodeFeature]]:
+    from passby.node.features.community_node._partner_api import PartnersFeature
     from passby.node.features.community_node.api import CommunityNodeFeature, OfferReportsFeature
     from passby.node.features.community_node.link_api import CommunityLinkFeature
     from passby.node.features.community_node.membership_api import MembershipFeature
 
-    return [CommunityNodeFeature, OfferReportsFeature, CommunityLinkFeature, MembershipFeature]
+    return [
+        CommunityNodeFeature,
+        OfferReportsFeature,
+        CommunityLinkFeature,
+        MembershipFeature,
+        PartnersFeature,
+    ]
 
 
 def _web() -> WebUi:

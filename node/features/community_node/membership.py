@@ -4,16 +4,21 @@ The community node passes on listings and trades like any peer. Chat, bids and p
 direct messages, which need a connection between the two members. Each member therefore holds a
 relay reservation on the community node, and dials another through it when there is a message for
 them. Connecting everyone to everyone would exhaust the relay.
+
+In a community of several nodes, a member uses one of them, and moves to another if it is lost.
 """
 
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final, Protocol, runtime_checkable
 
 import trio
 
+from passby.node.features.community_node import _rpc
 from passby.node.features.community_node.directory import list_self, look_up
 from passby.node.network.backoff import Backoff
 from passby.node.network.dial_race import connect_first
@@ -21,6 +26,7 @@ from passby.node.network.interface import PeerId
 from passby.node.network.websocket_address import websocket_address
 from passby.node.participant import Participant
 from passby.node.trust import _join_hooks
+from passby.protocol import _community_messages
 from passby.protocol.community_link import CommunityLink
 from passby.protocol.errors import LocalError, RemoteError
 
@@ -33,6 +39,10 @@ _LOOKUPS_PER_ROUND: Final = 2
 """Keeps this node within the directory's rate limit."""
 _CIRCUITS_MAX: Final = 6
 """Number of relayed members at which an idle one is disconnected. The relay allows eight."""
+_FAIL_OVER_S: Final = 120
+"""Seconds without a community's node before another is tried. A reboot takes less."""
+_REFRESH_S: Final = 600
+"""Seconds between requests for the current list of a community's nodes."""
 
 log = logging.getLogger("passby.net")
 
@@ -53,6 +63,8 @@ class _Community:
     link: CommunityLink
     listed_on_s: float | None = None
     """The start time of the connection on which this node was listed."""
+    seen_s: float = field(default_factory=trio.current_time)
+    refresh_s: float = float("-inf")
     redial: Backoff = field(default_factory=_new_backoff)
     enrol: Backoff = field(default_factory=_new_backoff)
     lookups: dict[bytes, Backoff] = field(default_factory=dict)
@@ -63,7 +75,10 @@ class _Community:
 class Membership:
     """Maintains this node's part in the communities that are passed to `add`."""
 
-    def __init__(self, node: Participant) -> None:
+    def __init__(
+        self, node: Participant, *, _save: Callable[[CommunityLink], None] = lambda _link: None
+    ) -> None:
+        self._save = _save
         self._node, self._network = node, node.network
         self._communities: dict[PeerId, _Community] = {}
         self._has_any = trio.Event()
@@ -104,13 +119,18 @@ class Membership:
                 await trio.sleep(_ROUND_S)
 
     async def _maintain(self, peer: PeerId, community: _Community) -> None:
-        since_s = self._network.connected_since().get(peer)
+        now_s, since_s = trio.current_time(), self._network.connected_since().get(peer)
         if since_s is None:
             # The network redials only the address that worked. On another Wi-Fi, it may not.
-            if community.redial.take(trio.current_time()):
+            if not community.redial.take(now_s):
+                return
+            if community.link.others and now_s - community.seen_s >= _FAIL_OVER_S:
+                await self._node.joining.join(community.link.text())
+            else:
                 await connect_first(self._network, community.link.multiaddrs())
             return
         community.redial.reset()
+        community.seen_s = now_s
         if self._node.is_told_of:
             try:
                 await self._enrol(peer, community, since_s)
@@ -118,6 +138,10 @@ class Membership:
                 log.info(
                     "could not use the community node's relay: %s", error, extra={"peer": peer}
                 )
+        if now_s >= community.refresh_s:
+            community.refresh_s = now_s + _REFRESH_S
+            with suppress(LocalError, RemoteError):  # an older node does not answer
+                await self._refresh_nodes(peer, community)
         needed = self._needed_authors()
         missing = {author for author in needed if not self._node.messenger.is_here(author)}
         community.lookups = {
@@ -132,6 +156,15 @@ class Membership:
                 relay = self._relay_address(community.link)
                 await self._network.connect(f"{relay}/p2p-circuit/p2p/{member}", keep=False)
                 community.dialled[member] = author
+
+    async def _refresh_nodes(self, peer: PeerId, community: _Community) -> None:
+        """Learn the community's other nodes, which a printed link may lack."""
+        request = _community_messages.GetLink()
+        if text := await _rpc.call(self._network, peer, request, _community_messages.LinkText):
+            link = community.link.with_others(CommunityLink.parse(text).others)
+            if link != community.link and self._communities.get(peer) is community:
+                self._save(link)
+                community.link = link
 
     async def _enrol(self, peer: PeerId, community: _Community, since_s: float) -> None:
         """Get a directory listing and a relay reservation, unless this node has both."""

@@ -13,6 +13,7 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
+    from passby.node.trust._join_hooks import Joined
     from passby.protocol.community_link import CommunityLink
 
 _WELCOME_MS: Final = 10 * 60 * 1000
@@ -55,9 +56,12 @@ class MembershipFeature(NodeFeature):
         from passby.node.features.community_node.membership import Membership
         from passby.node.home.atomic_files import PrivateFile
         from passby.node.storage._intents import Intents
+        from passby.node.trust._join_hooks import JoinHooks
 
         self._service, self._node = node, node.participant
-        self._membership = Membership(self._node)
+        self._membership = Membership(
+            self._node, _save=lambda link: self._replace_links(link.peer_id, link.text())
+        )
         self._leave = self._node.part(Intents).action("leave community", self._end_membership)
         self._newest: tuple[CommunityLink, int] | None = None
         """The community that the user joined last, and when in Unix milliseconds."""
@@ -69,6 +73,26 @@ class MembershipFeature(NodeFeature):
         self._node.network.gate.avoided = frozenset(self._left_file.read())
         node.tasks["community membership"] = self._membership.run
         self._node.joining.on_community(self._on_joined)
+        self._node.part(JoinHooks).on_joined(self._leave_replaced)
+
+    def _replaced_by(self, peer_id: str) -> list[str]:
+        """Return the saved nodes whose links name `peer_id` as another node of their community."""
+        return [
+            link.peer_id
+            for link in filter(None, map(_link_in, self._service.config().bootstrap))
+            if link.peer_id != peer_id and any(other.peer_id == peer_id for other in link.others)
+        ]
+
+    async def _leave_replaced(self, joined: Joined) -> None:
+        """Use only one node of a community. This also moves the mailbox to the new one."""
+        try:
+            saved = {community["peer_id"] for community in (await self.every())["communities"]}
+            if joined.is_community and joined.peer in saved:
+                for peer_id in self._replaced_by(joined.peer):
+                    self._replace_links(peer_id)
+                    await self._membership.remove(peer_id)
+        except LocalError as error:
+            log.warning("could not move to another node of the community: %s", error)
 
     def _on_joined(self, link: CommunityLink, is_requested: bool) -> None:  # noqa: FBT001 - callback
         """Store the link in the `bootstrap` setting, in place of older ones of the same node.
@@ -76,9 +100,9 @@ class MembershipFeature(NodeFeature):
         Raises:
             LocalError: the user asked to join, and the link could not be saved.
         """
-        if link.peer_id in self._left and not is_requested:
+        if not is_requested and any(node.peer_id in self._left for node in (link, *link.others)):
             return
-        self._left.discard(link.peer_id)
+        self._left.difference_update(node.peer_id for node in (link, *link.others))
         self._membership.add(link)
         log.info("joined a community; no vouch was made", extra={"peer": link.peer_id})
         try:
@@ -96,7 +120,7 @@ class MembershipFeature(NodeFeature):
                 )
                 raise LocalError(f"{message} {error.message}", error.hint) from error
         else:
-            if is_new or is_requested:
+            if is_requested or (is_new and not self._replaced_by(link.peer_id)):
                 self._newest = link, self._node.clock()
 
     def _set_avoided(self, peer_id: str, *, is_avoided: bool) -> None:

@@ -7,6 +7,7 @@ A *guest* is such a user, and the *operator* is the owner of the hosting node. T
 - `gateway`: the web server that routes each browser request to the right guest's node.
 - `guest_store`: the guests' data directories and sign-up links on disk.
 - `signup`: the pages and routes with which a person becomes a guest.
+- `_failover`: lets a guest continue on another node of the community.
 - `hosting_api`: the routes with which the operator sets up hosting.
 - `certificate_renewal`: obtains and renews the HTTPS certificate of the operator's domain.
 """
@@ -22,10 +23,16 @@ if TYPE_CHECKING:
 
 
 class GuestBackupsFeature(NodeFeature):
-    """Feature that copies guests' backups to other nodes while guest hosting is enabled."""
+    """Protects guests against the loss of their host, in the operator's node and in theirs."""
 
     def __init__(self, node: Service) -> None:
         if node.config().guests != "off":
+            from passby.node.features.guest_hosting._failover.host import Host
             from passby.node.features.guest_hosting.offsite_backups import OffsiteBackups
 
+            Host(node)
             node.tasks["the backups of guests"] = OffsiteBackups(node).run
+        elif node.home.parent.name == "guests" and (node.home.parents[1] / "config.toml").exists():
+            from passby.node.features.guest_hosting._failover.guest import Guest
+
+            Guest(node)

@@ -186,6 +186,7 @@ def host_status(session: Session) -> None:
 
 
 def _status(session: Session) -> dict[str, Any]:
+    from passby.node.features.guest_hosting._failover.files import at_risk
     from passby.node.features.guest_hosting.limits import GUESTS_MAX, memory_of, room_at, why_full
 
     config, guests = session.home.config(), _guests(session)
@@ -206,6 +207,7 @@ def _status(session: Session) -> dict[str, Any]:
         "disk_left": resources.disk,
         "full": why_full(resources),
         "https": _https_status(session),
+        "at_risk": at_risk(guests),
     }
 
 
@@ -279,7 +281,14 @@ def _status_lines(session: Session, state: dict[str, Any]) -> list[str]:
             ]
         ),
         *(_https_lines(state["https"]) if state["https"] else ()),
+        *_risk_lines(session, len(state["at_risk"])),
     ]
+
+
+def _risk_lines(session: Session, count: int) -> list[str]:
+    from passby.node.features.guest_hosting._failover.files import warning
+
+    return [session.addressed(line) for line in warning(count)] if count else []
 
 
 @host_command.add(
@@ -304,11 +313,16 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
     if guest_name in guests.names():
         link = f"{origin}{sign_in_path(guests, guest_name, session.line('up'))}"
     else:
-        resources = room_at(session.home.path)
-        check_space(resources)
-        if not anyway and not guests.has_been_here(guest_name):
-            check_load(resources)
-        link = f"{origin}/begin/{guests.invite(guest_name, formatting.now_ms())}"
+        try:
+            resources = room_at(session.home.path)
+            check_space(resources)
+            if not anyway and not guests.has_been_here(guest_name):
+                check_load(resources)
+            link = f"{origin}/begin/{guests.invite(guest_name, formatting.now_ms())}"
+        except RefusedError:
+            if not (link := _link_elsewhere(session, guest_name)):
+                raise
+            session.note(_("This server is full, but another one in the same community has room."))
     session.out({"name": guest_name, "link": link}, lambda: [link])
     if not session.as_json and sys.stdout.isatty():
         import segno
@@ -344,6 +358,13 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
     )
 
 
+def _link_elsewhere(session: Session, name: str) -> str:
+    """Return a sign-up link of another node of the community, or ""."""
+    if session.home.daemon_pid() is None:
+        return ""
+    return session.call(HostingFeature.pass_on, name)["link"] or ""
+
+
 def _base(session: Session) -> str:
     """Return the origin (scheme, host and port) for the links that are given to guests.
 
@@ -361,6 +382,7 @@ def _base(session: Session) -> str:
 @host_command.add("list", "passby community host list", "passby community host list --json")
 def host_list(session: Session) -> None:
     """List your guests and pending invites."""
+    from passby.node.features.guest_hosting._failover.files import record_of
     from passby.node.features.guest_hosting.limits import folder_size, memory_of
 
     guests = _guests(session)
@@ -369,7 +391,9 @@ def host_list(session: Session) -> None:
         home = guests.home(name)
         pid = home.daemon_pid()
         usage = {"memory": memory_of(pid or 0), "disk": folder_size(home.path)}
-        records.append({"name": name, "state": "off" if pid is None else "up", **usage})
+        copy = record_of(guests, name)
+        safety = {"second_copy": copy.is_safe, "moved": copy.is_revoked}
+        records.append({"name": name, "state": "off" if pid is None else "up", **usage, **safety})
     records += [
         {"name": invitation.name, "state": "invited", "until_ms": invitation.until_ms}
         for invitation in guests.invited(formatting.now_ms())
@@ -380,7 +404,7 @@ def host_list(session: Session) -> None:
         rows = [
             [
                 clean(record["name"]),
-                state_labels[record["state"]],
+                state_labels[record["state"]] + _safety_label(record),
                 *(
                     f"{record[key] // 10**6} MB" if key in record else ""
                     for key in ("memory", "disk")
@@ -400,6 +424,12 @@ def host_list(session: Session) -> None:
         return formatting.table(["guest", "state", ">memory", ">disk"], rows, squeeze=0)
 
     session.out_each(records, lines)
+
+
+def _safety_label(record: dict[str, Any]) -> str:
+    if record.get("moved"):
+        return ", " + _("moved away")
+    return "" if record.get("second_copy", True) else ", " + _("no second copy")
 
 
 @host_command.add("remove", "passby community host remove Marta")

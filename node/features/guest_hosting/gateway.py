@@ -12,7 +12,7 @@ from __future__ import annotations
 import logging
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Final
 
@@ -29,15 +29,19 @@ from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
 from passby.node.features.community_node.offer_moderation import is_taken_down
 from passby.node.features.guest_hosting import _sign_out
+from passby.node.features.guest_hosting._failover import files as _files
+from passby.node.features.guest_hosting._failover import recovery as _recovery
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import (
     DISK_LOOK_S,
     GUEST_DISK_MAX,
     GUESTS_MAX,
+    NAME_MAX,
     REQUESTS_AT_ONCE,
     REQUESTS_PER_MINUTE,
     folder_size,
 )
+from passby.node.features.guest_hosting.node_transport import NodeTransport
 from passby.node.features.guest_hosting.reverse_proxy import (
     CHOSEN,
     OPERATOR,
@@ -124,6 +128,7 @@ class GuestGateway:
     ) -> None:
         self._guests = guests
         self._has_board = has_board
+        self._community = _files.CommunityFiles(guests.operator)
         self._is_open = is_open
         self._names = names
         self._templates = make_environment()
@@ -135,6 +140,7 @@ class GuestGateway:
             routes=[
                 Mount("/static", STATIC),
                 Route("/kept", self._offline_page),
+                Route(_files.RECOVERY_PATH, _start_recovery),
                 *signup_page.routes(),
             ]
         )
@@ -225,7 +231,7 @@ class GuestGateway:
             LocalError: the request is refused or rate-limited, or the node is not running.
         """
         path = scope["path"]
-        if path.startswith("/static/") or path == "/kept":
+        if path.startswith("/static/") or path in ("/kept", _files.RECOVERY_PATH):
             await self._own_routes(scope, receive, send)
             return
         guest = self._sessions.holder(cookies)
@@ -419,7 +425,10 @@ class GuestGateway:
             invitation = await self._api_get(
                 Home(self._guests.operator), f"/v1/invitation/{path_match[2]}"
             )
-            path = let_in(self._guests, invitation["link"], machine_clock()) + offer_query
+            admit = partial(let_in, self._guests, invitation["link"])
+            response = await self._sign_up(admit, offer_query, invite=invitation["link"])
+            await response(scope, receive, send)
+            return
         await RedirectResponse(path, 303)(scope, receive, send)
 
     async def _show_board(
@@ -520,8 +529,25 @@ class GuestGateway:
             host = Home(self._guests.operator).config().name
             return self._page("come", 200, host=host, action=OPEN_DOOR + offer_query)
         form = await read_form(request)
-        path = let_come(self._guests, form.fields.get("name", ""), machine_clock())
-        return RedirectResponse(path + offer_query, 303)
+        name = form.fields.get("name", "")
+        admit = partial(let_come, self._guests, name)
+        return await self._sign_up(admit, offer_query, name=name[:NAME_MAX], invited=False)
+
+    async def _sign_up(
+        self, admit: Callable[[int], str], query: str, **visitor: object
+    ) -> Response:
+        """Redirect to the sign-up link that `admit` creates. If full, offer another node's."""
+        try:
+            return RedirectResponse(admit(machine_clock()) + query, 303)
+        except RefusedError as error:
+            if isinstance(error, _recovery.SpentInviteError) or not self._community.partners():
+                raise
+            operator = NodeTransport(Home(self._guests.operator))
+            result = await trio.to_thread.run_sync(operator.post, "/v1/hosting/pass-on", visitor)
+            if result["link"] is None:
+                raise
+        # A page instead of a redirect, because the visitor is about to trust another host.
+        return self._page("guest_passed_on", 200, link=result["link"] + query)
 
     def _offer_gone_page(self) -> Response:
         return self._page("scanned_nothing", 404, message=_("This listing is no longer available."))
@@ -533,13 +559,17 @@ class GuestGateway:
         """
         heading = _("You're not signed in")
         text = _("Open your sign-in link, or ask your host for a new one.")
-        return self._page("kept", 401, heading=heading, text=text)
+        can_recover = bool(self._community.partners())
+        return self._page("kept", 401, heading=heading, text=text, can_recover=can_recover)
 
     async def _offline_page(self, __: Request) -> Response:
         """Serve the offline page that a browser caches and shows when the host is unreachable."""
         heading = _("Can't reach your passby server")
         text = _("This page will reload automatically when the connection is back.")
-        return self._page("kept", 200, heading=heading, text=text, is_away=True)
+        links = self._community.recovery_links()
+        return self._page(
+            "kept", 200, heading=heading, text=text, is_away=True, recovery_links=links
+        )
 
     def _error_page(self, scope: Scope, error: LocalError) -> Response:
         if isinstance(error, NotRunningError):
@@ -559,6 +589,10 @@ class GuestGateway:
 
 class _RateLimitError(RefusedError):
     """A client has exceeded its request rate limit. Reported as HTTP 429."""
+
+
+async def _start_recovery(_request: Request) -> Response:
+    return RedirectResponse(_recovery.new_path(), 303, _NO_STORE)
 
 
 def _position_recipient(scope: Scope) -> str | None:

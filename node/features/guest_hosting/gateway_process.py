@@ -16,6 +16,7 @@ from typing import Final, NoReturn
 import trio
 
 from passby.node.api import admin_endpoints
+from passby.node.features.guest_hosting._failover import files as _files
 from passby.node.features.guest_hosting._tunnel import dispatch as _dispatch
 from passby.node.features.guest_hosting.gateway import GuestGateway
 from passby.node.features.guest_hosting.guest_process import end_with_parent
@@ -147,8 +148,12 @@ async def settle_guests(guests: Guests) -> None:
     """
     settled: set[str] = set()
     logged: set[str] = set()
+    active: list[str] = []
+    version = None
     while True:
-        active = guests.to_run()
+        previous, version = version, _files.folder_version(guests)
+        if version != previous:
+            active = guests.to_run()
         settled.intersection_update(active)  # a later guest may reuse a departed guest's name
         for name in active:
             if name in settled:
@@ -181,16 +186,15 @@ def _introduce_guest(guests: Guests, name: str) -> None:
         return
     operator = NodeTransport(Home(guests.operator))
     operator_identity = admin_endpoints.get_identity(operator)
-    author = admin_endpoints.get_identity(guest)["author"]
     # The guest's node must connect over loopback, whichever addresses the invite contains.
     operator_address = guests.home(name).config().bootstrap[0]
 
     def join(link: str) -> bool:
         invite = replace(Invite.parse(link), addresses=(operator_address,))
+        if invite.author != bytes.fromhex(operator_identity["author"]):
+            return False  # another node of the community has passed the sign-up on
         return admin_endpoints.join(guest, address=invite.link())["vouched"]
 
     if not ((signup_invite := guests.came_by(name)) and join(signup_invite)):
         join(admin_endpoints.create_invite(operator)["link"])
-    if operator.get("/v1/mailbox")["serves"] != "vouched":
-        operator.post("/v1/mailbox/serve", {"author": author})
     guest.post("/v1/mailbox/use", {"at": operator_identity["peer_id"]})

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, TypedDict
 
 from msgspec import Meta
 
@@ -36,6 +36,16 @@ if TYPE_CHECKING:
     from passby.node.network.subnets import Address
 
 _Text = Annotated[str, Meta(max_length=500)]
+
+
+class _PassedOn(TypedDict):
+    """The result of passing a sign-up on.
+
+    Attributes:
+        link: A sign-up link of another node, or null if none has room.
+    """
+
+    link: str | None
 
 
 class HostingFeature(NodeFeature):
@@ -93,6 +103,8 @@ class HostingFeature(NodeFeature):
     @route("GET /v1/hosting")
     async def status(self) -> HostingStatus:
         """Return the status of guest hosting and of its HTTPS certificate."""
+        from passby.node.features.guest_hosting._failover.files import at_risk
+
         config = self._home.config()
         renewal = None if self._needs_restart(config) else self._renewal
         validity = renewal.validity() if renewal else None
@@ -112,6 +124,7 @@ class HostingFeature(NodeFeature):
             "open": config.guests_open,
             "board": config.guests_board,
             "guests": self._guests.to_run(),
+            "at_risk": at_risk(self._guests),
         }
 
     def _state(self, config: Config, url: str | None) -> HostingState:
@@ -203,6 +216,26 @@ class HostingFeature(NodeFeature):
             raise RefusedError(_("Guest hosting isn't turned on yet."))
         path = await trio.to_thread.run_sync(sign_in_path, self._guests, name)
         return {"name": name, "link": (guests_origin(config) or f"http://{config.guests}") + path}
+
+    @route("POST /v1/hosting/pass-on")
+    async def pass_on(
+        self,
+        name: _Text = "",
+        *,
+        invited: bool = True,
+        invite: Annotated[str, Meta(max_length=4096)] = "",
+    ) -> _PassedOn:
+        """Get a sign-up link from another node of the community, for when this one is full.
+
+        Args:
+            name: The new guest's name.
+            invited: False for a visitor, whom only a node with open sign-up accepts.
+            invite: Instead of `name`, the invite of this node with which the person has come.
+        """
+        from passby.node.features.guest_hosting._failover.host import pass_on
+        from passby.protocol._community_messages import SignUp
+
+        return {"link": await pass_on(self._node, SignUp(name, invited, invite))}
 
     @route("POST /v1/hosting/remove")
     async def remove(self, name: _Text) -> RemovedGuest:

@@ -8,17 +8,21 @@ from typing import Final
 from markupsafe import Markup
 from starlette.responses import HTMLResponse, Response
 
+from passby.node.features.guest_hosting._failover import files as _files
 from passby.node.features.guest_hosting._tunnel import pages as _tunnel_pages
 from passby.node.features.guest_hosting.hosting_api import HostingFeature
 from passby.node.features.guest_hosting.hosting_settings import LETS_ENCRYPT_TERMS
 from passby.node.features.guest_hosting.responses import HostingStatus
 from passby.node.home.config import LETS_ENCRYPT
 from passby.node.parsing.display_formatting import numeric_date
+from passby.node.storage import _parties
 from passby.node.web import formatting, qr_code
 from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.protocol.errors import ConfigError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
+_FIRST_COPY_MS: Final = 120_000
+"""Time in which a new guest's first backup is expected to reach another node."""
 _PAGE: Final = "/hosting"
 
 
@@ -98,6 +102,21 @@ async def _settings_row(context: RequestContext) -> Markup:
     return context.piece("hosting_row", status=status) + await _tunnel_pages.settings_row(context)
 
 
+async def _guest_safety(context: RequestContext) -> Markup:
+    if not (context.is_hosted and context.is_owner):
+        return Markup()
+    chains, files = (
+        context.node.participant.chains,
+        _files.CommunityFiles(context.node.home.parents[1]),
+    )
+    record = files.guest(chains.author)
+    is_new = context.now_ms - _parties.set_up_at_ms(chains) < _FIRST_COPY_MS
+    is_at_risk = not (
+        record.is_safe or chains.author in chains.sealed or (is_new and files.partners())
+    )
+    return context.piece("guest_safety", record=record, is_at_risk=is_at_risk)
+
+
 PATHS: Final[list[Path]] = [
     ("GET", _PAGE, _show),
     ("POST", _PAGE, _save),
@@ -106,4 +125,4 @@ PATHS: Final[list[Path]] = [
     ("POST", "/hosting/sign-in", _sign_in_link),
     ("POST", "/hosting/remove", _remove),
 ]
-SLOTS: Final[Slots] = {"node": _settings_row}
+SLOTS: Final[Slots] = {"node": _settings_row, "home_top": _guest_safety}

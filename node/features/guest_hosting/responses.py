@@ -61,6 +61,7 @@ class HostingStatus(TypedDict):
         open: True if anyone can sign up, and false if people need an invite.
         board: True if the public board is turned on.
         guests: The names of the guests.
+        at_risk: The names of those who have no current backup on another node.
     """
 
     state: HostingState
@@ -74,6 +75,7 @@ class HostingStatus(TypedDict):
     open: bool
     board: bool
     guests: list[str]
+    at_risk: list[str]
 
 
 class GuestSignInLink(TypedDict):

@@ -40,6 +40,7 @@ from passby.node.api.admin import PlacesApi
 from passby.node.api.app import json_answer, refusal_answer
 from passby.node.api.route_registration import language_in, whole_body
 from passby.node.clock import machine_clock
+from passby.node.features.guest_hosting._failover import recovery as _recovery
 from passby.node.features.guest_hosting.guest_store import Guests, InvitedGuest, guest_config
 from passby.node.features.guest_hosting.limits import (
     BROUGHT_MAX,
@@ -111,6 +112,7 @@ class SignupPage:
         self._guests = guests
         self._operator_address = neighbour
         self._templates = templates
+        self._recovery = _recovery.Recovery(guests)
         self._create_lock = trio.Lock()
         self._restoring: set[str] = set()
         """Names of guests with a restore in progress. Each gets one at a time, to bound memory."""
@@ -135,7 +137,7 @@ class SignupPage:
         async def guarded(request: Request) -> Response:
             with use_catalogue(catalogue(language_in(request.headers))):
                 try:
-                    guest = self._guests.invited_by(request.path_params["key"], machine_clock())
+                    guest = self._holder_of_link(request)
                     if guest is None:
                         return self._invalid_link_response(request)
                     return await handler(request, guest)
@@ -145,6 +147,17 @@ class SignupPage:
                     return Response(status_code=499)
 
         return guarded
+
+    def _holder_of_link(self, request: Request) -> InvitedGuest | None:
+        key = request.path_params["key"]
+        return self._recovery.holder_of(key) or self._guests.invited_by(key, machine_clock())
+
+    def _proof(self, request: Request, guest: InvitedGuest) -> Certificate:
+        """Return the certificate in the query, if its owner may restore an account here."""
+        certificate = _parse_certificate(request.query_params.get("certificate", ""), guest)
+        if isinstance(guest, _recovery.Recovering):
+            self._recovery.check(certificate)
+        return certificate
 
     def _invalid_link_response(self, request: Request) -> Response:
         message = _("This link has expired or has already been used.")
@@ -158,6 +171,7 @@ class SignupPage:
         text = self._templates.get_template("guest_begin.html").render(
             name="" if guest.invite else guest.name,
             host=self._operator().config().name,
+            is_recovery=isinstance(guest, _recovery.Recovering),
             pick=_place_picker.Pick("place"),
             picker_path=f"/begin/{request.path_params['key']}/places",
             asked=sorted(sample(range(1, WORDS + 1), 2)),
@@ -185,6 +199,8 @@ class SignupPage:
 
     async def _create_account(self, request: Request, guest: InvitedGuest) -> Response:
         """Create a new guest's data directory and give the browser a session token."""
+        if isinstance(guest, _recovery.Recovering):
+            return self._invalid_link_response(request)
         data = await whole_body(request.stream(), FORM_MAX)
         try:
             body = msgspec.json.decode(data, type=MoveInBody)
@@ -208,7 +224,7 @@ class SignupPage:
 
     async def _known_devices(self, request: Request, guest: InvitedGuest) -> Response:
         """List the user's earlier devices, for a user who has the recovery phrase but no backup."""
-        root = _parse_certificate(request.query_params.get("certificate", ""), guest).root
+        root = self._proof(request, guest).root
         devices = await trio.to_thread.run_sync(known_devices, self._operator(), root)
         return json_answer({"devices": devices})
 
@@ -218,7 +234,7 @@ class SignupPage:
         The request must carry a certificate from the user's root key. Only the recovery phrase can
         decrypt the backup.
         """
-        root = _parse_certificate(request.query_params.get("certificate", ""), guest).root
+        root = self._proof(request, guest).root
         devices = await trio.to_thread.run_sync(known_devices, self._operator(), root)
         device = request.query_params.get("device", "")
         if not any(
@@ -235,7 +251,7 @@ class SignupPage:
         If the request body is empty, rebuild the account from the operator's copy of the chain of
         the device named in the query.
         """
-        certificate = _parse_certificate(request.query_params.get("certificate", ""), guest)
+        certificate = self._proof(request, guest)
         if guest.name in self._restoring:
             raise RefusedError(_("Too many requests. Try again in a minute."))
         self._restoring.add(guest.name)
@@ -288,8 +304,13 @@ class SignupPage:
         async with self._create_lock:
             # Check again under the lock. After a double tap, the second request finds the link
             # already used.
-            if self._guests.invited_by(request.path_params["key"], now_ms) is None:
+            if self._holder_of_link(request) is None:
                 return self._invalid_link_response(request)
+            if isinstance(guest, _recovery.Recovering):
+                self._recovery.check(certificate)
+                name = self._guests.free_name(config.name, now_ms, guest.name)
+                self._guests.invite(name, now_ms, COMING_FOR_MS)  # takes a place, if one is left
+                guest = msgspec.structs.replace(guest, name=name)
             await trio.to_thread.run_sync(
                 self._guests.move_in, guest, certificate, config, now_ms, fill
             )
@@ -371,6 +392,12 @@ def known_devices(operator: Home, root: bytes) -> list[Json]:
                 device.key for device in reader.devices(root) if device.begun and not device.seal
             )
         ]
+        # Another node's guest may have a backup here before their chain has arrived.
+        devices += (
+            {"device": key.hex(), "name": "", "at_ms": 0, "copy": True}
+            for key in _recovery.hosted_elsewhere(operator, root).intersection(backed_up)
+            if key not in heads
+        )
     return sorted(devices, key=lambda device: -device["at_ms"])
 
 
@@ -550,7 +577,7 @@ def let_in(guests: Guests, invite: str | None, now_ms: int) -> str:
     # the new guest's node has started.
     used_tokens = {Invite.parse(link).token for link in map(guests.came_by, guests.names()) if link}
     if invite is None or token is None or token in used_tokens:
-        raise RefusedError(
+        raise _recovery.SpentInviteError(
             _("This link has expired or has already been used."),
             _("Ask the person who sent it for a new one."),
         )

@@ -6,7 +6,7 @@ delivered again, and its recipient detects the duplicate.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, ItemsView
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated, Final
@@ -14,6 +14,7 @@ from typing import Annotated, Final
 import msgspec
 import trio
 
+from passby.node._community import SCALE_MAX, Community
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.features.mailbox import _mail_files
@@ -58,7 +59,12 @@ class HeldMail:
 
 
 class Deposit(msgspec.Struct, frozen=True):
-    """A stored message. Without `hashes`, its recipient has to fetch it."""
+    """A stored message. Without `hashes`, its recipient has to fetch it.
+
+    Attributes:
+        copy_of: the other node of the community that has passed it on, or "".
+        is_received: whether its recipient, a guest of that node, has it but has not backed it up.
+    """
 
     owner: bytes
     sealed: bytes
@@ -67,6 +73,12 @@ class Deposit(msgspec.Struct, frozen=True):
     mail_class: MailClass = MailClass.STRANGER
     standing: Standing = Standing.ESTABLISHED
     hashes: ProofHashes | None = None
+    copy_of: str = ""
+    is_received: bool = False
+
+    @property
+    def id(self) -> bytes:
+        return held_id(self.owner, self.sealed, self.hashes)
 
 
 class SellerDeposit(Deposit, frozen=True):
@@ -85,16 +97,25 @@ class MailStore:
     The directory `path` is created on first use. If it is None, messages are kept in memory.
     """
 
-    def __init__(self, path: Path | None, clock: Clock) -> None:
+    def __init__(
+        self, path: Path | None, clock: Clock, *, _community: Community | None = None
+    ) -> None:
+        self._community = _community or Community()
         self.in_hand: set[bytes] = set()
         """Ids of the messages that have been sent to their recipient and await its response."""
         self.on_added = Callbacks[Callable[[bytes], None]]()
         """Called with the recipient of each new message."""
+        self.on_ended = Callbacks[Callable[[bytes], None]]()
+        """Called with the id of each message that was delivered or withdrawn."""
         self._clock = clock
         self._write_lock = trio.Lock()
         self._maps = LazyMaps(path and path / "mail.db")
-        self._deposits = self._maps.map("messages", Deposit, MAIL_HELD_MAX + PHOTOS_HELD_MAX)
+        self._deposits = self._maps.map(
+            "messages", Deposit, SCALE_MAX * (MAIL_HELD_MAX + PHOTOS_HELD_MAX)
+        )
         self._results = self._maps.map("results", _Result, MAIL_TOLD_MAX)
+        self._withdrawn = self._maps.map("withdrawn", bool, MAIL_TOLD_MAX)
+        """The withdrawn messages of which a partner may have a copy."""
         self._imported = self._import(_mail_files.MailFiles(path))
         self._usage = {id_: _usage(id_, deposit, "") for id_, deposit in self._deposits.items()}
         """The messages that are on disk. The peer that deposited each is never written there."""
@@ -143,10 +164,25 @@ class MailStore:
     def _oldest_ms(self) -> int:
         return self._clock() - MAIL_FOR_S * 1000
 
+    def get(self, message_id: bytes) -> Deposit | None:
+        return self._deposits.get(message_id) if self._mail(message_id) else None
+
+    def deposits(self) -> ItemsView[bytes, Deposit]:
+        return self._deposits.items()
+
+    def state_of(self, message_id: bytes) -> bytes:
+        """Return a message's status byte for a partner, followed by any receipt."""
+        if self._mail(message_id) is not None:
+            return bytes([MailStatus.HELD])
+        if (result := self._results.get(message_id)) is not None:
+            return result.response
+        is_withdrawn = message_id in self._withdrawn
+        return bytes([MailStatus.TAKEN_BACK if is_withdrawn else MailStatus.UNKNOWN])
+
     def deposit_of(self, mail: HeldMail) -> Deposit | None:
         """Return a stored message, or None if it was deleted or is corrupt."""
         deposit = self._deposits.get(mail.id)
-        if deposit is None or held_id(deposit.owner, deposit.sealed, deposit.hashes) != mail.id:
+        if deposit is None or deposit.id != mail.id:
             return None
         return deposit
 
@@ -183,14 +219,14 @@ class MailStore:
         The status is HELD once the message is on disk. Without room, it is NOT_NOW for a known
         sender and otherwise CROWDED. For a delivered message, it is the recipient's response.
         """
-        message_id = held_id(deposit.owner, deposit.sealed, deposit.hashes)
+        message_id = deposit.id
         async with self._write_lock:
             self._drop_expired_messages()
             status, receipt = self.answer(deposit.owner, message_id)
             if status is not MailStatus.UNKNOWN:
                 return status, receipt
             usage = _usage(message_id, deposit, peer)
-            evicted = make_room(self._usage.values(), usage)
+            evicted = make_room(self._usage.values(), usage, self._community.scale)
             if evicted is None:
                 is_known = deposit.mail_class is MailClass.KNOWN
                 return MailStatus.NOT_NOW if is_known else MailStatus.CROWDED, b""
@@ -216,7 +252,9 @@ class MailStore:
         async with self._write_lock:
             status, receipt = self.answer(owner, message)
             if status is MailStatus.HELD and message not in self.in_hand:
-                self._drop(message)
+                self._end(message)
+                if self._community.partner_links:
+                    self._withdrawn.put(message, value=True)
                 status = MailStatus.TAKEN_BACK
             await self._save()  # also completes an earlier deletion that failed
             return status, receipt
@@ -226,8 +264,25 @@ class MailStore:
         async with self._write_lock:
             if mail.id in self._usage:
                 self._results.put(mail.id, _Result(mail.owner, self._clock(), answer))
-                self._drop(mail.id)
+                self._end(mail.id)
                 await self._save()
+
+    async def settle_id(self, message_id: bytes, answer: bytes) -> None:
+        if (mail := self._mail(message_id)) is not None:
+            await self.settle(mail, answer)
+
+    async def drop_received(self, owner: bytes, before_ms: int) -> None:
+        """Delete the copies of a guest's messages that a backup from `before_ms` contains."""
+        async with self._write_lock:
+            for message_id, deposit in list(self._deposits.items()):
+                if deposit.is_received and deposit.owner == owner and deposit.at_ms < before_ms:
+                    self._drop(message_id)
+            await self._maps.try_save()
+
+    def _end(self, message_id: bytes) -> None:
+        self._drop(message_id)
+        for callback in self.on_ended:
+            callback(message_id)
 
     async def expire(self) -> None:
         """Delete the messages and results that are older than `MAIL_FOR_S`."""
@@ -261,6 +316,8 @@ def _served(owner: bytes, sealed: bytes, at_ms: int, author: bytes) -> Deposit:
 
 def _usage(message_id: bytes, deposit: Deposit, peer: PeerId) -> Usage:
     sender = peer if deposit.author == ANONYMOUS else deposit.author
+    if deposit.copy_of:  # the first holder has applied the limits per sender
+        sender = message_id
     return Usage(
         message_id,
         deposit.owner,

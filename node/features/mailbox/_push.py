@@ -2,6 +2,9 @@
 
 The holder is a forwarder that waits. It uses the forwarding protocol, which older recipients speak
 too, and verifies their responses with the hashes that the sender has deposited.
+
+Mail that would be fetched has no such hashes. If it is a copy from another node of the community,
+or its recipient was revoked, it is pushed too, but only to a peer that has proved its identity.
 """
 
 from __future__ import annotations
@@ -12,7 +15,8 @@ from typing import Final
 
 import trio
 
-from passby.node.features.mailbox._mail_store import UNREADABLE, HeldMail, MailStore
+from passby.node.features.mailbox._mail_store import UNREADABLE, Deposit, HeldMail, MailStore
+from passby.node.messages._inheritance import receives_for
 from passby.node.messages.forwarding import FORWARD_FANOUT, FORWARD_PROTOCOL
 from passby.node.messages.retention_limits import MAIL_ASK_AGAIN_S
 from passby.node.network.backoff import Backoff
@@ -52,6 +56,7 @@ class Pusher:
         self._nursery: trio.Nursery | None = None
         node.replication.on_introduced(self._introduced)
         store.on_added(self._on_added)
+        node.chains.on_frozen(self._on_added)  # also called for a revocation
 
     def _introduced(self, peer: PeerId, author: bytes | None) -> None:
         self._claimed.pop(peer, None)
@@ -62,7 +67,7 @@ class Pusher:
 
     def _on_added(self, owner: bytes) -> None:
         for peer, author in self._claimed.items():
-            if author == owner:
+            if receives_for(self._node.chains, author, owner):
                 self._wake(peer)
         self._search_wakeup.set()
 
@@ -96,10 +101,19 @@ class Pusher:
                 log.warning("could not delete expired mail: %s", error)
             await trio.sleep(_EXPIRY_CHECK_S)
 
+    def _held_for(self, device: bytes) -> list[HeldMail]:
+        """Return the messages for a device, and for its owner's revoked devices."""
+        chains = self._node.chains
+        devices = (
+            self._node.names.owners.devices_of(device) if device and chains.sealed else [device]
+        )
+        owners = (owner for owner in devices if receives_for(chains, device, owner))
+        return [mail for owner in owners for mail in self._store.held(owner)]
+
     async def _serve_peer(self, peer: PeerId) -> None:
         retry = Backoff(_RETRY_FIRST_S, MAIL_ASK_AGAIN_S)
         try:
-            while messages := self._store.held(self._claimed.get(peer, b"")):
+            while messages := self._held_for(self._claimed.get(peer, b"")):
                 wakeup = self._wakeups[peer] = trio.Event()
                 for mail in messages:
                     await self._offer(mail, peer, hops=0)
@@ -146,17 +160,25 @@ class Pusher:
             for peer in peers[:FORWARD_FANOUT]:
                 nursery.start_soon(offer_all, peer)
 
+    def _needs_push(self, deposit: Deposit, peer: PeerId) -> bool:
+        """Return whether a peer has proved to be a recipient that will not fetch this message."""
+        device = self._node.peer_identities.of(peer)
+        if device is None or (device == deposit.owner and not deposit.copy_of):
+            return False
+        return receives_for(self._node.chains, device, deposit.owner)
+
     async def _offer(self, mail: HeldMail, peer: PeerId, *, hops: int) -> bool:
         """Offer a message to a peer, and return False if the recipient is not to be found there."""
         deposit = self._store.deposit_of(mail)
-        if deposit is None or deposit.hashes is None:
+        if deposit is None or not (deposit.hashes or self._needs_push(deposit, peer)):
             return True
-        request = encode_forward(ForwardRequest(hops, deposit.hashes.receipt, deposit.sealed))
+        receipt_hash = deposit.hashes.receipt if deposit.hashes else hash_receipt(b"", b"")
+        request = encode_forward(ForwardRequest(hops, receipt_hash, deposit.sealed))
         protocol = PHOTO_FORWARD_PROTOCOL if is_photo_size(mail.size) else FORWARD_PROTOCOL
         self._store.in_hand.add(mail.id)
         try:
             response = await ask(self._node.network, peer, protocol, request, ANSWER_MAX)
-            if len(response) > 1 and hash_receipt(response[1:], deposit.sealed) in deposit.hashes:
+            if _is_result(response, deposit):
                 await self._store.settle(mail, response)
             elif response != bytes([Status.NOT_NOW]):
                 if self._node.peer_identities.of(peer) == mail.owner:
@@ -168,3 +190,9 @@ class Pusher:
         finally:
             self._store.in_hand.discard(mail.id)
         return True
+
+
+def _is_result(response: bytes, deposit: Deposit) -> bool:
+    if deposit.hashes is None:
+        return len(response) == ANSWER_MAX and response[0] in (Status.TAKEN, Status.REFUSED)
+    return len(response) > 1 and hash_receipt(response[1:], deposit.sealed) in deposit.hashes

@@ -83,14 +83,17 @@ class Usage:
     """
 
 
-def make_room(stored: Collection[Usage], new: Usage) -> list[Usage] | None:
-    """Return the messages to evict for `new`, or None to refuse it. `stored` is oldest first."""
+def make_room(stored: Collection[Usage], new: Usage, scale: int = 1) -> list[Usage] | None:
+    """Return the messages to evict for `new`, or None to refuse it. `stored` is oldest first.
+
+    `scale` multiplies the limits for all devices together.
+    """
     is_photo = is_photo_size(new.size)
     same_kind = [usage for usage in stored if is_photo_size(usage.size) == is_photo]
-    return (_room_for_photo if is_photo else _room_for_message)(same_kind, new)
+    return (_room_for_photo if is_photo else _room_for_message)(same_kind, new, scale)
 
 
-def _room_for_photo(stored: list[Usage], new: Usage) -> list[Usage] | None:
+def _room_for_photo(stored: list[Usage], new: Usage, scale: int) -> list[Usage] | None:
     same_class = [usage for usage in stored if usage.mail_class is new.mail_class]
     from_sender = [usage for usage in same_class if usage.sender == new.sender]
     if (
@@ -98,10 +101,10 @@ def _room_for_photo(stored: list[Usage], new: Usage) -> list[Usage] | None:
         or max(len(from_sender), _count(same_class, new.owner)) >= PHOTOS_PER_PARTY_MAX
     ):
         return None
-    return _evict(stored, new, PHOTOS_HELD_MAX, PHOTO_BYTES_MAX)
+    return _evict(stored, new, PHOTOS_HELD_MAX * scale, PHOTO_BYTES_MAX * scale)
 
 
-def _room_for_message(stored: list[Usage], new: Usage) -> list[Usage] | None:
+def _room_for_message(stored: list[Usage], new: Usage, scale: int) -> list[Usage] | None:
     same_class = [usage for usage in stored if usage.mail_class is new.mail_class]
     from_sender = [usage for usage in same_class if usage.sender == new.sender]
     is_known = new.mail_class is MailClass.KNOWN
@@ -114,12 +117,12 @@ def _room_for_message(stored: list[Usage], new: Usage) -> list[Usage] | None:
     ):
         return None
     evicted: list[Usage] = []
-    if not is_known and len(same_class) >= MAIL_CROWD_ALL_MAX:
+    if not is_known and len(same_class) >= MAIL_CROWD_ALL_MAX * scale:
         if (victim := _victim(same_class, new)) is None:
             return None
         evicted.append(victim)
     remaining = [usage for usage in stored if not evicted or usage is not evicted[0]]
-    further = _evict(remaining, new, MAIL_HELD_MAX, MAIL_BYTES_MAX)
+    further = _evict(remaining, new, MAIL_HELD_MAX * scale, MAIL_BYTES_MAX * scale)
     return None if further is None else evicted + further
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Literal
 
+from passby.node import _community
 from passby.node.feature import NodeFeature, route
 from passby.node.features.mailbox.responses import Mailboxes
 from passby.protocol.errors import RefusedError
@@ -52,6 +53,7 @@ class MailboxFeature(NodeFeature):
             private.mail_path,
             private.served_path,
             _admission=admission,
+            _partners=node.part(_community.Community),
         )
         server.addresses, node.holds_for = node.addresses, server.holds_for
         node.add("mailbox_server", server, Pusher(node, server.room).run)
@@ -115,7 +117,7 @@ class MailboxFeature(NodeFeature):
             raise RefusedError(
                 _(
                     "A node can host mailboxes for at most {mail_owners_max} devices.",
-                    mail_owners_max=MAIL_OWNERS_MAX,
+                    mail_owners_max=MAIL_OWNERS_MAX * self._node.part(_community.Community).scale,
                 )
             )
         return self._status()

@@ -8,7 +8,7 @@ immediately. The server also holds messages for other neighbours, which `_push` 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, Literal
 import msgspec
 import trio
 
+from passby.node import _community
 from passby.node.clock import Clock
 from passby.node.features.mailbox import _mail_store
 from passby.node.features.mailbox.store import HeldMail, MailboxStore
@@ -45,6 +46,7 @@ from passby.protocol.mailbox_requests import (
     MailStatus,
     encode_answer,
     fetching,
+    mail_id,
     parse_request,
 )
 
@@ -97,14 +99,16 @@ class MailboxServer:
         served_path: Path | None,
         *,
         _admission: Admission | None = None,
+        _partners: _community.Community | None = None,
     ) -> None:
         self._admission = _admission
+        self._community = _partners or _community.Community()
         self._network = network
         self._chains = chains
         self._is_vouched = is_vouched
         self.addresses: Callable[[], Sequence[str]] = network.addresses
         """Returns this node's addresses, best first, so that served devices can reconnect."""
-        self.room = MailboxStore(room_path, clock)
+        self.room = MailboxStore(room_path, clock, _community=self._community)
         self._file = PrivateFile[MailboxUsers](served_path, MailboxUsers, MailboxUsers())
         self._served = self._file.read()
         self._buckets = Buckets[PeerId](
@@ -144,12 +148,18 @@ class MailboxServer:
         Returns False if the list would have too many devices.
         """
         authors = tuple(dict.fromkeys((*self._served.authors, author.hex())))
-        if len(authors) > MAIL_OWNERS_MAX:
+        if self._count(map(bytes.fromhex, authors)) > MAIL_OWNERS_MAX * self._community.scale:
             return False
         self.serve(MailboxUsers("vouched" if self._served.whom == "vouched" else "named", authors))
         return True
 
+    def _count(self, owners: Iterable[bytes]) -> int:
+        """Count devices towards `MAIL_OWNERS_MAX`, from which the community's guests are exempt."""
+        return len(set(owners).difference(self._community.guests(), self._community.partner_guests))
+
     def holds_for(self, owner: bytes) -> bool:
+        if owner in self._community.guests():
+            return True
         match self._served.whom:
             case "nobody":
                 return False
@@ -161,7 +171,9 @@ class MailboxServer:
                 if not self._is_vouched(owner):
                     return False
                 users = set(filter(self._is_vouched, self.users()))
-                return owner in users or len(users) < MAIL_OWNERS_MAX
+                return (
+                    owner in users or self._count(users) < MAIL_OWNERS_MAX * self._community.scale
+                )
 
     def _serves(self, owner: bytes) -> bool:
         """Return whether a device has a mailbox. Unlike `holds_for`, that grants no backup."""
@@ -196,10 +208,11 @@ class MailboxServer:
                 case MailPut() if not self._serves(request.owner):
                     await stream.send_all(encode_answer(MailStatus.NOT_SERVED))
                 case MailPut():
-                    await stream.send_all(encode_answer(*await self._put(request, stream.peer)))
+                    response = await self._put(request, stream.peer)
+                    await self._report(stream, mail_id(request.owner, request.sealed), *response)
                 case MailAsk():
                     response = self.room.answer(request.owner, request.id)
-                    await stream.send_all(encode_answer(*response))
+                    await self._report(stream, request.id, *response)
                 case MailBack():
                     await stream.send_all(encode_answer(*await self._withdraw(request)))
                 case MailFetch():
@@ -224,7 +237,15 @@ class MailboxServer:
                     status, receipt = await self._put(put, stream.peer, hashes)
                 elif status is MailStatus.UNKNOWN:
                     status = MailStatus.NOT_SERVED
-                await stream.send_all(encode_answer(status, receipt))
+                await self._report(stream, message_id, status, receipt)
+
+    async def _report(
+        self, stream: Stream, message_id: bytes, status: MailStatus, receipt: bytes
+    ) -> None:
+        """Send a message's status. It is HELD only once the community has a second copy."""
+        if status is MailStatus.HELD and not await self._community.copy_mail(message_id):
+            status = MailStatus.NOT_NOW
+        await stream.send_all(encode_answer(status, receipt))
 
     async def _put(
         self, put: MailPut, peer: PeerId, hashes: _hold_requests.ProofHashes | None = None

@@ -14,6 +14,7 @@ from passby.node.home import _state_files, database_export
 from passby.node.home._backup import other_chains, photos, readings
 from passby.node.home._private_trades import Keyring
 from passby.node.home._state import catalogue, documents
+from passby.node.home._state.collection import Collection as StateCollection
 from passby.node.home.data_directory import Home
 from passby.protocol.direct_messages import parse
 from passby.protocol.errors import RemoteError
@@ -23,6 +24,8 @@ from passby.protocol.sealed_box import BoxKey
 NOTES: Final = "notes"
 OTHER_CHAINS: Final = "others"
 _MESSAGES: Final = catalogue.COLLECTIONS["talk"].file_name
+_PREKEYS: Final = catalogue.COLLECTIONS["prekeys"]
+"""Only in the backups that a guest's node uploads for the other nodes of its community."""
 
 
 class Part(NamedTuple):
@@ -78,10 +81,14 @@ class Notes(msgspec.Struct, frozen=True):
     in_use: tuple[str, ...] = ()
 
 
+def _restorable() -> list[StateCollection]:
+    return [*catalogue.user_data(), _PREKEYS]
+
+
 def size_limits(backup_max: int) -> dict[str, int]:
     """Return the names that `collect` uses, each with the maximum size of its part."""
     return {
-        **{user.file_name: _state_files.FILE_BYTES_MAX for user in catalogue.user_data()},
+        **{user.file_name: _state_files.FILE_BYTES_MAX for user in _restorable()},
         **dict.fromkeys((NOTES, OTHER_CHAINS, *(part.name for part in _PARTS)), backup_max),
     }
 
@@ -160,7 +167,7 @@ def restore(home: Home, parts: Mapping[str, bytes]) -> None:
     """
     _state_files.fill(
         home.path,
-        {user: parts[user.file_name] for user in catalogue.user_data() if user.file_name in parts},
+        {user: parts[user.file_name] for user in _restorable() if user.file_name in parts},
     )
     for part in _PARTS:
         if part.name in parts:

@@ -238,6 +238,19 @@ _DECLARED: Final = (
         after_restore="Turn on “Use away from home” again.",
     ),
     Collection(
+        "partners",
+        "the other nodes of your community",
+        _mapping(str, "features.community_node._roster:Partner"),
+        scope=Scope.DEVICE,
+        after_restore="Add your community's other nodes again: `passby community add-node LINK`.",
+    ),
+    Collection(
+        "partner-users",
+        "the guests and members of your community's other nodes",
+        _mapping(str, "features.community_node._partner_users:Users"),
+        scope=Scope.DEVICE,
+    ),
+    Collection(
         "intents",
         "actions that are in progress",
         _one("storage._intents:Intent"),

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 import trio
 from starlette.responses import JSONResponse, Response
 
+from passby.node import _community
 from passby.node.api.status_types import DoctorCheck, StatusJson
 from passby.node.home.named_places import home_cell
 from passby.node.home.pending_recovery_phrase import WORDS
@@ -116,6 +117,7 @@ async def node(visit: RequestContext) -> Response:
         this_pass=visit.holder.id,
         devices=[device for device in devices if not device["here"]],
         copy=formatting.ago(copied_ms, visit.now_ms, visit.zone) if copied_ms else "",
+        recovery_links=visit.node.participant.part(_community.Hosted).recovery_links(),
         is_just_copied=not visit.is_hosted and visit.now_ms - (copied_ms or 0) < _HOUR_MS,
         has_words=visit.node.admin.words()["kept"],
         keepers=[backup["name"] or _("a neighbour") for backup in hosted_backups],
@@ -380,6 +382,7 @@ _FIX_BUTTONS: Final[Mapping[str, Callable[[], FixButton]]] = {
     "ledger": _restart_button,
     "clock": lambda: FixButton("check", _("The time is correct"), "/node/clock", is_form=True),
     "backup": lambda: FixButton("save", _("Back up now"), "/node/copy"),
+    "second copy": lambda: FixButton("save", _("Back up now"), "/node/copy"),
     "peers": lambda: FixButton("user-plus", _("Invite a neighbour"), "/invite"),
     "discovery": lambda: FixButton("search", _("See details"), "/node?done=search#discovery"),
     "files": lambda: FixButton("eye", _("Review files"), "/repairs"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import zlib
 from html import unescape
 from importlib.metadata import version
 from itertools import islice
@@ -11,6 +12,7 @@ from typing import Final, TypedDict
 import trio
 from starlette.responses import JSONResponse, Response
 
+from passby.node import _community
 from passby.node.web import _own_trade
 from passby.node.web.http_base import FOLDER
 from passby.node.web.pickup_details import PickupDetails, full_time, is_upcoming, pickup_details
@@ -52,8 +54,17 @@ async def service_worker(visit: RequestContext) -> Response:
     parts += await visit.collect_slot("service-worker")
     if visit.is_hosted:
         # A new version in the URL makes the browser fetch its offline files again.
-        parts.append(f'importScripts("/static/host_gone.js?{version("passby")}");\n')
+        build = f"{version('passby')}-{_links_version(visit)}"
+        parts.append(f'importScripts("/static/host_gone.js?{build}");\n')
     return Response("\n".join(parts), 200, {"Cache-Control": "no-cache"}, "text/javascript")
+
+
+def _recovery_links(visit: RequestContext) -> list[str]:
+    return list(visit.node.participant.part(_community.Hosted).recovery_links())
+
+
+def _links_version(visit: RequestContext) -> str:
+    return str(zlib.crc32(" ".join(_recovery_links(visit)).encode()))
 
 
 async def _offline_copy(visit: RequestContext) -> Response:
@@ -62,7 +73,14 @@ async def _offline_copy(visit: RequestContext) -> Response:
     Unlike the trade page, this marks no messages as read.
     """
     current = ".".join(
-        (visit.seen, visit.holder.id, current_language(), visit.theme, str(visit.now_ms // _DAY_MS))
+        (
+            visit.seen,
+            visit.holder.id,
+            current_language(),
+            visit.theme,
+            str(visit.now_ms // _DAY_MS),
+            _links_version(visit),
+        )
     )
     if visit.query.get("have") == current:
         return Response(status_code=204)
@@ -76,7 +94,9 @@ async def _offline_copy(visit: RequestContext) -> Response:
         pickups.append(pickup)
         pages[pickup.id] = visit.piece("offline_trade", visit=visit, pickup=pickup, updated=updated)
         await trio.lowlevel.checkpoint()
-    fallback = visit.piece("offline", visit=visit, pickups=pickups)
+    fallback = visit.piece(
+        "offline", visit=visit, pickups=pickups, recovery_links=_recovery_links(visit)
+    )
     files = {url for page in (fallback, *pages.values()) for url in _STATIC_URL.findall(page)}
     return JSONResponse(
         _OfflineCopy(

@@ -33,7 +33,8 @@
     let saved;
     // A host or a reverse proxy answers with 502 to 504 while the node behind it is down.
     if (first === "slow" || first?.status > 501) {
-      saved = await savedPage(pathname, { onlyWithTrades: true });
+      // A proxy's error page does not tell a guest where else to go. 503 is passby's own page.
+      saved = await savedPage(pathname, { onlyWithTrades: first === "slow" || first.status === 503 });
       const arrived = new Promise((resolve) => online.then((page) => page?.status < 500 && resolve(true)));
       if (saved && await Promise.race([isReachable(), arrived])) saved = undefined;
     }
