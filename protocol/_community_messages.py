@@ -32,7 +32,7 @@ MAIL_IDS_MAX: Final = 1024
 LinkText = Annotated[str, Meta(max_length=COMMUNITY_LINK_MAX)]
 Origin = Annotated[
     str,
-    Meta(max_length=200, pattern=r"^(https://[A-Za-z0-9.:\[\]-]+|http://127\.0\.0\.1:[0-9]+|)\Z"),
+    Meta(max_length=300, pattern=r"^(https://[\w.:\[\]-]+|http://127\.0\.0\.1:[0-9]+|)\Z"),
 ]
 """The web address for a node's guests, or "". Without HTTPS, it works only on that machine."""
 SignUpPath = Annotated[str, Meta(pattern=r"^/begin/[A-Za-z0-9_-]{1,100}\Z")]
@@ -70,6 +70,10 @@ class Users(Request, frozen=True):
 
     guests: Annotated[tuple[tuple[Hash, Hash], ...], Meta(max_length=USERS_MAX)] = ()
     members: Annotated[tuple[Hash, ...], Meta(max_length=USERS_MAX)] = ()
+
+
+class ListBackups(Request, frozen=True):
+    """From a partner. Response: the creation time of each of its guests' backups, by device."""
 
 
 class CopyMail(Request, frozen=True):
@@ -111,7 +115,9 @@ class KeepReceived(Request, frozen=True):
     sealed: bytes
 
 
-AnyRequest = GetLink | Hello | Users | CopyMail | SyncMail | SignUp | MaySign | KeepReceived
+AnyRequest = (
+    GetLink | Hello | Users | ListBackups | CopyMail | SyncMail | SignUp | MaySign | KeepReceived
+)
 
 
 def framed(message: object) -> bytes:

@@ -16,7 +16,7 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.protocol._community_messages import GetLink
+    from passby.protocol._community_messages import GetLink, ListBackups
     from passby.protocol.community_link import CommunityLink
 
 
@@ -56,7 +56,7 @@ class PartnersFeature(NodeFeature):
         from passby.node.features.community_node._partners import Partners
         from passby.node.features.community_node._roster import Roster
         from passby.node.features.community_node._rpc import Server
-        from passby.protocol._community_messages import GetLink
+        from passby.protocol._community_messages import GetLink, ListBackups
 
         self._service, self._node = node, node.participant
         self._link = node.feature(CommunityLinkFeature)
@@ -67,6 +67,7 @@ class PartnersFeature(NodeFeature):
         store = node.feature(MailboxFeature).server.room
         self.mail = MailCopies(self._node, store, server, self.partners)
         server.handle(GetLink, "anyone", self._serve_link)
+        server.handle(ListBackups, "partner", self._serve_backups)
         node.tasks["community nodes"] = self.partners.run
         node.tasks["mail copies"] = self.mail.run
         self._register_check()
@@ -85,6 +86,11 @@ class PartnersFeature(NodeFeature):
     async def _serve_link(self, _peer: str, _request: GetLink) -> str | None:
         is_on = self._service.feature(CommunityNodeFeature).is_on
         return (await self._link.show())["link"] if is_on else None
+
+    async def _serve_backups(self, peer: str, _request: ListBackups) -> dict[bytes, int]:
+        store, guests = self._service.others_backups, self.partners.users.of(peer).guests
+        backups = filter(None, (store.of_device(device) for device, _root in guests))
+        return {backup.device: backup.made_at_ms for backup in backups}
 
     @route("GET /v1/street/nodes")
     async def show(self) -> PartnerNodes:

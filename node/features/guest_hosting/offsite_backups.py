@@ -8,16 +8,18 @@ of the community. While there is none, one trusted peer that stores backups for 
 from __future__ import annotations
 
 import logging
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import trio
 
 from passby.node import _community
-from passby.node.features.community_node import _partner_api
+from passby.node.features.community_node import _partner_api, _rpc
 from passby.node.features.guest_hosting._failover import files as _files
 from passby.node.home.data_directory import Home
 from passby.node.messages.backup_host import read_kept
 from passby.node.messages.daily_backup import leave_backup
+from passby.protocol import _community_messages
 from passby.protocol.backup_messages import KeepStatus
 from passby.protocol.errors import LocalError, RemoteError
 from passby.protocol.i18n import gettext as _
@@ -55,6 +57,10 @@ class OffsiteBackups:
         self._community = self._node.part(_community.Community)
         self._partners = node.feature(_partner_api.PartnersFeature).partners
         self._records: dict[bytes, _files.GuestRecord] = {}
+        self._stored: dict[PeerId, dict[bytes, int]] = {}
+        """The creation times of the backups that each connected partner has."""
+        self._listed_on_s: dict[PeerId, float | None] = {}
+        """The start time of the connection on which each partner has listed them."""
         self._at_risk_since_s: dict[bytes, float] = {}
         self._retry_at_s: dict[tuple[bytes, PeerId], float] = {}
         self._wakeup = trio.Event()
@@ -91,7 +97,7 @@ class OffsiteBackups:
         while True:
             self._wakeup, now_s = trio.Event(), trio.current_time()
             self._retry_at_s = {key: at_s for key, at_s in self._retry_at_s.items() if now_s < at_s}
-            partners = self._partners.online()
+            partners = await self._list_backups()
             neighbours = [] if partners else self._trusted_peers()
             for device, root in self._community.guests().items():
                 try:
@@ -108,6 +114,20 @@ class OffsiteBackups:
             await trio.sleep(_PAUSE_S)
             with trio.move_on_after(LOOK_EVERY_S):
                 await self._wakeup.wait()
+
+    async def _list_backups(self) -> list[PeerId]:
+        """Ask each returned partner what it still has, and return the partners to upload to."""
+        network, request = self._node.network, _community_messages.ListBackups()
+        since_s = network.connected_since()
+        current = {peer: since_s.get(peer) for peer in self._partners.online()}
+        unchanged = dict(current.items() & self._listed_on_s.items())
+        self._stored = {peer: times for peer, times in self._stored.items() if peer in unchanged}
+        self._listed_on_s = current
+        for peer in sorted(current.keys() - self._stored.keys()):
+            with suppress(RemoteError):
+                if (times := await _rpc.call(network, peer, request, dict[bytes, int])) is not None:
+                    self._stored[peer] = times
+        return list(self._stored)
 
     def _host_of(self, root: bytes) -> str:
         """Return the web origin of the partner that hosts a user, or ""."""
@@ -135,9 +155,14 @@ class OffsiteBackups:
         made_ms, active = backup.made_at_ms, self._partners.active()
         copies = {peer: at_ms for peer, at_ms in record.copies.items() if peer in active}
         for peer in list(partners):
-            is_due = copies.get(peer) != made_ms and self._partners.users.is_sent(peer, device)
+            stored = self._stored[peer]
+            is_due = stored.get(device) != made_ms and self._partners.users.is_sent(peer, device)
             if is_due and await self._upload(device, peer, partners, _ASK_PARTNER_AGAIN_S):
-                copies[peer] = made_ms
+                stored[device] = made_ms
+            if device in stored:
+                copies[peer] = stored[device]
+            else:
+                copies.pop(peer, None)
         neighbour_ms = record.neighbour_ms
         for peer in list(neighbours):
             if neighbour_ms != made_ms and await self._upload(

@@ -56,7 +56,7 @@ class Pusher:
         self._nursery: trio.Nursery | None = None
         node.replication.on_introduced(self._introduced)
         store.on_added(self._on_added)
-        node.chains.on_frozen(self._on_added)  # also called for a revocation
+        node.chains.on_revoked(self._on_added)
 
     def _introduced(self, peer: PeerId, author: bytes | None) -> None:
         self._claimed.pop(peer, None)

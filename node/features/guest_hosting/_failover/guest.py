@@ -39,7 +39,8 @@ class Guest:
         self._node = node = service.participant
         self._files = CommunityFiles(service.home.parent.parent)
         self._changes = Changes(node, Home(service.home), self._files)
-        self._visited_ms = 0
+        self._visited_ms = 0 if node.chains.head_seq(node.chains.author) else node.clock()
+        """When the guest last used the app. Signing up counts too."""
         self._is_running = False
         self._was_refused = trio.Event()
         hosted = node.part(Hosted)

@@ -1,0 +1,65 @@
+"""Mail that one node of a community has reported as stored survives the loss of that node."""
+
+from unittest.mock import patch
+
+import trio
+from tests.node.features.community_node.town import story
+from tests.node.strangers import publish, received, states
+
+from passby.node.features.mailbox.server import MailboxServer
+from passby.protocol.direct_messages import MessageKind
+from passby.protocol.errors import LocalError
+
+
+async def absent_seller(town):
+    elm, oak = await town.community("Elm", "Oak")
+    ann, ben = await town.member("Ann", elm.link), await town.member("Ben", elm.link)
+    lot = await publish(ann.node)
+    await trio.sleep(5)
+    await ann.crash()
+    return elm, oak, ann, ben, lot
+
+
+@story
+async def test_a_member_gets_her_mail_after_her_mailbox_and_the_sender_are_gone(town):
+    elm, oak, ann, ben, lot = await absent_seller(town)
+    ben.write(ann, lot, "Still there?")
+    with trio.fail_after(30):
+        while states(ben, lot) != ["held"]:  # noqa: ASYNC110 - the very first moment
+            await trio.sleep(0.001)
+    await elm.crash()
+    await ben.crash()
+    await ann.start()
+    await trio.sleep(30)
+    assert received(ann, lot) == ["Still there?"]
+    await ann.crash()
+    await elm.start()
+    await trio.sleep(30)
+    assert elm.mail_for(ann) == oak.mail_for(ann) == []
+
+
+@story
+async def test_mail_is_not_reported_as_stored_while_the_partner_cannot_store_it(town):
+    _elm, oak, ann, ben, lot = await absent_seller(town)
+    with patch.object(oak.node.part(MailboxServer).room, "_save", side_effect=LocalError("full")):
+        ben.write(ann, lot, "Still there?")
+        await trio.sleep(30)
+        assert states(ben, lot) == ["waiting"]
+    await trio.sleep(60)
+    assert states(ben, lot) == ["held"]
+
+
+@story
+async def test_a_partner_that_was_off_catches_up_on_deposits_and_withdrawals(town):
+    elm, oak, ann, ben, lot = await absent_seller(town)
+    ben.write(ann, lot, "Wrong chat")
+    await trio.sleep(20)
+    assert len(oak.mail_for(ann)) == 1
+    await oak.crash()
+    ben.node.messenger.take_back(MessageKind.SAY, lot)
+    ben.write(ann, lot, "Still there?")
+    await trio.sleep(40)
+    assert states(ben, lot) == ["held"]
+    await oak.start()
+    await trio.sleep(30)
+    assert oak.mail_for(ann) == elm.mail_for(ann) != []

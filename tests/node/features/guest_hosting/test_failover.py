@@ -1,0 +1,236 @@
+"""Guests in a community of several nodes: backups, warnings, moving, and a host that returns."""
+
+import io
+import shutil
+from unittest.mock import patch
+
+import pytest
+import trio
+from PIL import Image
+from tests.node.features.community_node.town import story
+from tests.node.strangers import publish, received, states
+
+from passby.node._community import Hosted
+from passby.node.features.guest_hosting._failover import files, recovery
+from passby.node.features.guest_hosting.guest_store import Guests
+from passby.node.home.backup import Backup
+from passby.node.messages._peer_prekeys import PeerPrekeys
+from passby.node.pictures.peer_transfer import SHRUNK
+from passby.protocol.errors import RefusedError
+from passby.protocol.keys import Certificate
+from passby.protocol.picture import SKETCH_BYTES
+
+
+async def seller_and_buyer(town):
+    elm, oak = await town.community("Elm", "Oak")
+    ina, ben = await town.guest("Ina", elm), await town.member("Ben", oak.link)
+    lot = await publish(ina.node)
+    await trio.sleep(60)
+    return elm, oak, ina, ben, lot
+
+
+async def accepted_in_her_absence(ina, ben):
+    lot = await publish(ben.node)
+    await trio.sleep(5)
+    trade = await ina.node.trading.trade_service.propose(lot, None)
+    await trio.sleep(60)
+    await ina.crash()
+    await ben.node.trading.trade_service.accept(trade.id)  # her node would confirm by itself
+    await trio.sleep(5)
+    return trade
+
+
+@story
+async def test_backups_follow_only_the_guests_own_changes(town):
+    _elm, oak, ina, ben, lot = await seller_and_buyer(town)
+    made_ms = oak.backup_of(ina).made_at_ms
+    await publish(ben.node, 5)
+    await ina.crash()
+    await ina.start()
+    await trio.sleep(120)
+    assert oak.backup_of(ina).made_at_ms == made_ms
+
+    ben.write(ina, lot, "Still there?")
+    await trio.sleep(5)
+    assert len(oak.mail_for(ina)) == 1
+    await trio.sleep(30)
+    assert "talk.json" in dict(oak.backup_of(ina).files)
+    assert oak.mail_for(ina) == []
+    saved_file = Backup.open(await ina.service.daily_backup.copy(), ina.root)
+    assert "prekeys.json" not in dict(saved_file.files)
+
+
+@story
+async def test_the_new_device_gets_the_mail_that_no_backup_has(town):
+    elm, oak, ina, ben, lot = await seller_and_buyer(town)
+    ben.write(ina, lot, "Received")
+    await trio.sleep(2)
+    ina.write(ben, lot, "This announces her prekey")
+    await trio.sleep(2)
+    await ina.crash()
+    ben.write(ina, lot, "In her mailbox")
+    await trio.sleep(20)
+    await elm.crash()
+    ben.write(ina, lot, "After the loss")
+    await trio.sleep(40)
+    assert states(ben, lot) == ["sent", "in", "held", "held"]
+    assert ben.node.part(PeerPrekeys).key_for(ben.node.messenger.about(lot)[-1].message)
+    assert "talk.json" not in dict(oak.backup_of(ina).files)
+    await ben.crash()
+    moved = await town.guest("Ina", oak, replaces=ina)
+    assert received(moved, lot) == ["Received", "In her mailbox", "After the loss"]
+    assert oak.mail_for(ina) == []
+
+
+@pytest.mark.parametrize("is_cut_off", [False, True])
+@story
+async def test_a_returning_host_signs_nothing_for_a_guest_who_has_moved(town, is_cut_off):
+    elm, oak, ina, ben, _lot = await seller_and_buyer(town)
+    trade = await accepted_in_her_absence(ina, ben)
+    await elm.crash()
+    chains = ina.device, trade.propose.author
+    signed = [ina.node.chains.head_seq(chain) for chain in chains]
+    moved = await town.guest("Ina", oak, replaces=ina)
+
+    if is_cut_off:
+        town.world.partition([[elm.peer, ina.peer], [oak.peer, ben.peer, moved.peer]])
+    await ina.start()
+    await elm.start()
+    with pytest.raises(RefusedError):
+        await publish(ina.node)
+    await trio.sleep(120)
+    if is_cut_off:
+        assert [ina.node.chains.head_seq(chain) for chain in chains] == signed
+        town.world.partition([])
+        await trio.sleep(90)
+    assert ina.node.chains.head_seq(ina.device) == signed[0]
+    assert not any(each.node.chains.reader.frozen() for each in (ina, elm, oak, ben))
+    assert files.record_of(Guests(elm.home.path), "Ina").moved_to == "https://oak.example"
+
+
+@pytest.mark.parametrize("evidence", ["a visit", "a member"])
+@story
+async def test_a_host_whose_partner_is_gone_keeps_working(town, evidence):
+    elm, oak = await town.community("Elm", "Oak")
+    ina, ben = await town.guest("Ina", elm), await town.member("Ben", elm.link)
+    trade = await accepted_in_her_absence(ina, ben)
+    for machine in (oak, ben, elm):
+        await machine.crash()
+    ina.home.change_setting("name", "Ina K.")
+    await elm.start()
+    await ina.start()
+    await trio.sleep(40)
+    assert not ina.node.trading.trade_service.trade(trade.id).confirm
+    if evidence == "a member":
+        await ben.start()
+    else:
+        for callback in ina.node.part(Hosted).on_visit:
+            callback("GET")
+    await publish(ina.node)
+    await trio.sleep(60)
+    assert elm.node.names.of(ina.device) == "Ina K."
+    assert ina.node.trading.trade_service.trade(trade.id).confirm
+
+
+@story
+async def test_guest_and_operator_are_warned_while_there_is_no_second_copy(town):
+    elm, oak = await town.host("Elm"), await town.host("Oak")
+    ina = await town.guest("Ina", elm)
+
+    async def warnings():
+        at_risk = (await elm.api.get("/v1/hosting"))["at_risk"]
+        return {not ina.passes("second copy"), not elm.passes("guest backups"), at_risk == ["Ina"]}
+
+    assert await warnings() == {True}
+    await elm.add(oak)
+    await oak.add(elm)
+    await trio.sleep(90)
+    assert await warnings() == {False}
+    assert ina.node.part(Hosted).recovery_links() == ["https://oak.example/recover"]
+    await oak.crash()
+    await trio.sleep(700)
+    assert await warnings() == {True}
+
+    shutil.rmtree(oak.home.backups_path)
+    await oak.start()
+    await trio.sleep(90)
+    assert await warnings() == {False}
+    assert oak.backup_of(ina)
+
+
+@story
+async def test_only_the_disk_limits_guests_mailboxes_and_backups(town, monkeypatch):
+    monkeypatch.setattr("passby.node.features.mailbox.server.MAIL_OWNERS_MAX", 0)
+    monkeypatch.setattr("passby.node.messages.backup_host.BACKUPS_BYTES_MAX", 0)
+    monkeypatch.setattr("passby.node.messages.backup_host.BACKUP_PEER_BURST", 1)
+    elm, oak = await town.community("Elm", "Oak")
+    ina = await town.guest("Ina", elm)
+    await publish(ina.node, 600)  # more than a stranger may
+    await trio.sleep(60)
+    assert ina.passes("second copy")
+    assert oak.node.chains.head_seq(ina.device) > 600
+    assert not oak.node.chains.skipped_to(ina.device)
+    with patch(
+        "shutil.disk_usage", return_value=shutil.disk_usage(town.folder)._replace(free=1000)
+    ):
+        tom = await town.guest("Tom", elm)
+        assert not tom.passes("second copy")
+    await trio.sleep(90)
+    assert tom.passes("second copy")
+
+
+@story
+async def test_a_recovery_link_admits_a_partners_guest_once_and_nobody_else(town):
+    elm, oak, ina, ben, _lot = await seller_and_buyer(town)
+    await ina.crash()
+    await elm.crash()
+    await oak.api.post("/v1/street/nodes/remove", {"peer_id": elm.peer})
+    links = recovery.Recovery(Guests(oak.home.path))
+    device = links.holder_of(recovery.new_path().rpartition("/")[2]).device()
+    with pytest.raises(RefusedError, match="doesn't recognise"):
+        links.check(Certificate.issue(ben.root, device, town.clock()))
+    links.check(certificate := Certificate.issue(ina.root, device, town.clock()))
+    await town.guest("Ina", oak, replaces=ina)
+    with pytest.raises(RefusedError, match="already on this server"):
+        links.check(certificate)
+
+
+@story
+async def test_a_visitor_is_passed_on_only_to_a_node_with_open_sign_up(town, monkeypatch):
+    for module in ("signup", "_failover.host"):  # the test machine may be busy
+        monkeypatch.setattr(f"passby.node.features.guest_hosting.{module}.check_load", bool)
+    elm, oak = await town.community("Elm", "Oak")
+
+    async def link(*, invited):
+        return (await elm.api.post("/v1/hosting/pass-on", {"name": "Eva", "invited": invited}))[
+            "link"
+        ]
+
+    assert await link(invited=False) is None
+    key = (await link(invited=True)).removeprefix("https://oak.example/begin/")
+    assert Guests(oak.home.path).invited_by(key, town.clock()).name == "Eva"
+    ash = await town.host("Ash", guests_open=True)
+    await ash.add(elm)
+    await elm.add(ash)
+    assert (await link(invited=False)).startswith("https://ash.example/begin/")
+
+
+@story
+async def test_the_new_device_gets_a_chat_photo_that_no_backup_has(town):
+    elm, oak, ina, ben, lot = await seller_and_buyer(town)
+    photo = (await ben.service.chat_photos.add(upload()))["photo"]
+    await ben.api.post("/v1/questions", {"lot": lot.hex(), "text": "Like this?", "photo": photo})
+    await trio.sleep(6)
+    assert list(ina.home.pictures_path.glob(f"chat/{photo[:64]}*"))
+    for machine in (elm, ina, ben):
+        await machine.crash()
+    assert "chat-photos" not in dict(oak.backup_of(ina).files)
+    moved = await town.guest("Ina", oak, replaces=ina)
+    assert list(moved.home.pictures_path.glob(f"chat/{photo[:64]}*"))
+
+
+async def upload():
+    """Yield a photo as a browser sends it, already resized."""
+    Image.new("RGB", (8, 8)).save(file := io.BytesIO(), "JPEG")
+    jpeg = file.getvalue()
+    yield SHRUNK + bytes(SKETCH_BYTES) + len(jpeg).to_bytes(4) + jpeg + jpeg
