@@ -32,7 +32,7 @@ MAIL_IDS_MAX: Final = 1024
 LinkText = Annotated[str, Meta(max_length=COMMUNITY_LINK_MAX)]
 Origin = Annotated[
     str,
-    Meta(max_length=300, pattern=r"^(https://[\w.:\[\]-]+|http://127\.0\.0\.1:[0-9]+|)\Z"),
+    Meta(max_length=300, pattern=r"^(https://[A-Za-z0-9_.:\[\]-]+|http://127\.0\.0\.1:[0-9]+|)\Z"),
 ]
 """The web address for a node's guests, or "". Without HTTPS, it works only on that machine."""
 SignUpPath = Annotated[str, Meta(pattern=r"^/begin/[A-Za-z0-9_-]{1,100}\Z")]

@@ -37,7 +37,9 @@ class Host(Node):
         machine, ip = net.host()
         super().__init__(machine, folder / name, name)
         self.origin, self.guests = f"http://127.0.0.1:{port}", Guests(self.path)
-        self.says("community", "host", "on", "--port", str(port))
+        # Invites lead to a web page only on a node with an HTTPS address.
+        link = ("--link", "https://ash.example") if name == "Ash" else ()
+        self.says("community", "host", "on", "--port", str(port), *link)
         self.up()
         self.api = NodeTransport(Home(self.path))
         self.link = self.api.post("/v1/street/link", {"addresses": [ip]})["link"]
