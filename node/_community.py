@@ -43,6 +43,8 @@ class Community:
         """Called when the partners or their users have changed."""
         self.on_backup = Callbacks[Callable[[bytes, int], Awaitable[None]]]()
         """Awaited with the device and creation time of each backup that this node has stored."""
+        self.refused_backups: set[bytes] = set()
+        """The guests whose newest backup this node had no room for."""
         self.copy_mail: Callable[[bytes], Awaitable[bool]] = _is_safe
         """Copies a held message to the partners. Returns whether it may be reported as stored."""
 

@@ -185,9 +185,12 @@ class BackupKeeper:
             and request.made_at_ms <= existing.made_at_ms <= self._chains.now_ms()
         ):
             return KeepStatus.NOT_NOW
-        if self._is_busy() or not self.store.has_room(request):
+        if not self.store.has_room(request):
+            if is_guests:
+                self._community.refused_backups.add(certificate.device)
             return KeepStatus.NOT_NOW
-        return KeepStatus.SEND
+        self._community.refused_backups.discard(certificate.device)
+        return KeepStatus.NOT_NOW if self._is_busy() else KeepStatus.SEND
 
     async def _send_backup(
         self, stream: Stream, request: FetchBackup, scope: trio.CancelScope

@@ -28,9 +28,11 @@ class GuestBackupsFeature(NodeFeature):
     def __init__(self, node: Service) -> None:
         if node.config().guests != "off":
             from passby.node.features.guest_hosting._failover.host import Host
+            from passby.node.features.guest_hosting._passed_sign_ups import PassedSignUps
             from passby.node.features.guest_hosting.offsite_backups import OffsiteBackups
 
             Host(node)
+            PassedSignUps(node)
             node.tasks["the backups of guests"] = OffsiteBackups(node).run
         elif node.home.parent.name == "guests" and (node.home.parents[1] / "config.toml").exists():
             from passby.node.features.guest_hosting._failover.guest import Guest

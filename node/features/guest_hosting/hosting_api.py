@@ -232,7 +232,7 @@ class HostingFeature(NodeFeature):
             invited: False for a visitor, whom only a node with open sign-up accepts.
             invite: Instead of `name`, the invite of this node with which the person has come.
         """
-        from passby.node.features.guest_hosting._failover.host import pass_on
+        from passby.node.features.guest_hosting._passed_sign_ups import pass_on
         from passby.protocol._community_messages import SignUp
 
         return {"link": await pass_on(self._node, SignUp(name, invited, invite))}

@@ -169,7 +169,8 @@ class OffsiteBackups:
                 device, peer, neighbours, ASK_AGAIN_S
             ):
                 neighbour_ms = made_ms
-        if is_safe := made_ms in (neighbour_ms, *map(copies.get, partners)):
+        is_newest = device not in self._community.refused_backups
+        if is_safe := is_newest and made_ms in (neighbour_ms, *map(copies.get, partners)):
             self._at_risk_since_s.pop(device, None)
         elif record.is_safe and (copies or neighbour_ms):
             now_s = trio.current_time()

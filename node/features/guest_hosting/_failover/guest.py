@@ -61,7 +61,7 @@ class Guest:
         return not self._files.partners() or at_ms < self.record().copied_ms
 
     def _check(self) -> tuple[bool, str, str]:
-        if self.record().is_safe:
+        if self.record().is_safe and not self._service.daily_backup.fault:
             return True, _("another server has your backup"), ""
         return False, _("no other server has a current backup"), ""
 

@@ -14,21 +14,16 @@ The last two keep a host working whose partners are gone.
 from __future__ import annotations
 
 import logging
-from contextlib import suppress
 from typing import TYPE_CHECKING
-
-import trio
 
 from passby.node._community import Community
 from passby.node.features.community_node._partner_api import PartnersFeature
-from passby.node.features.community_node._rpc import call
 from passby.node.features.guest_hosting._failover.files import CommunityFiles, GuestKeys
 from passby.node.features.guest_hosting.guest_store import Guests
-from passby.node.features.guest_hosting.limits import check_load, check_space, room_at
 from passby.node.network.interface import PeerId
 from passby.node.network.subnets import ip_in
-from passby.protocol._community_messages import KeepReceived, MaySign, SignUp, SignUpPath
-from passby.protocol.errors import LocalError, RemoteError
+from passby.protocol._community_messages import KeepReceived, MaySign
+from passby.protocol.errors import LocalError
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
@@ -37,21 +32,18 @@ log = logging.getLogger(__name__)
 
 
 class Host:
-    """Serves the requests of guests' nodes, and the sign-ups that partners pass on."""
+    """Serves the requests of guests' nodes."""
 
     def __init__(self, service: Service) -> None:
-        self._service, self._node = service, service.participant
-        self._guests, self._files = Guests(service.home), CommunityFiles(service.home)
+        self._node, self._files = service.participant, CommunityFiles(service.home)
         feature = service.feature(PartnersFeature)
         self._partners, self._mail = feature.partners, feature.mail
-        self._sign_up_lock = trio.Lock()
         community = self._node.part(Community)
-        community.guests = GuestKeys(self._guests).roots
+        community.guests = GuestKeys(Guests(service.home)).roots
         community.on_changed(self._publish_partners)
         self._publish_partners()
         feature.server.handle(MaySign, "guest", self._may_sign)
         feature.server.handle(KeepReceived, "guest", self._keep_received)
-        feature.server.handle(SignUp, "partner", self._serve_sign_up)
 
     def _publish_partners(self) -> None:
         partners = self._partners.roster.mutual()
@@ -83,34 +75,3 @@ class Host:
     async def _keep_received(self, peer: PeerId, request: KeepReceived) -> bool:
         guest = self._node.peer_identities.of(peer)
         return guest is not None and await self._mail.copy_received(guest, request.sealed)
-
-    async def _serve_sign_up(self, _peer: PeerId, request: SignUp) -> str | None:
-        async with self._sign_up_lock:
-            with suppress(LocalError):  # this node is full too
-                return await trio.to_thread.run_sync(self._sign_up_path, request)
-        return None
-
-    def _sign_up_path(self, request: SignUp) -> str | None:
-        from passby.node.features.guest_hosting.signup import let_come, let_in
-
-        guests, now_ms = self._guests, self._node.clock()
-        if request.invite:
-            return let_in(guests, request.invite, now_ms)
-        if request.is_invited:
-            check_space(resources := room_at(self._service.home))
-            check_load(resources)
-            return f"/begin/{guests.invite(guests.free_name(request.name, now_ms), now_ms)}"
-        is_open = self._service.settings.guests_open
-        return let_come(guests, request.name, now_ms) if is_open else None
-
-
-async def pass_on(service: Service, request: SignUp) -> str | None:
-    """Return a sign-up link from the partner with the fewest guests that has room, or None."""
-    partners = service.feature(PartnersFeature).partners
-    origins = {peer: node.origin for peer, node in partners.roster.mutual().items()}
-    hosts = filter(origins.get, partners.online())
-    for peer in sorted(hosts, key=lambda peer: len(partners.users.of(peer).guests)):
-        with suppress(RemoteError):
-            if path := await call(service.participant.network, peer, request, SignUpPath):
-                return f"{origins[peer]}{path}"
-    return None

@@ -175,8 +175,13 @@ async def test_only_the_disk_limits_guests_mailboxes_and_backups(town, monkeypat
     ):
         tom = await town.guest("Tom", elm)
         assert not tom.passes("second copy")
+        monkeypatch.setattr("passby.node.features.guest_hosting.offsite_backups._GRACE_S", 0)
+        await publish(ina.node)
+        await trio.sleep(60)
+        assert not ina.passes("second copy")
     await trio.sleep(90)
     assert tom.passes("second copy")
+    assert ina.passes("second copy")
 
 
 @story
@@ -197,7 +202,7 @@ async def test_a_recovery_link_admits_a_partners_guest_once_and_nobody_else(town
 
 @story
 async def test_a_visitor_is_passed_on_only_to_a_node_with_open_sign_up(town, monkeypatch):
-    for module in ("signup", "_failover.host"):  # the test machine may be busy
+    for module in ("signup", "_passed_sign_ups"):  # the test machine may be busy
         monkeypatch.setattr(f"passby.node.features.guest_hosting.{module}.check_load", bool)
     elm, oak = await town.community("Elm", "Oak")
 
