@@ -54,7 +54,7 @@ def _supervisor(home: Home) -> CompanionProcess:
 
 FEATURE: Final = Manifest(
     package=__package__,
-    requires=("autostart", "community_node"),
+    requires=("autostart", "community_node", "mailbox"),
     services=_services,
     commands=(CommandRef("host", "Devices, backup"),),
     web=_web,
