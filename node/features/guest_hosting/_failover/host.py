@@ -74,4 +74,6 @@ class Host:
 
     async def _keep_received(self, peer: PeerId, request: KeepReceived) -> bool:
         guest = self._node.peer_identities.of(peer)
-        return guest is not None and await self._mail.copy_received(guest, request.sealed)
+        if guest is None or guest in self._node.chains.sealed:
+            return False  # an acknowledgement would end the delivery to the guest's new device
+        return await self._mail.copy_received(guest, request.sealed)

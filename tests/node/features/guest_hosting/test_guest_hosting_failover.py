@@ -85,7 +85,7 @@ async def test_the_new_device_gets_the_mail_that_no_backup_has(town):
 @pytest.mark.parametrize("is_cut_off", [False, True])
 @story
 async def test_a_returning_host_signs_nothing_for_a_guest_who_has_moved(town, is_cut_off):
-    elm, oak, ina, ben, _lot = await seller_and_buyer(town)
+    elm, oak, ina, ben, lot = await seller_and_buyer(town)
     trade = await accepted_in_her_absence(ina, ben)
     await elm.crash()
     chains = ina.device, trade.propose.author
@@ -106,6 +106,9 @@ async def test_a_returning_host_signs_nothing_for_a_guest_who_has_moved(town, is
     assert ina.node.chains.head_seq(ina.device) == signed[0]
     assert not any(each.node.chains.reader.frozen() for each in (ina, elm, oak, ben))
     assert files.record_of(Guests(elm.home.path), "Ina").moved_to == "https://oak.example"
+    ben.write(ina, lot, "To her old device")
+    await trio.sleep(60)
+    assert received(moved, lot) == ["To her old device"]
 
 
 @pytest.mark.parametrize("evidence", ["a visit", "a member"])
