@@ -64,6 +64,7 @@ class Received(msgspec.Struct, frozen=True):
     packed: bytes
     count: int
     size: int
+    authors: frozenset[bytes] = frozenset()
 
 
 class Ended(msgspec.Struct, frozen=True):

@@ -564,7 +564,8 @@ class RequestTracker:
         if to_admit:
             is_whole_frame = len(to_admit) == len(entries.places)
             packed = entries.packed if is_whole_frame else joined(entries.packed, to_admit)
-            self._events.append(Received(packed, len(to_admit), entries.size))
+            authors = frozenset(last_by_author.keys() - self._declined)
+            self._events.append(Received(packed, len(to_admit), entries.size, authors))
         else:
             self.consumed(entries.size)
         self._events.extend(later_events)

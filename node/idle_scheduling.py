@@ -30,17 +30,20 @@ IDLE_WITHIN_S: Final = 0.05
 The loop may never be idle, for example while the node is catching up on sync.
 """
 T = TypeVar("T")
-_slice_lock = trio.Lock()
+_slice_lock = trio.lowlevel.RunVar[trio.Lock]("slice_lock")
+"""Each event loop has its own lock, because a process may run several nodes in threads."""
 
 
 @asynccontextmanager
 async def when_idle() -> AsyncIterator[None]:
     """Wait until all other tasks are blocked, then run the block as one time slice.
 
-    The wait for an idle loop is limited to `IDLE_WITHIN_S`. The block holds a global lock, so it
-    should be short and should not await.
+    The wait for an idle loop is limited to `IDLE_WITHIN_S`. The block holds the loop's lock, so
+    it should be short and should not await.
     """
-    async with _slice_lock:
+    if (lock := _slice_lock.get(None)) is None:
+        _slice_lock.set(lock := trio.Lock())
+    async with lock:
         with trio.move_on_after(IDLE_WITHIN_S):
             await wait_all_tasks_blocked()
         yield

@@ -127,10 +127,16 @@ class SyncCounters(TypedDict):
     Attributes:
         entries_received: The number of entries received.
         entries_repeated: The number of received entries that your node already had.
+        entries_waiting: The number of entries that have arrived and are not stored yet.
+        delay_s: The time for which the oldest of them has waited.
+        is_behind: True if `delay_s` is at least two seconds. Searches may miss new listings.
     """
 
     entries_received: int
     entries_repeated: int
+    entries_waiting: int
+    delay_s: int
+    is_behind: bool
 
 
 class FailedRun(TypedDict):

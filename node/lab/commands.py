@@ -178,7 +178,8 @@ _REQUIRED_FILES: Final = {
     "--only",
     multiple=True,
     metavar="TEXT",
-    help="For `growth` and `routes`: run only the scenarios whose name or group contains TEXT.",
+    help="For `growth`, `mesh` and `routes`: run only the scenarios whose name or group"
+    " contains TEXT.",
 )
 @click.option(
     "--keep",
@@ -187,6 +188,13 @@ _REQUIRED_FILES: Final = {
     help="For `growth` and `restart`: keep the prepared data in this folder for the next run.",
 )
 @click.option("--churn", is_flag=True, help="For `mesh`: stop and freeze nodes, for five minutes.")
+@click.option(
+    "--overload",
+    "sustained_rate",
+    type=click.IntRange(1),
+    metavar="N",
+    help="For `mesh`: run for a minute at four times the sustained rate N, and measure recovery.",
+)
 @with_cleanup
 def bench_command(
     session: Session,
@@ -205,6 +213,7 @@ def bench_command(
     only: tuple[str, ...],
     keep: Path | None,
     churn: bool,
+    sustained_rate: int | None = None,
 ) -> None:
     """Measure how fast passby is on this computer."""
     if data is None and what in _REQUIRED_FILES:
@@ -212,7 +221,10 @@ def bench_command(
             _("The `{name}` benchmark needs --data FOLDER.", name=what),
             _("The folder must contain {files}.", files=_(_REQUIRED_FILES[what])),
         )
+    if sustained_rate is not None and (churn or rate is not None):
+        raise UsageError(_("--overload can't be combined with --rate or --churn."))
     from passby.node.lab.bench import (
+        _mesh_overload,
         _restart,
         api_latency,
         growth,
@@ -252,7 +264,12 @@ def bench_command(
         "mesh": partial(mesh_churn.run, nodes=nodes)
         if churn
         else partial(
-            mesh.run, nodes=nodes, processes=processes, other_python=other_python, with_js=not no_js
+            mesh.run,
+            nodes=nodes,
+            processes=processes,
+            other_python=other_python,
+            with_js=not no_js,
+            _only=only,
         )
         if rate is None
         else partial(
@@ -266,6 +283,14 @@ def bench_command(
             "photos": partial(photo_recognition.run, data=data, home=session.path),
             "routes": partial(route_notifications.run, data=data, _only=only),
         }
+    if sustained_rate is not None:
+        benchmarks["mesh"] = partial(
+            _mesh_overload.run,
+            sustained_rate,
+            nodes=nodes,
+            processes=processes,
+            other_python=other_python,
+        )
     if seconds is not None:
         benchmarks["mesh"] = partial(benchmarks["mesh"], seconds=seconds)
     figures = benchmarks[what](lambda part: session.note(f"measuring: {part}"))

@@ -18,6 +18,7 @@ from typing import Any, Final
 
 import trio
 
+from passby.node.idle_scheduling import run_when_idle
 from passby.node.storage.limits import SYNC_STALL_S, TICK_MIN_S
 from passby.node.storage.writer_tasks import ValidatedTask
 
@@ -29,6 +30,11 @@ HEADS_EVERY_S: Final = 0.5
 Such announcements only help the peer to detect lost entries, and one frame can carry all of them.
 """
 
+_BATCH_RECORDS_MAX: Final = 384
+"""Number of records at which a transaction accepts only urgent requests.
+
+The user's next append waits for the transaction, and pages wait for its callbacks.
+"""
 _LATE, _GROWS = 1 / 8, 1.3
 """If queued writes waited more than `_LATE` of a tick, the tick is multiplied by `_GROWS`."""
 _IN_TIME, _SHRINKS = 1 / 20, 0.95
@@ -130,18 +136,10 @@ class Wakeup:
     ring, tell, listen = wake, wake_for_news, clear  # aliases
 
 
-class _WriteBatch:
-    """Write requests that will share one transaction."""
-
-    def __init__(self) -> None:
-        self.requests: list[ValidatedTask[Any]] = []
-        self.since_s = trio.current_time()
-        self.over = trio.Event()
-        """Set when every request in the batch has its outcome."""
-
-
 class WriteBatches:
     """Groups the write requests that arrive within one batching interval into one transaction.
+
+    Requests that do not fit wait for their turn, except that urgent ones always join the next.
 
     Args:
         write: writes a group of requests. It returns once each has its outcome and the callbacks
@@ -154,48 +152,58 @@ class WriteBatches:
     ) -> None:
         self._write = write
         self._pace = pace
-        self._open_batch: _WriteBatch | None = None
-        self._write_lock = trio.Lock()
+        self._pending: dict[ValidatedTask[Any], float] = {}
+        """The unfinished requests with their times of arrival, oldest first."""
+        self._flushed: trio.Event | None = None
+        """Signals the end of the current transaction. None between transactions."""
         self._last_s = -math.inf
 
     async def put(self, request: ValidatedTask[Any]) -> None:
-        """Add `request` to the current batch and wait until the batch has been written.
+        """Queue `request` and wait until it has been written.
 
         On return, the request has its outcome and all callbacks have run. The wait is shielded from
-        cancellation, because the batch may contain other tasks' requests and takes only about a
-        tick.
+        cancellation, because the caller may be writing other tasks' requests too.
         """
-        batch = self._open_batch
-        if batch is not None:
-            batch.requests.append(request)
-            with trio.CancelScope(shield=True):
-                await batch.over.wait()
-            return
-        # The first request opens a batch, and writes it with all that join before the tick ends.
-        batch = self._open_batch = _WriteBatch()
-        batch.requests.append(request)
+        self._pending[request] = trio.current_time()
         with trio.CancelScope(shield=True):
-            try:
-                # Avoid a checkpoint: on a busy node, yielding to the scheduler costs more than
-                # everything else here.
-                self._write_lock.acquire_nowait()
-            except trio.WouldBlock:
-                await self._write_lock.acquire()
-            try:
-                await self._flush(batch)
-            finally:
-                batch.over.set()
-                self._write_lock.release()
+            while request in self._pending:
+                if self._flushed is None:
+                    await self._flush()
+                else:
+                    await self._flushed.wait()
 
-    async def _flush(self, batch: _WriteBatch) -> None:
-        self._pace.began()
-        due_s = self._last_s + self._pace.tick_s
-        if trio.current_time() < due_s:
-            await trio.sleep_until(due_s)
-        self._last_s = trio.current_time()
-        self._open_batch = None
-        for request in batch.requests:
-            request.is_taken = True
-        await self._write(batch.requests)
-        late_s = trio.current_time() - self._open_batch.since_s if self._open_batch else 0.0
-        self._pace.woke(late_s)
+    async def _flush(self) -> None:
+        flushed = self._flushed = trio.Event()
+        batch: list[ValidatedTask[Any]] = []
+        try:
+            self._pace.began()
+            await self._wait_until_due()
+            self._last_s = trio.current_time()
+            batch = self._take_batch()
+            await self._write(batch)
+        finally:
+            for request in batch:
+                del self._pending[request]
+            self._flushed = None
+            flushed.set()
+        now_s = trio.current_time()
+        self._pace.woke(now_s - next(iter(self._pending.values()), now_s))
+
+    async def _wait_until_due(self) -> None:
+        if sum(request.weight for request in self._pending) < _BATCH_RECORDS_MAX:
+            # Avoid a needless checkpoint, which on a busy node costs more than all else here.
+            if trio.current_time() < (due_s := self._last_s + self._pace.tick_s):
+                await trio.sleep_until(due_s)
+        elif not any(request.is_urgent for request in self._pending):
+            # A full batch gains nothing from the tick, but pages and commands go first.
+            await run_when_idle(lambda: None)
+
+    def _take_batch(self) -> list[ValidatedTask[Any]]:
+        """Return all urgent requests, and the oldest others until the batch is full."""
+        batch, weight = [], 0
+        for request in self._pending:
+            if request.is_urgent or weight < _BATCH_RECORDS_MAX:
+                request.is_taken = True
+                batch.append(request)
+                weight += request.weight
+        return batch

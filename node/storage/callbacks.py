@@ -24,7 +24,7 @@ import logging
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from passby.ledger.frame_ingest import AffectedRecords
 from passby.ledger.reader_sqlite import SqliteReader
@@ -142,6 +142,15 @@ def call_all(callbacks: Iterable[Callable[[T], None]], news: T) -> None:
 # from disk once per peer.
 
 
+class _CachedRecord(NamedTuple):
+    """A record in wire format, which takes much less memory than a decoded one."""
+
+    seq: int
+    id: bytes
+    size: int
+    packed: bytes
+
+
 class RecentRecords:
     """Caches the latest consecutive records of each chain, up to `RECENT_BYTES_MAX` in total.
 
@@ -149,19 +158,19 @@ class RecentRecords:
     """
 
     def __init__(self) -> None:
-        self._runs: OrderedDict[bytes, list[Record]] = OrderedDict()
+        self._runs: OrderedDict[bytes, list[_CachedRecord]] = OrderedDict()
         self._size = 0
 
     def take(self, record: Record) -> None:
         """Add a record that was just appended to its chain."""
         author, seq = record.entry.author, record.entry.seq
         run = self._runs.get(author)
-        if run is not None and (run[-1].entry.seq != seq - 1 or len(run) == RUN_MAX):
+        if run is not None and (run[-1].seq != seq - 1 or len(run) == RUN_MAX):
             self.drop(author)
             run = None
         if run is None:
             run = self._runs[author] = []
-        run.append(record)
+        run.append(_CachedRecord(seq, record.entry.id, record.size, encode_record(record)))
         self._runs.move_to_end(author)
         self._size += record.size
         while self._size > RECENT_BYTES_MAX:
@@ -170,9 +179,9 @@ class RecentRecords:
     def id_at(self, author: bytes, seq: int) -> bytes:
         """Return the id of the author's entry at `seq`, or b"" if it is not cached."""
         run = self._runs.get(author)
-        if run is None or not run[0].entry.seq <= seq <= run[-1].entry.seq:
+        if run is None or not run[0].seq <= seq <= run[-1].seq:
             return b""
-        return run[seq - run[0].entry.seq].entry.id
+        return run[seq - run[0].seq].id
 
     def drop(self, author: bytes) -> None:
         """Invalidate the cached records of one chain, because its stored data has changed."""
@@ -185,9 +194,9 @@ class RecentRecords:
         to end in a verified signature. The result is also empty if the records exceed `max_bytes`.
         """
         run = self._runs.get(author)
-        if run is None or run[-1].entry.seq != to_seq or run[0].entry.seq > from_seq:
+        if run is None or run[-1].seq != to_seq or run[0].seq > from_seq:
             return []
         records = run[from_seq - to_seq - 1 :]
         if sum(record.size for record in records) > max_bytes:
             return []
-        return [encode_record(record) for record in records]
+        return [record.packed for record in records]

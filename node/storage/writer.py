@@ -3,7 +3,7 @@
 How a task is executed depends on its type:
 
     Call                               runs alone, in its own transaction
-    Intake of BULK_MIN bytes or more   goes to the bulk process, while all other writes wait
+    Intake that is a bulk transfer     goes to the bulk process, while all other writes wait
     any other (`ValidatedTask`)               shares a transaction with the adjacent tasks
 
 If a shared transaction fails, each of its tasks is retried alone, so that one bad task does not
@@ -31,7 +31,6 @@ from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.validation_verdicts import Head
 from passby.ledger.write_batch import Batch, Overlay
 from passby.node.home.rollback_guard import RestoredError
-from passby.node.storage.limits import BULK_MIN
 from passby.node.storage.writer_tasks import AnyWriterTask, Call, Intake, ValidatedTask
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
@@ -298,7 +297,7 @@ class Writer:
         task.finish()
 
     def _is_for_helper(self, task: Intake) -> bool:
-        return self._helper is not None and task.size >= BULK_MIN and self._helper.is_ready()
+        return self._helper is not None and task.is_bulk and self._helper.is_ready()
 
     def _delegate_to_helper(self, task: Intake) -> None:
         """Delegate a task to the bulk process, which has sole use of the store until it replies."""

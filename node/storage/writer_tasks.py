@@ -130,6 +130,8 @@ class ValidatedTask(WriterTask[T], ABC):
         """The (author, seq) of each misbehaviour that this task revealed."""
         self.is_taken = False
         """Whether the task has been passed to the writer, so that nothing can be added to it."""
+        self.is_urgent = False
+        """Whether the user is waiting for the task, so that it overtakes a backlog."""
 
     @property
     def records(self) -> Sequence[Record]:
@@ -213,6 +215,8 @@ class Intake(ValidatedTask[IngestSummary]):
         self.frames = list(frames)
         self.places: AffectedRecords | None = None
         """For a bulk transfer, a summary of what changed. It is set instead of `appended`."""
+        self.allows_bulk = True
+        """Whether the frames are treated as a bulk transfer if they are large enough."""
         self._session = line or PeerFrames()
         self._was_refused = False
         """Whether the session had a refused frame before this task was validated."""
@@ -222,6 +226,11 @@ class Intake(ValidatedTask[IngestSummary]):
     def size(self) -> int:
         """The total size of the frames in bytes."""
         return sum(map(len, self.frames))
+
+    @property
+    def is_bulk(self) -> bool:
+        """Whether this is a bulk transfer, which has its own transaction and sets `places`."""
+        return self.allows_bulk and self.size >= BULK_MIN
 
     @property
     def weight(self) -> int:
@@ -266,7 +275,7 @@ class Intake(ValidatedTask[IngestSummary]):
         return batch
 
     def written(self, batch: Batch) -> None:
-        if self.size < BULK_MIN:
+        if not self.is_bulk:
             super().written(batch)
         else:
             self.places = places_in(batch)
@@ -278,6 +287,7 @@ class OwnAppend(ValidatedTask[list[Record]]):
     def __init__(self, author: bytes, make: Composer, notes: Sequence[Noter] = ()) -> None:
         super().__init__()
         self.own = author
+        self.is_urgent = True
         self._make = make
         self._notes = notes
 

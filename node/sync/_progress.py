@@ -147,6 +147,10 @@ class SyncProgress:
         with trio.move_on_after(_DOWNLOAD_MAX_S):
             while self._is_downloading():  # noqa: ASYNC110 - no event
                 await trio.sleep(_POLL_S)
+        # Unlike announced entries, those in our own queues exist, however long they take.
+        queues = [each.incoming for each in self.sessions.values()]
+        if any(queue.has(author) for queue in queues for author in self._awaited):
+            return False
         return link.has_named_all and self.sessions.get(link.peer) is link
 
     async def _first_to_respond(
@@ -189,6 +193,7 @@ class SyncProgress:
         return any(self._is_ahead(link, self._awaited) for link in self.sessions.values())
 
     def _is_ahead(self, link: SyncNeighbour, authors: Iterable[bytes]) -> bool:
-        return not link.has_named_all or any(
+        is_unread = not link.has_named_all or link.incoming.is_full
+        return is_unread or any(
             link.session.named_seq(author) > self._chains.head_seq(author) for author in authors
         )

@@ -6,12 +6,12 @@ the peer disconnects, because they would otherwise have to be sent again.
 
     small backlog    one group at a time, in a transaction shared with other peers' frames
     large backlog    one transaction per group, with two groups in flight
+    overload         like a small backlog, with the steps of this device's trades first
 """
 
 from __future__ import annotations
 
 import logging
-from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import accumulate
@@ -28,8 +28,8 @@ from passby.node.network.interface import PeerId, Stream
 from passby.node.network.limited_streams import byte_limit_of
 from passby.node.storage.batching import Wakeup
 from passby.node.storage.chains import Chains
-from passby.node.storage.limits import BULK_MIN
 from passby.node.storage.writer_tasks import Intake, PeerFrames
+from passby.node.sync import _backlog
 from passby.node.sync.chain_tails import TailQueue
 from passby.node.sync.incomplete_entry_repair import GapFiller, PeerGaps
 from passby.node.sync.rollback_check import OwnAsked
@@ -44,95 +44,148 @@ RUNS_BETWEEN_LOOKS: Final = 16
 """Number of runs read from the store between yields to the event loop: a few milliseconds."""
 BULK_GROUP_MAX: Final = 5 * FRAME_MAX
 """Maximum bytes of one peer's frames stored in one transaction: about 5,000 entries."""
+_LIVE_GROUP_MAX: Final = 64 * 1024
+"""Maximum bytes of one peer's frames in a shared transaction, so that peers take short turns."""
+_CLOSING_S: Final = 2.0
+"""Seconds for which a closed session continues to store its queue. The rest is fetched again."""
 
 
 log = logging.getLogger(__name__)
 
 
 class IncomingFrames:
-    """Queues one session's incoming ENTRIES frames and stores them in order.
+    """Queues one session's incoming ENTRIES frames and stores each chain's entries in order.
 
-    The queue is bounded by the session's flow-control credit.
+    The queue is bounded by the session's flow-control credit, and by `wait_for_room`.
 
     Args:
         chains: stores the frames.
         heed: called in order with the result of each stored group of frames and its size in bytes.
     """
 
-    def __init__(self, chains: Chains, heed: Callable[[IngestSummary, int], None]) -> None:
+    def __init__(
+        self,
+        chains: Chains,
+        heed: Callable[[IngestSummary, int], None],
+        *,
+        _shared: _backlog.SyncBacklog | None = None,
+    ) -> None:
         self._chains = chains
         self._on_stored = heed
-        self._waiting: deque[Received] = deque()
+        self._backlog = _shared or _backlog.SyncBacklog(chains.pace)
+        self._queue = _backlog.FrameQueue(self._backlog)
         self._open_group: tuple[list[Received], Intake] | None = None
         """The group waiting for its transaction. New frames can join it until that starts."""
-        self._size = 0
-        """The total size in bytes of the frames in `_waiting`."""
+        self._partners: set[bytes] = set()
+        """The authors whose queued entries include a step in one of this device's trades."""
         self._session_state = PeerFrames()
         self._arrived = trio.Event()
-        self._idle = trio.Event()
-        self._idle.set()
+        self._progressed = trio.Event()
+        self._is_idle = True
         self.fault: RemoteError | LocalError | None = None
         """The peer's protocol error or the local error that stopped the queue, or None."""
 
     def put(self, received: Received) -> None:
         """Queue a received frame for storing. It is dropped if `fault` is set."""
-        if self.fault is None and not self._try_join_open_group(received):
-            self._waiting.append(received)
-            self._size += received.size
-            self._arrived.set()
-            if self._idle.is_set():
-                self._idle = trio.Event()
+        if self.fault is not None:
+            return
+        self._queue.put(received)
+        self._is_idle = False
+        self._arrived.set()
+        if self._open_group is not None and len(self._queue) == 1:
+            group, intake = self._open_group
+            if not intake.is_taken and intake.size + len(received.packed) <= _LIVE_GROUP_MAX:
+                group += self._queue.take(received.size)
+                intake.frames.append(received.packed)
+        if self._is_congested and (partners := _backlog.trading_partners(received, self._chains)):
+            self._partners |= partners
+            self._queue.promote(partners)
+            if self._open_group is not None:
+                self._open_group[1].is_urgent = True
 
-    def _try_join_open_group(self, received: Received) -> bool:
-        if self._open_group is None or self._waiting:
-            return False
-        group, intake = self._open_group
-        if intake.is_taken or intake.size + len(received.packed) >= BULK_MIN:
-            return False
-        group.append(received)
-        intake.frames.append(received.packed)
-        return True
+    @property
+    def _is_congested(self) -> bool:
+        """Whether waiting in line would take long enough to justify reordering the queue."""
+        is_late = self._queue.delay_s >= _backlog.BEHIND_S
+        return is_late or (self._backlog.is_overloaded and not self._queue.is_bulk)
 
-    async def settled(self) -> None:
-        """Wait until all queued frames have been stored.
+    @property
+    def is_full(self) -> bool:
+        """Whether the session must stop reading until some frames have been stored."""
+        return self._queue.is_full
+
+    def has(self, author: bytes) -> bool:
+        """Return whether entries of this chain are waiting to be stored."""
+        return self._queue.has(author)
+
+    async def wait_for_room(self) -> None:
+        """Wait until `is_full` is false."""
+        while self.is_full:
+            await self._progressed.wait()
+
+    async def settled(self, author: bytes | None = None) -> None:
+        """Wait until all queued frames have been stored, or at least the entries of `author`.
 
         Raises:
             RemoteError, LocalError: the error in `fault`, if it is set.
         """
-        await self._idle.wait()
+        if self._is_idle:
+            await trio.lowlevel.checkpoint()
+        if author is not None and self._is_congested:
+            # The session is not read meanwhile, so a long wait would hold up trades.
+            self._queue.promote({author})
+            while self.has(author):
+                await self._progressed.wait()
+        else:
+            while not self._is_idle:
+                await self._progressed.wait()
         if self.fault is not None:
             raise self.fault
 
     async def run(self, scope: trio.CancelScope) -> None:
         """Store queued frames until cancelled. After an error, cancel `scope` and return."""
-        while self.fault is None:
-            try:
-                await self._arrived.wait()
-            finally:
-                self._arrived = trio.Event()
-                # The shielded work is bounded, because a closing session queues no more frames.
-                with trio.CancelScope(shield=True):
-                    await self._store_all()
+        try:
+            while self.fault is None:
+                if self._queue:
+                    await trio.lowlevel.checkpoint_if_cancelled()
+                    await self._store_next()
+                else:
+                    self._arrived = trio.Event()
+                    await self._arrived.wait()
+        finally:
+            deadline_s = trio.current_time() + _CLOSING_S
+            while self._queue and self.fault is None and trio.current_time() < deadline_s:
+                await self._store_next()
+            self._queue.done(self._queue.take(self._queue.size))
+            self._note_progress()
         scope.cancel()
 
-    async def _store_all(self) -> None:
-        while self._waiting and self._size < BULK_MIN and self.fault is None:
-            # The common case: a small backlog, stored one group at a time.
-            group = self._next_group()
-            intake = self._intake(group)
-            self._open_group = group, intake
-            is_stored = await self._store(intake)
-            self._open_group = None
-            if is_stored:
-                self._report(group, intake)
-                await self._chains.catch_up(intake)
-        if self._waiting and self.fault is None:
-            await self._store_bulk()
-        if self.fault is not None:
-            self._waiting.clear()
-            self._size = 0
-        if not self._waiting:
-            self._idle.set()
+    async def _store_next(self) -> None:
+        # The shielded work is bounded, because a closing session queues no more frames.
+        with trio.CancelScope(shield=True):
+            await (self._store_bulk() if self._queue.is_bulk else self._store_live())
+        self._note_progress()
+
+    def _note_progress(self) -> None:
+        self._is_idle = not self._queue
+        self._partners = set(filter(self.has, self._partners))
+        self._wake_waiters()
+
+    def _wake_waiters(self) -> None:
+        self._progressed.set()
+        self._progressed = trio.Event()
+
+    async def _store_live(self) -> None:
+        group = self._queue.take(_LIVE_GROUP_MAX)
+        intake = self._intake(group)
+        intake.allows_bulk, intake.is_urgent = False, bool(self._partners)
+        self._open_group = group, intake
+        is_stored = await self._store(intake)
+        self._open_group = None
+        self._backlog.note_load()
+        self._queue.done(group)
+        if is_stored:
+            self._report(group, intake)
 
     async def _store_bulk(self) -> None:
         # Keep two groups in flight, so that the disk never waits for us. The limit also bounds how
@@ -143,23 +196,13 @@ class IncomingFrames:
         async with trio.open_nursery() as nursery:
             while True:
                 await in_flight.acquire()
-                if not self._waiting or self.fault is not None:
+                await self._backlog.bulk_writes.acquire()
+                if not self._queue.is_bulk or self.fault is not None:
+                    self._backlog.bulk_writes.release()
                     break
-                reported = trio.Event()
-                nursery.start_soon(
-                    self._store_group, self._next_group(), previous_reported, reported, in_flight
-                )
+                group, reported = self._queue.take(BULK_GROUP_MAX), trio.Event()
+                nursery.start_soon(self._store_group, group, previous_reported, reported, in_flight)
                 previous_reported = reported
-
-    def _next_group(self) -> list[Received]:
-        """Dequeue as many frames as fit into one transaction, and at least one."""
-        group: list[Received] = []
-        size = 0
-        while self._waiting and (not group or size + self._waiting[0].size <= BULK_GROUP_MAX):
-            group.append(self._waiting.popleft())
-            size += group[-1].size
-        self._size -= size
-        return group
 
     def _intake(self, group: list[Received]) -> Intake:
         return Intake([received.packed for received in group], self._session_state)
@@ -189,13 +232,16 @@ class IncomingFrames:
     ) -> None:
         intake = self._intake(group)
         is_stored = await self._store(intake)
+        self._backlog.bulk_writes.release()
         await previous_reported.wait()
+        self._queue.done(group)
         if is_stored:
             self._report(group, intake)
         reported.set()
         if is_stored:
             await self._chains.catch_up(intake)
         in_flight.release()
+        self._wake_waiters()
 
 
 @dataclass(slots=True)
@@ -216,13 +262,15 @@ class SyncNeighbour:
         session: SyncSession,
         chains: Chains,
         counts: SyncCounts,
+        *,
+        _shared: _backlog.SyncBacklog | None = None,
     ) -> None:
         self.peer = peer
         self.stream = stream
         self.session = session
         self.counts = counts
         self._chains = chains
-        self.incoming = IncomingFrames(chains, self._handle_stored)
+        self.incoming = IncomingFrames(chains, self._handle_stored, _shared=_shared)
         self.wakeup = Wakeup(chains.pace)
         """Wakes the task that writes to the stream."""
         self.has_named_all = False

@@ -37,6 +37,7 @@ from passby.node.callbacks import Callbacks
 from passby.node.network.interface import PeerId
 from passby.node.network.limited_streams import LIMITED_RANGE_MAX
 from passby.node.storage.chains import Chains
+from passby.node.sync import _backlog
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import TRADE_TYPES
 from passby.protocol.limits import RUN_MAX, SEQ_MAX
@@ -156,10 +157,13 @@ class SourceChoice:
         is_open_with: Callable[[bytes], bool],
         takes_in: Callable[[bytes], bool] = lambda _author: True,
         is_too_long: Callable[[bytes, int], bool] = lambda _author, _seq: False,
+        *,
+        _shared: _backlog.SyncBacklog | None = None,
     ) -> None:
         self._is_too_long = is_too_long
         self.is_delayed: Callable[[PeerId, bytes], bool] = lambda _peer, _author: False
         """Hook that returns whether a download from a peer must wait. `can_fetch` resumes it."""
+        self._backlog = _shared or _backlog.SyncBacklog(chains.pace)
         self._takes_in = takes_in
         self._links = links
         self._chains = chains
@@ -247,6 +251,7 @@ class SourceChoice:
         if (
             link is not None
             and now_s - announced.at_s > max(EARLIER_MIN_S, self._chains.pace.tick_s)
+            and not self._backlog.is_behind  # the lead would only measure our own queues
             and now_s - self._last_switch_s > EAGER_MOVES_EVERY_S
             and self._chains.recent.id_at(author, announced.seq)[:ID_SHORT] == announced.short_id
             and self.move(author, link)
@@ -389,6 +394,9 @@ class SourceChoice:
                 del lagging.named_by[peer]
         if not lagging.named_by or self._chains.is_frozen(author):
             del self._lagging[author]
+        elif self._backlog.has(author):
+            # The delay is ours. Another source would only send the queued entries again.
+            lagging.grew.at_s = now_s
         elif seq > lagging.grew.seq:
             lagging.grew = _ChainEnd(now_s, seq)
             if now_s - lagging.measured.at_s >= _SLOW_STALLS * stall_s:

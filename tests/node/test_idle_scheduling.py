@@ -101,3 +101,12 @@ async def test_short_requests_are_answered_while_the_order_book_is_read(lane: St
         nursery.start_soon(read)
         nursery.start_soon(ask)
     assert order == [*["a short answer"] * STEPS, "the book"]
+
+
+async def test_a_time_slice_does_not_block_another_threads_event_loop() -> None:
+    async def other_node() -> list[int]:
+        with trio.fail_after(30):
+            return await collect_when_idle([1])
+
+    async with idle_scheduling.when_idle():
+        assert await trio.to_thread.run_sync(trio.run, other_node) == [1]

@@ -59,6 +59,8 @@ REST_S: Final = 15.0
 """Seconds to wait after a failed load, so nodes can finish deferred signature checks."""
 P99_MAX_MS: Final = 1500
 _SEED: Final = 1
+_CONVERGENCE_POLL_S: Final = 0.5
+_PARTS: Final = ("passby", "forwarding", "py-libp2p", "js-libp2p")
 _NODE_MODULES: Final = ("passby.node.lab.bench.mesh_nodes", "passby.node.bench.mesh_nodes")
 """The names that the worker module has had in releases of passby, newest first."""
 
@@ -83,6 +85,7 @@ def run(
     other_python: Path | None = None,
     *,
     with_js: bool = True,
+    _only: Sequence[str] = (),
 ) -> dict[str, Any]:
     """Find the highest entry rates that a passby mesh and a plain GossipSub mesh sustain.
 
@@ -90,6 +93,9 @@ def run(
     interpreter of another passby installation, whose results are returned under `other`. If
     `with_js` is true, `js` holds js-libp2p's results, or the reason why it was `skipped`.
     """
+    parts = [part for part in _PARTS if not _only or any(text in part for text in _only)]
+    if not parts:
+        raise UsageError("--only matches no part of this benchmark.", ", ".join(_PARTS))
     other = _other_release(other_python) if other_python else None
     figures: dict[str, Any] = {
         "nodes": nodes,
@@ -97,16 +103,19 @@ def run(
         "cores": usable_cores(),
         "load_before": round(os.getloadavg()[0], 2),
     }
-    figures |= _search_passby(_OURS, nodes, processes, seconds, progress)
+    if "passby" in parts:
+        figures |= _search_passby(_OURS, nodes, processes, seconds, progress)
     if other:
         figures["other"] = _search_passby(other, nodes, processes, seconds, progress)
-    figures["two_process_live"] = two_process_live(progress)
-    with _mesh(_STOCK, nodes, processes, progress) as mesh:
-        time.sleep(SETTLE_S)
-        tried = mesh.climb(STOCK_PER_S, seconds)
+    if "forwarding" in parts:
+        figures["two_process_live"] = two_process_live(progress)
+    if "py-libp2p" in parts:
+        with _mesh(_STOCK, nodes, processes, progress) as mesh:
+            time.sleep(SETTLE_S)
+            tried = mesh.climb(STOCK_PER_S, seconds)
         figures["stock"] = _best_sustained(tried)
         figures["stock_tried"] = tried
-    if with_js:
+    if with_js and "js-libp2p" in parts:
         figures |= _search_js(nodes, processes, seconds, progress)
     figures["load_after"] = round(os.getloadavg()[0], 2)
     return figures
@@ -313,6 +322,35 @@ class _Mesh:
             **ratios(result, self._nodes, usable_cores(), check_s),
         }
 
+    def load_and_settle(self, rate_per_s: float, seconds: float, wait_s: float) -> dict[str, Any]:
+        """Load passby nodes, and then wait up to `wait_s` until all have the same entries."""
+        self._progress(f"{rate_per_s} entries a second for {seconds:g} s ({self._name})")
+        start_s, initial_cpu_s = time.time() + 0.5, self.cpu_s()
+        end_s = start_s + seconds
+        self._broadcast(do="load", start_s=start_s, per_s=rate_per_s / self._nodes, seconds=seconds)
+        while not (has_converged := self._has_converged()) and time.time() < end_s + wait_s:
+            time.sleep(_CONVERGENCE_POLL_S)
+        converged_s = round(max(0, time.time() - end_s), 1) if has_converged else None
+        return {
+            **self._collect_result(rate_per_s, start_s, seconds, initial_cpu_s, drain_s=0),
+            "converged_s": converged_s,
+            # The workers of earlier releases lack this command.
+            **(self._local_figures() if self._name == _OURS.name else {}),
+        }
+
+    def _has_converged(self) -> bool:
+        heads = [node for worker in self._broadcast(do="heads") for node in worker.values()]
+        return all(node == heads[0] for node in heads)
+
+    def _local_figures(self) -> dict[str, Any]:
+        nodes = [node for worker in self._broadcast(do="local") for node in worker]
+        appends_ms = sorted(ms for node in nodes for ms in node["appends_ms"]) or [0]
+        return {
+            "append_p50_ms": round(appends_ms[len(appends_ms) // 2]),
+            "append_p99_ms": round(appends_ms[int(len(appends_ms) * 0.99)]),
+            "repeated": sum(node["repeated"] for node in nodes),
+        }
+
     def feed(self, rate_per_s: float, seconds: float) -> dict[str, Any]:
         """Feed prepared entries into the first node, and measure their delivery to the others."""
         start_s, initial_cpu_s = time.time() + 0.5, self.cpu_s()
@@ -327,9 +365,14 @@ class _Mesh:
         self._receive(self._children[0])
 
     def _collect_result(
-        self, rate_per_s: float, start_s: float, seconds: float, initial_cpu_s: float
+        self,
+        rate_per_s: float,
+        start_s: float,
+        seconds: float,
+        initial_cpu_s: float,
+        drain_s: float = DRAIN_S,
     ) -> dict[str, Any]:
-        time.sleep(DRAIN_S)
+        time.sleep(drain_s)
         cpu_s = self.cpu_s() - initial_cpu_s
         written, arrived = [], {}
         for response in self._broadcast(do="take"):

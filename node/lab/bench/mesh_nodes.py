@@ -66,6 +66,8 @@ class MeshNode:
         self.lister = MeshAuthor(number, machine_clock() + _DAY_MS)
         self.made: list[SaidEntry] = []
         self.arrived: list[SeenHead] = []
+        self._appends_ms: list[float] = []
+        self._repeated_before = 0
         self._last_seq: dict[int, int] = {}
         self._folder = folder / str(number)
         self._numbers = {key_of(other).public: other for other in range(nodes)}
@@ -126,6 +128,7 @@ class MeshNode:
         rng = random.Random(self.number)  # noqa: S311 - reproducible timing
         count = math.floor(per_s * seconds + rng.random())
         self.made, self.arrived = [], []
+        self._appends_ms, self._repeated_before = [], self.participant.replication.counts.repeated
         async with trio.open_nursery() as nursery:
             for due_s in sorted(rng.random() * seconds for _ in range(count)):
                 # Yielding for an overdue entry would limit the load to one per scheduler round.
@@ -138,6 +141,14 @@ class MeshNode:
         (record,) = await self.participant.append_drafts([draft])
         self.lister.said(draft, record.entry)
         self.made.append((self.number, record.entry.seq, now_ms))
+        self._appends_ms.append(time.time() * 1000 - now_ms)
+
+    def local_figures(self) -> dict[str, Any]:
+        """Return how this node has fared since the last load began."""
+        return {
+            "appends_ms": self._appends_ms,
+            "repeated": self.participant.replication.counts.repeated - self._repeated_before,
+        }
 
     def make(self, count: int, authors: int) -> None:
         """Generate `count` records from `authors` synthetic authors for `feed` to ingest later."""
@@ -183,10 +194,12 @@ class MeshNode:
 
 
 async def _extra_command(nodes: Sequence[MeshNode], command: str, args: dict[str, Any]) -> Any:
-    """Handle the commands that only passby nodes support: "heads", "make" and "feed"."""
+    """Handle the commands that only passby nodes support."""
     match command:
         case "heads":
             return {node.number: node.heads() for node in nodes}
+        case "local":
+            return [node.local_figures() for node in nodes]
         case "make":
             nodes[0].make(args["count"], args["authors"])
         case "feed":

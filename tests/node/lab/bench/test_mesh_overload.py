@@ -1,0 +1,30 @@
+"""The verdicts of the overload benchmark."""
+
+from __future__ import annotations
+
+import pytest
+
+from passby.node.lab.bench._mesh_overload import has_survived, is_normal
+
+
+@pytest.mark.parametrize("worse", [{"delivery": 0.99}, {"p50_ms": 81}, {"p99_ms": 171}])
+def test_latency_is_normal_only_near_its_earlier_values(worse: dict) -> None:
+    before = {"delivery": 1.0, "p50_ms": 40, "p99_ms": 100}
+    assert is_normal(before | {"p50_ms": 80, "p99_ms": 170}, before)
+    assert not is_normal(before | worse, before)
+
+
+@pytest.mark.parametrize(
+    "miss",
+    [
+        {"overload": {"delivery": 0.999}},
+        {"memory_ratio": 2.0},
+        {"memory_ratio": None},
+        {"recovered_s": 121},
+        {"recovered_s": None},
+    ],
+)
+def test_each_missed_target_fails_the_run(miss: dict) -> None:
+    figures = {"overload": {"delivery": 1.0}, "memory_ratio": 1.9, "recovered_s": 120}
+    assert has_survived(figures)
+    assert not has_survived(figures | miss)
