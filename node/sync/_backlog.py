@@ -34,8 +34,10 @@ BEHIND_S: Final = 2.0
 """Seconds that an entry may wait before the node reports that it is behind."""
 _DOWNLOAD_MIN: Final = CREDIT_MAX // 2
 """Bytes in large frames that distinguish a download of history from a backlog of new entries."""
-_OVERLOAD_HOLD_S: Final = 10.0
-"""Seconds for which an overload is assumed to continue, since the load comes in waves."""
+_OVERLOAD_DELAY_S: Final = 0.5
+"""Seconds of waiting that indicate overload: twice the longest batching interval."""
+_OVERLOAD_HOLD_S: Final = 60.0
+"""Seconds for which an overload is assumed to continue, since peers are catching up too."""
 _BULK_WRITES_MAX: Final = 2
 """Bulk transactions in flight: enough to keep the disk busy. The user's appends wait for them."""
 
@@ -71,12 +73,14 @@ class SyncBacklog:
 
     @property
     def is_overloaded(self) -> bool:
-        """Whether writes are queuing up, or the backlog that this caused still exists."""
+        """Whether writes are queuing up, or did so recently."""
         return self._pace.is_behind or trio.current_time() < self._overloaded_until_s
 
     def note_load(self) -> None:
-        """Update `is_overloaded`. Call this after each transaction."""
-        if self._pace.is_behind or (self.is_overloaded and self.size >= BULK_MIN):
+        """Update `is_overloaded`. Call this at the end of each shared transaction."""
+        # The pace takes several transactions to adapt, and a very slow node needs to know sooner.
+        is_downloading = self.bulk_writes.value < _BULK_WRITES_MAX
+        if self._pace.is_behind or (self.delay_s >= _OVERLOAD_DELAY_S and not is_downloading):
             self._overloaded_until_s = trio.current_time() + _OVERLOAD_HOLD_S
 
     def has(self, author: bytes) -> bool:
@@ -129,7 +133,7 @@ class FrameQueue:
             return False
         if not self._backlog.is_overloaded:
             return True
-        sizes = (queued.frame.size for queued in self._waiting)
+        sizes = (queued.frame.size for queued in (*self._taken, *self._waiting))
         return sum(size for size in sizes if size >= BULK_MIN) >= _DOWNLOAD_MIN
 
     def put(self, frame: Received) -> None:

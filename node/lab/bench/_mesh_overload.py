@@ -73,6 +73,7 @@ def run(
 
 def _run_phases(mesh: _Mesh, sustained_per_s: float, seconds: float) -> dict[str, Any]:
     normal_per_s = max(1, round(_NORMAL_SHARE * sustained_per_s))
+    mesh.load_and_settle(normal_per_s, _NORMAL_S, DRAIN_S)  # a cold start would inflate `before`
     before = mesh.load_and_settle(normal_per_s, _NORMAL_S, DRAIN_S)
     end_s = time.monotonic() + seconds
     overload = mesh.load_and_settle(OVERLOAD_FACTOR * sustained_per_s, seconds, RECOVERY_MAX_S)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from pathlib import Path
 
 import pytest
 import trio
@@ -10,6 +11,7 @@ from tests.ledger.authors import Author
 from tests.node.networks import MemoryMaker
 from tests.node.overload import fall_behind, slow_down
 from tests.node.street import Household, street
+from tests.node.virtual_service import virtual_service
 
 from passby.ledger.entry_drafts import Draft
 from passby.ledger.store_sqlite import MemoryStore
@@ -96,6 +98,20 @@ async def test_a_backlog_is_stored_in_short_transactions_and_reported(
     assert not any(task.is_bulk for tasks in node.transactions for task in tasks)
 
 
+async def test_one_slow_transaction_keeps_a_backlog_out_of_the_bulk_process(
+    autojump_clock: object, node: SlowNode
+) -> None:
+    await trio.sleep(5)
+    shop = author("shop", 50)
+    session = node.session(shop.records[:1])
+    await session.settled()
+    await trio.sleep(20)
+    assert not node.chains.pace.is_behind
+    session.put(frame(shop.records[1:]))
+    await session.settled()
+    assert [task.is_bulk for (task,) in node.transactions] == [False, False]
+
+
 async def test_an_own_append_joins_the_next_transaction(
     autojump_clock: object, node: SlowNode
 ) -> None:
@@ -176,6 +192,9 @@ async def publish(shop: Household, slow: Household) -> int:
     """Overload `slow` until it has the shop's entries. Return its largest backlog in bytes."""
     await slow.vouch(shop)
     await trio.sleep(5)
+    await shop.participant.append_drafts([NOTE] * 16)  # ends the subscription to a stranger
+    await trio.sleep(5)
+    slow.participant.replication.counts.repeated = 0
     chains, backlog = slow.participant.chains, slow.participant.replication.backlog
     slow_down(chains, 6)
     sizes = []
@@ -204,8 +223,42 @@ async def test_queued_entries_are_not_fetched_again_from_another_peer(
     async with street(MemoryMaker()) as here:
         shop, slow, other = await here.settle("shop", "slow", "other")
         await other.vouch(shop)
-        await trio.sleep(5)
-        counts = slow.participant.replication.counts
-        before = counts.repeated
         await publish(shop, slow)
-        assert counts.repeated == before
+        assert slow.participant.replication.counts.repeated == 0
+
+
+@pytest.mark.slow
+async def test_the_status_reports_a_backlog_until_it_is_stored(
+    autojump_clock: object, tmp_path: Path, nursery: trio.Nursery
+) -> None:
+    async with virtual_service(tmp_path, nursery) as service:
+        node, before = service.participant, service.health.status()
+        session = IncomingFrames(node.chains, lambda *_: None, _shared=node.replication.backlog)
+        session.put(frame(author("shop", 2).records))
+        await trio.sleep(5.5)
+        status = service.health.status()
+        behind = {"is_behind": True, "delay_s": 5, "entries_waiting": 3}
+        assert status["sync"] == before["sync"] | behind
+        assert any("5 seconds behind" in note for note in status["notes"])
+        assert not status["is_read"]
+        nursery.start_soon(session.run, trio.CancelScope())
+        await session.settled()
+        status = service.health.status()
+        assert (status["sync"], status["notes"]) == (before["sync"], before["notes"])
+
+
+async def test_deadlines_wait_for_a_partners_queued_entries(autojump_clock: object) -> None:
+    async with street(MemoryMaker()) as here:
+        ann, ben = await here.settle("ann", "ben")
+        await trio.sleep(5)
+        progress = ben.participant._progress
+        slow_down(ben.participant.chains, 70)
+        await ann.list()
+        await trio.sleep(1)
+        since_ms = ben.clock()
+        here.pass_time(1000)
+        assert not progress.has_synced(since_ms, [ann.author])
+        await trio.sleep(65)
+        assert not progress.has_synced(since_ms, [ann.author])
+        await trio.sleep(120)
+        assert progress.has_synced(since_ms, [ann.author])
