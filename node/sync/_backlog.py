@@ -51,6 +51,7 @@ class SyncBacklog:
         self.bulk_writes = trio.Semaphore(_BULK_WRITES_MAX)
         self._pace = pace
         self._overloaded_until_s = -math.inf
+        self._last_write_s = -math.inf
 
     @property
     def size(self) -> int:
@@ -74,14 +75,16 @@ class SyncBacklog:
     @property
     def is_overloaded(self) -> bool:
         """Whether writes are queuing up, or did so recently."""
-        return self._pace.is_behind or trio.current_time() < self._overloaded_until_s
+        # Only a prompt write ends an overload. Silence may mean that connections have timed out.
+        return self._pace.is_behind or self._last_write_s < self._overloaded_until_s
 
     def note_load(self) -> None:
         """Update `is_overloaded`. Call this at the end of each shared transaction."""
+        self._last_write_s = trio.current_time()
         # The pace takes several transactions to adapt, and a very slow node needs to know sooner.
         is_downloading = self.bulk_writes.value < _BULK_WRITES_MAX
         if self._pace.is_behind or (self.delay_s >= _OVERLOAD_DELAY_S and not is_downloading):
-            self._overloaded_until_s = trio.current_time() + _OVERLOAD_HOLD_S
+            self._overloaded_until_s = self._last_write_s + _OVERLOAD_HOLD_S
 
     def has(self, author: bytes) -> bool:
         """Return whether entries of this chain have arrived and are not stored yet."""

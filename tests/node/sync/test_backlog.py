@@ -105,11 +105,15 @@ async def test_one_slow_transaction_keeps_a_backlog_out_of_the_bulk_process(
     shop = author("shop", 50)
     session = node.session(shop.records[:1])
     await session.settled()
-    await trio.sleep(20)
+    await trio.sleep(100)
     assert not node.chains.pace.is_behind
     session.put(frame(shop.records[1:]))
     await session.settled()
     assert [task.is_bulk for (task,) in node.transactions] == [False, False]
+    del node.chains._storage.write  # the disk is fast again
+    await trio.sleep(100)
+    await node.session(author("ben").records).settled()
+    assert not node.backlog.is_overloaded
 
 
 async def test_an_own_append_joins_the_next_transaction(
