@@ -30,7 +30,7 @@ IDLE_WITHIN_S: Final = 0.05
 The loop may never be idle, for example while the node is catching up on sync.
 """
 T = TypeVar("T")
-_slice_lock = trio.lowlevel.RunVar[trio.Lock]("slice_lock")
+_slice_lock = trio.lowlevel.RunVar[trio.Lock | None]("slice_lock")
 """Each event loop has its own lock, because a process may run several nodes in threads."""
 
 
