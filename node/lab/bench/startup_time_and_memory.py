@@ -1,4 +1,4 @@
-"""Benchmark of a node's start-up time and memory use (`passby dev bench small`).
+"""Benchmark of a node's start-up time, memory use and disk writes (`passby dev bench small`).
 
 Times are medians of `STARTS` runs:
 
@@ -16,6 +16,12 @@ Memory covers the daemon and its subprocesses:
 
 `private_mib` counts only memory that the processes have written and do not share. `resident_mib`
 adds the mapped files of Python and its libraries, which the system can evict and reload.
+
+`written_bytes` comes from separate daemons on a virtual clock (see `_disk_writes`):
+
+- `first_hour`: from the first start of a new node until an hour later.
+- `idle_hour`, `idle_day`: with an offer and a connected peer.
+- `entry_at_6_per_s`, `entry_at_100_per_s`: per offer that arrives from a peer.
 """
 
 from __future__ import annotations
@@ -32,6 +38,8 @@ from typing import Any, Final
 from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import machine_clock
 from passby.node.daemon.memory_tuning import GIVE_BACK_EVERY_S
+from passby.node.lab.bench._disk_writes import idle_day as _idle_day
+from passby.node.lab.bench._disk_writes import per_entry as _per_entry
 from passby.node.lab.bench.harness import LOT, Progress, children, follow, rollup_mib
 from passby.node.lab.bench.large_ledger_startup import CENTRE, bulk_ingest, listed_records
 from passby.node.lab.bench.web_latency import UP_WITHIN_S, Browser, everyday_names
@@ -47,12 +55,14 @@ REST_S: Final = GIVE_BACK_EVERY_S + 2
 
 
 def run(progress: Progress) -> dict[str, Any]:
-    """Start two daemons in a temporary directory, run the benchmark and return its results."""
-    with TemporaryDirectory(prefix="passby-bench-") as folder:
+    """Start daemons in a temporary directory, run the benchmark and return its results."""
+    with TemporaryDirectory(prefix="passby-bench-") as folder, ThreadPoolExecutor(2) as background:
         cell, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
-        ada, ben = (
+        ada, ben, idle, peer, busy = (
             LocalNode(Path(folder) / name, name, cell, port, now_ms)
-            for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
+            for name, port in zip(
+                ("ada", "ben", "idle", "peer", "busy"), free_ports(5), strict=True
+            )
         )
         try:
             progress("starts")
@@ -61,6 +71,9 @@ def run(progress: Progress) -> dict[str, Any]:
                 "help_s": _median_run_s("-m", "passby.node.cli", "--help"),
                 "start_s": round(statistics.median(_restart_s(ada) for _ in range(STARTS)), 2),
             }
+            # Nothing below is timed, so the disk measurements run alongside.
+            idle_writes = background.submit(_idle_day.measure, idle, peer)
+            entry_writes = background.submit(_per_entry.measure, busy)
             progress("a node at rest")
             _restart_s(ben)
             ada.post("/v1/join", {"address": ben.get("/v1/invite")["link"]})
@@ -81,7 +94,9 @@ def run(progress: Progress) -> dict[str, Any]:
                     peak = max(peak, _total_memory_mib(ada, "Private_Dirty"))
                     time.sleep(POLL_S)
                 day.result()
-            return figures | {"day": _idle_memory(ada, ben), "peak_mib": peak}
+            figures |= {"day": _idle_memory(ada, ben), "peak_mib": peak}
+            progress("disk writes")
+            return figures | {"written_bytes": idle_writes.result() | entry_writes.result()}
         finally:
             for node in (ada, ben):
                 node.stop()
