@@ -78,6 +78,8 @@ NAMED = PLACED_TYPES | {EntryType.PROPOSE}
 
 # Updating the tables `spoken` (each author's topic cells) and `awaited` during a commit.
 
+_UPDATES_MAX: Final = 16
+"""Most rows of `spoken` to update one by one. For more, a single upsert is worth its extra page."""
 _SPOKEN: Final = Table(
     "spoken (author, cell, at_ms)",
     3,
@@ -144,17 +146,22 @@ class CellActivityWriter:
             activity = Spoken()
             activity.follow(ref, self._entry_cache.get, through=False)
             self._add(author, at_ms, activity)
+        self._write_cells(db)
         rows: list[Any] = []
-        for (author, cell), at_ms in self._spoken.items():
-            rows += (author, cell, at_ms)
-        previous_number = _last_row_number(db)
-        _SPOKEN.insert(db, rows)
-        if _last_row_number(db) != previous_number:
-            self._evict_old_cells(db)
-        rows = []
         for (lot8, author), at_ms in self._awaited.items():
             rows += (lot8, author, at_ms)
         _AWAITED.insert(db, rows)
+
+    def _write_cells(self, db: Connection) -> None:
+        rows = [(author, cell, at_ms) for (author, cell), at_ms in self._spoken.items()]
+        # An upsert also rewrites the page of the AUTOINCREMENT counter, even if it adds no row.
+        update = "UPDATE spoken SET at_ms = max(at_ms, ?3) WHERE author = ?1 AND cell = ?2"
+        if len(rows) <= _UPDATES_MAX and db.executemany(update, rows).rowcount == len(rows):
+            return
+        previous_number = _last_row_number(db)
+        _SPOKEN.insert(db, [value for row in rows for value in row])
+        if _last_row_number(db) != previous_number:
+            self._evict_old_cells(db)
 
     def _pop_awaited(self, db: Connection) -> list[tuple[bytes, int, int]]:
         """Delete the pending references to entries that this commit stores.

@@ -12,6 +12,7 @@ then rebuilt from the ledger.
 from __future__ import annotations
 
 import logging
+import math
 import os
 import zipfile
 from collections.abc import Callable, Mapping
@@ -40,6 +41,9 @@ SHELF_CHANGED_PART: Final = 50
 
 With a million listings, writing 230 MB then saves re-reading 20,000 of them, which takes a second.
 """
+_REWRITE_AFTER_S: Final = 3600
+_REWRITE_CHANGES: Final = 20_000
+"""A snapshot is replaced only at this age, or after this many changes, to spare SD cards."""
 SHELF_STEP: Final = 16_384
 """Number of listings copied per snapshot chunk: 4 MB, which blocks the event loop for a few ms."""
 
@@ -58,17 +62,20 @@ async def save_periodically(
         books: returns the books, or None while they are out of sync with the ledger.
         read_by: returns the version of the lexicon that classified the listings' names.
     """
-    saved_changes = 0
+    saved_changes, saved_s = 0, -math.inf
     while True:
         await trio.sleep(SHELF_EVERY_S)
         current_books = books()
         if current_books is None:
             continue
         changes = sum(book.changes for book in current_books)
+        is_recent = trio.current_time() - saved_s < _REWRITE_AFTER_S
+        if is_recent and changes - saved_changes < _REWRITE_CHANGES and path.exists():  # noqa: ASYNC240 - a quick check
+            continue
         lot_count = sum(map(len, current_books))
         if changes - saved_changes >= max(SHELF_CHANGED_MIN, lot_count // SHELF_CHANGED_PART):
             await save_snapshot(path, current_books, read_by())
-            saved_changes = changes
+            saved_changes, saved_s = changes, trio.current_time()
 
 
 async def save_snapshot(path: Path, books: Books, read_by: str = "") -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -42,7 +43,12 @@ After a restore there can be 100,000. The search then runs without waiting, and 
 only by product type.
 """
 TEXT_EVERY_S: Final = 0.5
-"""Seconds between background flushes of the full-text index. A search also flushes it first."""
+"""Seconds between checks of whether the full-text index needs a flush."""
+_BUFFERED_MAX_S: Final = 60
+"""Seconds between flushes of less than a full batch. A search or an erasure flushes at once.
+
+Even a flush of one listing writes about 50 kB. Updates lost in a crash are read from the ledger.
+"""
 TEXT_MATCHES_MAX: Final = 5_000
 """Maximum number of full-text hits ranked per search, at 2 µs each.
 
@@ -111,13 +117,19 @@ class WordSearch:
         if self._path is None:
             return
         try:
+            due_s = trio.current_time()
             while True:
-                await self._sync_once(books)
+                is_urgent = self._needs_reconcile or self._erased
+                if is_urgent or len(self._pending) >= TEXT_BATCH or trio.current_time() >= due_s:
+                    await self._sync_once(books)
+                    due_s = trio.current_time() + _BUFFERED_MAX_S
                 await trio.sleep(TEXT_EVERY_S)
         finally:
             # Close the file before returning: the data directory may be deleted as soon as the node
             # stops.
             with trio.CancelScope(shield=True):
+                with suppress(LocalError):
+                    await self._write(1)
                 async with self._index_lock:
                     if self._index is not None:
                         await trio.to_thread.run_sync(self._index.close)
@@ -281,9 +293,9 @@ def _differences(index_ids: bytes, book_ids: list[bytes]) -> tuple[list[bytes], 
     """Return the IDs that are only in the index, and the IDs that are only in the order books."""
     in_index = np.frombuffer(index_ids, f"S{_ID_BYTES}")
     in_books = np.frombuffer(b"".join(book_ids), f"S{_ID_BYTES}")
-    return _restore_padding(np.setdiff1d(in_index, in_books)), _restore_padding(
-        np.setdiff1d(in_books, in_index)
-    )
+    extra = np.setdiff1d(in_index, in_books, assume_unique=True)
+    missing = np.setdiff1d(in_books, in_index, assume_unique=True)
+    return _restore_padding(np.sort(extra)), _restore_padding(np.sort(missing))
 
 
 def _restore_padding(ids: NDArray[np.bytes_]) -> list[bytes]:

@@ -240,7 +240,7 @@ class KnownPeers:
         """Save the verified peers and the anchors (the peers to dial first at startup) to disk.
 
         The most recently reached come first. Unverified addresses are not saved, because peers will
-        report them again. A write error is logged.
+        report them again. New contact times alone are saved once an hour. A write error is logged.
         """
         verified = sorted(
             (entry for entry in self._entries.values() if entry.reached_ms),
@@ -250,7 +250,7 @@ class KnownPeers:
             tuple(_to_saved_peer(entry) for entry in verified[:KNOWN_SAVED_MAX]),
             tuple(_to_saved_peer(entry) for entry in self.anchors),
         )
-        if contents == self._file.read():
+        if _essentials(contents) == _essentials(self._file.read()):
             return
         try:
             self._file.write(contents)
@@ -259,6 +259,15 @@ class KnownPeers:
 
     # Deprecated alias.
     tell = add_reported
+
+
+def _essentials(contents: _KnownPeersFile) -> object:
+    """Return the part of the saved peers whose change is worth a write."""
+    peers = {
+        stored.peer: (stored.addresses, stored.reached_ms // (PAST_SAVED_EVERY_S * 1000))
+        for stored in contents.peers
+    }
+    return peers, [(anchor.peer, anchor.addresses) for anchor in contents.anchors]
 
 
 def _protected_addresses(entry: KnownPeer, teller: str) -> tuple[str, ...]:

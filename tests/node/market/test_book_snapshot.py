@@ -150,3 +150,24 @@ def test_a_snapshot_with_kinds_from_another_release_is_ignored(tmp_path: Path) -
     trio.run(book_snapshot.save_snapshot, path, books(), "older lexicon")
     assert book_snapshot.load_snapshot(path, "older lexicon") is not None
     assert book_snapshot.load_snapshot(path, "current lexicon") is None
+
+
+async def test_a_busy_book_is_saved_once_an_hour(
+    tmp_path: Path, autojump_clock: object, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    saved_minutes, made = [], books()
+
+    async def save(path: Path, *_: object) -> None:  # a thread would let the clock jump
+        path.touch()  # noqa: ASYNC240
+        saved_minutes.append(trio.current_time() // 60)
+
+    def changed_books() -> tuple[Book, Book]:
+        made[0].insert(lot(Side.OFFER, len(made[0])))
+        made[0].insert(lot(Side.OFFER, len(made[0])))
+        return made
+
+    monkeypatch.setattr(book_snapshot, "SHELF_CHANGED_MIN", 1)
+    monkeypatch.setattr(book_snapshot, "save_snapshot", save)
+    with trio.move_on_after(150 * 60):
+        await book_snapshot.save_periodically(tmp_path / "books.npz", changed_books)
+    assert saved_minutes == [1, 61, 121]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ from tests.node.street import BRAKE_FLUID, HOME, Household, street
 
 from passby.geo.book_lots import Side
 from passby.geo.cells import cell_at
+from passby.ledger.fulltext_sqlite import TextIndex
 from passby.ledger.open_lots import said_in
 from passby.node.market import fulltext as search_module
 from passby.node.market.listing import close, draft_of, read_listed
@@ -184,3 +186,22 @@ async def test_an_index_that_is_corrupted_in_use_is_rebuilt(tmp_path: Path) -> N
         await eventually(lambda: ann.participant.market.is_whole)
         await ann.participant.market.words_in_step()
         assert await found(ann, "ladder") == [lot]
+
+
+async def test_a_few_listings_stay_buffered_until_the_node_stops(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def indexed_ids() -> bytes:
+        with closing(TextIndex(tmp_path / "ann.words.db")) as index:
+            return index.ids()
+
+    monkeypatch.setattr(search_module, "TEXT_EVERY_S", 0.001)
+    monkeypatch.setattr(search_module, "_BUFFERED_MAX_S", float("inf"))
+    async with street(MemoryMaker(), tmp_path) as here:
+        (ann,) = await here.settle("ann")
+        first = await ann.list(name="Ladder")
+        await eventually(lambda: bool(files_of(tmp_path)))  # created by the first reconciliation
+        assert await found(ann, "ladder") == [first]
+        lots = [await ann.list(name=f"Ladder {number}") for number in range(10)]
+        assert indexed_ids() == first
+    assert all(lot in indexed_ids() for lot in lots)

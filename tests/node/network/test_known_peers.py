@@ -184,3 +184,16 @@ def test_anchors_are_the_oldest_outbound_peers_from_distinct_subnets() -> None:
     assert anchors_among(dialled, (), after_s + 10) == ["old", "second"]
     assert anchors_among(dialled, ["third"], after_s + 10) == ["third", "old"]
     assert anchors_among(dialled, (), after_s - 1) == []
+
+
+def test_contact_times_are_saved_hourly_and_new_addresses_at_once(tmp_path: Path) -> None:
+    known = KnownPeers(tmp_path / "known.json")
+
+    def saved_minute(ip: str, minute: int) -> int:
+        known.reached("a", at(ip, "a"), minute * 60_000)
+        known.set_anchors(known.candidates((), 0))
+        known.save()
+        return KnownPeers(tmp_path / "known.json").anchors[0].reached_ms // 60_000
+
+    assert [saved_minute("192.0.2.1", minute) for minute in (1, 2, 59, 61)] == [1, 1, 1, 61]
+    assert saved_minute("192.0.2.2", 62) == 62
