@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable
 import numpy as np
 from numpy.typing import NDArray
 
+from passby.geo import _arrays
 from passby.geo.book_columns import InternTable, Rows, Slots
 from passby.geo.book_index import EVERYTHING, gtin_of, kind_label, kind_of_label, subtree_label
 from passby.geo.book_lots import BookLot, Side
@@ -93,7 +94,7 @@ def same_kind(
         matching |= _similarly_spelt(rows, lot.kind, kinds, is_request=is_request)
     if not is_request:
         wholes = map(kinds.find, wholes_over(lot.kind, lot.category))
-        matching |= np.isin(rows["kind"], [number for number in wholes if number])
+        matching |= _arrays.is_among(rows["kind"], wholes)
     elif is_whole(lot.kind):
         whole_category = lot.kind.removesuffix(SEPARATOR)
         if is_listed(whole_category):
@@ -146,7 +147,7 @@ def _are_unknown(rows: Rows) -> Mask:
 
 def _with_base_kind(rows: Rows, wanted: Collection[str], kinds: InternTable[str]) -> Mask:
     """Return a mask of the `rows` whose kind is in `wanted`, whatever a product's compounds."""
-    matching: Mask = np.isin(rows["kind"], [number for number in map(kinds.find, wanted) if number])
+    matching: Mask = _arrays.is_among(rows["kind"], map(kinds.find, wanted))
     with_compound = rows["letters"][:, 0] & 3 == 2
     if with_compound.any():
         matching[with_compound] = _where_value(

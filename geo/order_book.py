@@ -22,6 +22,7 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
+from passby.geo import _arrays
 from passby.geo.book_columns import (
     CONDITION_RANK,
     CONDITIONS,
@@ -438,7 +439,7 @@ class Book:
             for number in numbers:
                 keys.extend((cells | bucket_key(number, grid_number, 0)).tolist())
         lots = self._buckets.gather(keys)
-        return lots if len(numbers) == 1 else np.unique(lots)
+        return lots if len(numbers) == 1 else _arrays.unique(lots)
 
     def authors_within(self, cell: int) -> set[bytes]:
         """Return the authors of listings whose published cell is `cell` or a descendant of it.
@@ -447,7 +448,7 @@ class Book:
         """
         occupied = self._rest["category"][: self._high] != _FREE
         within = are_within(self._rest["cell"][: self._high], cell)
-        numbers = np.unique(self._matched["author"][: self._high][occupied & within])
+        numbers = _arrays.unique(self._matched["author"][: self._high][occupied & within])
         return {
             author
             for number in numbers.tolist()

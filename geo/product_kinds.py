@@ -141,7 +141,8 @@ def _substitute_groups() -> dict[str, frozenset[str]]:
     substitutes: dict[str, frozenset[str]] = {}
     for things in alike_things():
         group = frozenset(things)
-        substitutes |= {thing: substitutes.get(thing, frozenset()) | group for thing in group}
+        for thing in group:
+            substitutes[thing] = substitutes[thing] | group if thing in substitutes else group
     return substitutes
 
 

@@ -16,8 +16,6 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from sqlite_utils import Database, Migrations
-
 from passby.ledger._sqlite import sqlite3 as _sqlite3
 from passby.protocol.entry import entry_id
 from passby.protocol.errors import ConfigError, DamagedError, Exit, LocalError
@@ -63,6 +61,8 @@ def _with_suffix(path: Path, suffix: str) -> Path:
 if TYPE_CHECKING:
     from types import TracebackType
 
+    from sqlite_utils import Database, Migrations
+
 # Without a registered adapter, binding a value of these types triggers a futile search for one.
 # Each search takes a microsecond, and an entry with stock binds a dozen such values.
 _sqlite3.register_adapter(bytes, bytes)
@@ -85,10 +85,10 @@ The partial index and the query that uses it must share exactly this text.
 STATEMENTS_KEPT: Final = 128
 """Size of a connection's prepared statement cache: each insert in a few sizes, plus queries."""
 
-migrations = Migrations("passby")
+migrations: Migrations
+"""All migrations. Created on first access, because only a new or old ledger needs sqlite-utils."""
 
 
-@migrations()
 def m001_chains(db: Database) -> None:
     """Create the tables of authors and their heads, entries, and misbehaviour proofs."""
     db.table("authors").create(
@@ -121,7 +121,6 @@ def m001_chains(db: Database) -> None:
     )
 
 
-@migrations()
 def m002_folds(db: Database) -> None:
     """Create the derived tables of offers, reservations, requests, proposals and trades."""
     db.table("lots").create(
@@ -164,7 +163,6 @@ def m002_folds(db: Database) -> None:
     )
 
 
-@migrations()
 def m003_loss(db: Database) -> None:
     """Create the tables of erased payloads and of quarantined entries."""
     # Erasures are keyed by id, so that refetching a truncated chain cannot restore an erased
@@ -188,7 +186,6 @@ def m003_loss(db: Database) -> None:
         db.execute("INSERT INTO erasures (place, id) VALUES (?, ?)", (place, entry))
 
 
-@migrations()
 def m004_statements(db: Database) -> None:
     """Create the table of certificates, revocations and fork resolutions.
 
@@ -201,7 +198,6 @@ def m004_statements(db: Database) -> None:
     db.execute("ALTER TABLE authors ADD COLUMN sealed_at INTEGER")
 
 
-@migrations()
 def m005_vouches(db: Database) -> None:
     """Create the derived table of vouches, with one row per vouch entry."""
     db.table("vouches").create(
@@ -212,7 +208,6 @@ def m005_vouches(db: Database) -> None:
     )
 
 
-@migrations()
 def m006_checkpoints(db: Database) -> None:
     """Create the tables of Merkle block roots, checkpoints and this node's witness state."""
     # A block is keyed by the place of its last entry, so truncating a chain removes it too.
@@ -239,7 +234,6 @@ def m006_checkpoints(db: Database) -> None:
     db.execute("ALTER TABLE lots ADD COLUMN pruned INTEGER NOT NULL DEFAULT 0")
 
 
-@migrations()
 def m007_spoken(db: Database) -> None:
     """Create the tables that track the gossip topic cells in which each author is active.
 
@@ -257,7 +251,6 @@ def m007_spoken(db: Database) -> None:
     db.execute("CREATE INDEX awaited_by ON awaited (author)")
 
 
-@migrations()
 def m008_prunings(db: Database) -> None:
     """Create the table of the checkpoints under which chains were pruned."""
     # Stored separately, as a newer checkpoint may have fewer cosignatures than the trusted one.
@@ -269,7 +262,6 @@ def m008_prunings(db: Database) -> None:
     )
 
 
-@migrations()
 def m009_repair(db: Database) -> None:
     """Index incomplete entries, and track how far each chain's signatures are checked."""
     # A body with a payload ends in the payload's hash. Readers filter out the few false matches.
@@ -277,13 +269,11 @@ def m009_repair(db: Database) -> None:
     db.execute("ALTER TABLE authors ADD COLUMN checked_to INTEGER NOT NULL DEFAULT 0")
 
 
-@migrations()
 def m010_known(db: Database) -> None:
     """Add the time at which this node first stored each chain."""
     db.execute("ALTER TABLE authors ADD COLUMN known_ms INTEGER")
 
 
-@migrations()
 def m011_private_notes(db: Database) -> None:
     """Create the private tables of imported rows, import undo steps and idempotency keys."""
     db.execute(
@@ -298,13 +288,43 @@ def m011_private_notes(db: Database) -> None:
     db.execute("CREATE TABLE calls (number INTEGER PRIMARY KEY, key TEXT NOT NULL UNIQUE) STRICT")
 
 
-@migrations()
 def m012_partial_chains(db: Database) -> None:
     """Create the table of chains that are stored only in part. See `ledger.chain_tail`."""
     db.execute(
         "CREATE TABLE partial_chains (author INTEGER PRIMARY KEY,"
         " skipped_to INTEGER NOT NULL DEFAULT 0, known_to INTEGER NOT NULL DEFAULT 0) STRICT"
     )
+
+
+@cache
+def _migrations() -> Migrations:
+    from sqlite_utils import Migrations
+
+    registry = Migrations("passby")
+    for migration in (
+        m001_chains,
+        m002_folds,
+        m003_loss,
+        m004_statements,
+        m005_vouches,
+        m006_checkpoints,
+        m007_spoken,
+        m008_prunings,
+        m009_repair,
+        m010_known,
+        m011_private_notes,
+        m012_partial_chains,
+    ):
+        registry()(migration)
+    return registry
+
+
+if not TYPE_CHECKING:  # mypy would accept any attribute
+
+    def __getattr__(name: str) -> Migrations:
+        if name != "migrations":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return _migrations()
 
 
 FOLDS: Final = ("lots", "reserves", "requests", "proposes", "trades", "vouches")
@@ -385,7 +405,9 @@ def _empty_template() -> Connection:
 
 
 def _apply_migrations(connection: Connection) -> None:
-    migrations.apply(Database(connection))
+    from sqlite_utils import Database
+
+    _migrations().apply(Database(connection))
     connection.execute(f"PRAGMA application_id={APPLICATION_ID}")
 
 

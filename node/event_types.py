@@ -1,7 +1,5 @@
 """The events in the node's event stream. The field `kind` tells them apart."""
 
-from __future__ import annotations
-
 from typing import Literal, TypedDict
 
 

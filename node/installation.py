@@ -64,7 +64,9 @@ class Snapshot(NamedTuple):
 
 def snapshot() -> Snapshot:
     """Return the current state of the installation. Takes a few milliseconds."""
-    return Snapshot(dict(_package_files("")), _distributions())
+    current, guard = Snapshot(dict(_package_files("")), _distributions()), _guard()
+    # Share the original while nothing has changed, because each copy takes half a megabyte.
+    return guard.original if guard is not None and current == guard.original else current
 
 
 def _package_files(directory: str) -> Iterator[tuple[str, _Stamp]]:

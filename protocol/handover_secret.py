@@ -14,6 +14,7 @@ from __future__ import annotations
 import hashlib
 import re
 import unicodedata
+from bisect import bisect_left
 from collections.abc import Sequence
 from typing import Final
 
@@ -27,7 +28,7 @@ SECRET_BYTES: Final = 16
 CODE_WORDS: Final = 4
 _WORDLIST: Final = tuple(Mnemonic("english").wordlist)
 _WORD_SET: Final = frozenset(_WORDLIST)
-_TYPED_WORDS: Final = frozenset(word[:length] for word in _WORDLIST for length in range(4, 9))
+_PREFIX_LETTERS_MIN: Final = 4
 
 
 def secret_hash(propose: bytes, giver: bytes, holder: bytes, secret: bytes) -> bytes:
@@ -60,7 +61,11 @@ def _complete_word(typed: str) -> str:
 
 def is_code_word(word: str) -> bool:
     """Return whether `word` is a BIP-39 word, or at least the first four letters of one."""
-    return word.lower() in _TYPED_WORDS
+    typed = word.lower()
+    if len(typed) < _PREFIX_LETTERS_MIN:
+        return typed in _WORD_SET
+    index = bisect_left(_WORDLIST, typed)
+    return index < len(_WORDLIST) and _WORDLIST[index].startswith(typed)
 
 
 def is_code(words: Sequence[str], wrong_max: int = 0) -> bool:

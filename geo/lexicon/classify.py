@@ -11,6 +11,7 @@ from importlib.resources import files
 from typing import Final, NamedTuple
 
 from passby.geo.categories import SEPARATOR
+from passby.geo.lexicon import _relocation
 from passby.geo.lexicon.core_name import (
     CoreName,
     compounds_of,
@@ -120,6 +121,9 @@ class Lexicon:
         )
         self._compounds = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(self.compounds)
         self._narrower = lru_cache(maxsize=_CORE_NAMES_REMEMBERED)(self._narrower_uncached)
+
+    def _relocate(self, move: _relocation.Move) -> None:
+        _relocation.relocate(move, *(reader.index for reader in self._readers))
 
     def classification(self, name: str) -> Found:
         """Return the candidate products and the likeliest category of `name`, and cache them."""

@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from passby.geo.categories import parse_category
+from passby.geo.lexicon import _relocation
 from passby.geo.lexicon.packed_strings import PackedWords, WordNumbers
 from passby.geo.lexicon.stemming import NearNames, StemmedNames
 from passby.geo.limits import WAY_LENGTH_MAX
@@ -184,11 +185,12 @@ class NameIndex:
         number_of = {thing: index for index, thing in enumerate(things)}
         self._members = {number_of[row[0]]: _group_members(row, number_of) for row in groups}
         self._subtypes_by_category: dict[int, dict[int, list[int]]] = {}
-        self._substitutes: dict[int, set[int]] = {}
+        substitutes: dict[int, set[int]] = {}
         for group in alike:
             members = {number_of[thing] for thing in group if thing in number_of}
             for member in members:
-                self._substitutes.setdefault(member, set()).update(members - {member})
+                substitutes.setdefault(member, set()).update(members - {member})
+        self._substitutes = {member: tuple(others) for member, others in substitutes.items()}
         self.categories = sorted({thing.partition("/")[0] for thing in things})
         number = {category: index for index, category in enumerate(self.categories)}
         self.category_of = [number[thing.partition("/")[0]] for thing in things]
@@ -205,8 +207,8 @@ class NameIndex:
         self._position = (numbers - np.searchsorted(cells, cells)).astype(np.int16).data
 
         spelt = StemmedNames.of(text.replace("|", "\n").replace(",", "\n"))
-        self._names = spelt.stems
-        breaks = np.flatnonzero(np.frombuffer(spelt.stems.encode(), np.uint8) == ord("\n"))
+        self._names = memoryview(spelt.stems.encode("ascii"))
+        breaks = np.flatnonzero(np.frombuffer(self._names, np.uint8) == ord("\n"))
         self._name_ends = np.append(breaks, len(spelt.stems)).astype(np.int32).data
         keys = spelt.stems.replace(" ", "").split("\n")
         numbered = {
@@ -238,6 +240,14 @@ class NameIndex:
         self.vocabulary = WordNumbers(list(vocabulary))
         self.counts = np.minimum(counts, _COUNT_MAX).reshape(shape).astype(np.uint8)
         self.totals = self.counts.sum(0, dtype=np.int64)
+
+    def _relocate(self, move: _relocation.Move) -> None:
+        self._product, self._language = move(self._product), move(self._language)
+        self._position = move(self._position)
+        self._names, self._name_ends = move(self._names), move(self._name_ends)
+        self._order, self._starts = move(self._order), move(self._starts)
+        self.counts = np.asarray(move(self.counts.data))
+        _relocation.relocate(move, self._spellings, self._number, self.near, self.vocabulary)
 
     def __contains__(self, key: str) -> bool:
         return key in self._number
@@ -321,7 +331,7 @@ class NameIndex:
         first, last = bisect_left(self._product, thing), bisect_right(self._product, thing)
         for name_index in range(first, last):
             start = self._name_ends[name_index - 1] + 1 if name_index else 0
-            if stems := self._names[start : self._name_ends[name_index]].split():
+            if stems := str(self._names[start : self._name_ends[name_index]], "ascii").split():
                 yield self._language[name_index], stems
 
     def narrower(self, product: str) -> frozenset[str]:
@@ -373,12 +383,13 @@ class NameIndex:
 
     def _compounds_of(self, nouns: set[str]) -> dict[int, set[str]]:
         """Map each product with a compound that ends in one of `nouns` to its English heads."""
+        names = str(self._names, "ascii")
         ends = [
             match.end()
             for noun in sorted(nouns)
             if len(noun) >= _HEAD_LETTERS_MIN
-            for match in re.finditer(f"{re.escape(noun)}$", self._names, re.MULTILINE)
-            if self._names[max(0, match.start() - _HEAD_LETTERS_MIN) : match.start()].isalpha()
+            for match in re.finditer(f"{re.escape(noun)}$", names, re.MULTILINE)
+            if names[max(0, match.start() - _HEAD_LETTERS_MIN) : match.start()].isalpha()
         ]
         things = (
             self._product[name_index]

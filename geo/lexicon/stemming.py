@@ -20,6 +20,7 @@ import numpy as np
 from numpy.typing import NDArray
 from rapidfuzz.distance import OSA
 
+from passby.geo.lexicon import _relocation
 from passby.geo.lexicon.packed_strings import PackedWords
 from passby.protocol.text_folding import folded, lowered
 
@@ -246,6 +247,12 @@ class NearNames:
         self._weights = (np.log1p(len(keys) / (sizes + 1)) ** 2).astype(np.float32)
         squared_norms = np.bincount(key_indices, self._weights[trigrams], minlength=len(keys))
         self._norms = np.sqrt(squared_norms).astype(np.float32).astype(np.float64)
+
+    def _relocate(self, move: _relocation.Move) -> None:
+        self._starts = move(self._starts)
+        self._postings = np.asarray(move(self._postings.data))
+        self._weights = np.asarray(move(self._weights.data))
+        self._norms = np.asarray(move(self._norms.data))
 
     def search(self, key: str, most: int) -> list[str]:
         """Return up to `most` indexed names that are most similar to `key`, best first."""

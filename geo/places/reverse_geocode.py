@@ -16,6 +16,7 @@ from itertools import repeat
 from typing import Final, NamedTuple
 
 from passby.geo.cells import PUBLISHED_RESOLUTION, centre_of, reach_of_cell_m, resolution_of
+from passby.geo.lexicon.packed_strings import PackedWords
 from passby.geo.limits import PLACES_REMEMBERED
 from passby.protocol.text_folding import folded
 
@@ -150,13 +151,13 @@ def _place(country: str, *fields: str) -> Place:
 
 
 @lru_cache(maxsize=1)
-def _region_lines() -> list[bytes]:
-    return text_of("regions").splitlines()
+def _region_lines() -> PackedWords:
+    return PackedWords(text_of("regions").decode().splitlines())
 
 
 @cache
 def _region(number: int) -> Region:
-    country, level, people, code, names = _region_lines()[number].decode().split("\t")
+    country, level, people, code, names = _region_lines()[number].split("\t")
     return Region(country, int(level), int(people), code, tuple(names.split(";")))
 
 
@@ -208,18 +209,23 @@ def _plain_letter(letter: str) -> bytes:
 
 
 @lru_cache(maxsize=1)
-def _countries_by_square() -> dict[bytes, list[str]]:
-    rows = (line.split(b"\t") for line in text_of("countries").splitlines())
-    # most rows are identical
-    parse_countries = lru_cache(maxsize=None)(lambda field: field.decode().split(","))
-    return {b"\t".join(row[:2]): parse_countries(row[2]) for row in rows}
+def _country_rows() -> dict[int, str]:
+    """Map each latitude to the lines of its squares. An object per square would take 1 MB."""
+    rows: dict[int, str] = {}
+    for line in text_of("countries").decode().splitlines():
+        latitude, _, rest = line.partition("\t")
+        rows[int(latitude)] = rows.get(int(latitude), "") + f"\n{rest}"
+    return rows
+
+
+def _countries_in_square(latitude: int, longitude: int) -> list[str]:
+    rest = _country_rows().get(latitude, "").partition(f"\n{longitude}\t")[2]
+    return rest.partition("\n")[0].split(",") if rest else []
 
 
 def all_countries() -> list[str]:
     """Return the sorted codes of all countries for which there is place data."""
-    return sorted(
-        {country for countries in _countries_by_square().values() for country in countries}
-    )
+    return sorted(set(re.findall("[A-Z]{2}", "".join(_country_rows().values()))))
 
 
 def countries_at(at: Point, around: int = 0) -> list[str]:
@@ -233,8 +239,7 @@ def countries_at(at: Point, around: int = 0) -> list[str]:
     countries: dict[str, None] = {}
     for north in range(latitude - around, latitude + around + 1):
         for east in range(longitude - around, longitude + around + 1):
-            square = f"{north}\t{(east + 180) % 360 - 180}".encode()
-            countries.update(dict.fromkeys(_countries_by_square().get(square, ())))
+            countries.update(dict.fromkeys(_countries_in_square(north, (east + 180) % 360 - 180)))
     return list(countries)
 
 

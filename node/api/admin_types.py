@@ -1,7 +1,5 @@
 """The responses of the routes for settings, places, devices and browser sessions."""
 
-from __future__ import annotations
-
 from typing import Literal, TypedDict
 
 from passby.node.api.ledger_types import HeadRef

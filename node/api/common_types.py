@@ -1,7 +1,5 @@
 """JSON records that several groups of API routes share: people, ledger entries and errors."""
 
-from __future__ import annotations
-
 from typing import Literal, TypedDict
 
 

@@ -119,7 +119,8 @@ def _declaring(record: Any, name: str) -> Iterator[Any]:
     """Yield a TypedDict, and then the classes from which it may have inherited the field `name`.
 
     Before Python 3.12, a TypedDict does not record its bases. However, it shares the annotation
-    object with the base that declared the field, and that object names the base's module.
+    object with the base that declared the field, and a postponed one names the base's module.
+    Most response types do not postpone their annotations, because each would take about 1 kB.
     """
     yield record
     if hasattr(record, "__orig_bases__"):
@@ -135,7 +136,10 @@ def _declaring(record: Any, name: str) -> Iterator[Any]:
     for other in sorted(candidates, key=lambda other: -len(other.__annotations__)):
         fields = other.__annotations__
         if name in fields and all(record.__annotations__.get(key) is fields[key] for key in fields):
-            yield other
+            if other.__module__ != module.__name__ and len(fields) < len(record.__annotations__):
+                yield from _declaring(other, name)
+            else:
+                yield other
 
 
 class SchemaBuilder:

@@ -1,7 +1,5 @@
 """The responses of the routes for the ledger and for witnesses."""
 
-from __future__ import annotations
-
 from typing import Literal, NotRequired, TypedDict
 
 from passby.node.api.common_types import EntryFields, EntryJson, PersonJson

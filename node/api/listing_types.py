@@ -1,7 +1,5 @@
 """The JSON types of the routes for published listings, search results and photos."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Literal, NotRequired, TypedDict
 

@@ -1,7 +1,5 @@
 """The responses of the routes for notifications."""
 
-from __future__ import annotations
-
 from typing import TypedDict
 
 from passby.node.api.trade_types import TradeJson

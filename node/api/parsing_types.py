@@ -1,7 +1,5 @@
 """The JSON types of the routes that interpret typed text."""
 
-from __future__ import annotations
-
 from typing import Literal, NotRequired, Required, TypedDict
 
 from passby.node.api.common_types import Problem

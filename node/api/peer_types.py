@@ -1,7 +1,5 @@
 """The responses of the routes for peers, bans and the block list."""
 
-from __future__ import annotations
-
 from typing import Literal, NotRequired, TypedDict
 
 from passby.node.api.ledger_types import PartialChainJson

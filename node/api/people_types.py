@@ -1,7 +1,5 @@
 """The responses of the routes for invites, vouches, following and reputation."""
 
-from __future__ import annotations
-
 from typing import Literal, NotRequired, TypedDict
 
 from passby.node.api.common_types import PersonJson

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
 from functools import cache, partial
-from typing import Annotated, Literal, TypeVar
+from typing import TYPE_CHECKING, Annotated, Literal, TypeVar
 
 import msgspec
 import trio
@@ -34,14 +34,8 @@ from passby.node.home.named_places import OwnPlaces
 from passby.node.nlu import _listing_kind
 from passby.node.nlu.action_ranking import THINGS_MAX, Situation
 from passby.node.nlu.clause_analysis import Clause
-from passby.node.nlu.clause_splitting import steps_in
 from passby.node.nlu.dialogue_context import Subject
-from passby.node.nlu.dispatch import meant
-from passby.node.nlu.interpretation_choice import beside
 from passby.node.nlu.known_names import KnownNames
-from passby.node.nlu.listing import Listing, read_listing
-from passby.node.nlu.parser import KnownHere
-from passby.node.nlu.resolved_action import as_json
 from passby.node.parsing import _order_size
 from passby.node.parsing.ambiguity import AmbiguousInput, LocaleConventions, habits_of
 from passby.node.parsing.amounts import AmbiguousMeasure, Measure, TypedAmount, parse_amount
@@ -72,6 +66,11 @@ from passby.node.parsing.typed_text import check_length
 from passby.node.parsing.unit_prices import cut_to_length, is_convertible
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    # The sentence parsers take 3 MiB, so they are imported on first use.
+    from passby.node.nlu.listing import Listing
+    from passby.node.nlu.parser import KnownHere
 
 T = TypeVar("T")
 Typed = Annotated[str, Meta(max_length=400)]
@@ -311,6 +310,9 @@ class _InputParser:
         self.measure: Measure | None = measure or _configured_measure(config)
 
     def listing(self, words: str, body: UnderstandBody) -> Sentence:
+        from passby.node.nlu.listing import read_listing
+        from passby.node.nlu.parser import KnownHere
+
         known = KnownHere(self.currency, self.habits, measure=self.measure)
         text, verb = take_verb(words)
         command = verb if verb and (verb == "request") is (body.side == "request") else body.side
@@ -433,6 +435,12 @@ class SentenceApi(RunningApiComponent):
             steps: also work out which trades, bids, quotes, threads and listings (anyone's) the
                 sentence refers to, and return the resulting actions.
         """
+        from passby.node.nlu.clause_splitting import steps_in
+        from passby.node.nlu.dispatch import meant
+        from passby.node.nlu.interpretation_choice import beside
+        from passby.node.nlu.parser import KnownHere
+        from passby.node.nlu.resolved_action import as_json
+
         config, (people, lot_names) = self._running.config(), self._names()
         habits = habits_of(config.language, config.currency)
         measure = _configured_measure(config)

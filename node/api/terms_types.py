@@ -1,7 +1,5 @@
 """The JSON types for price offers, deposits, issues and collected gifts."""
 
-from __future__ import annotations
-
 from typing import Literal, TypedDict
 
 from passby.protocol.errors import Recall

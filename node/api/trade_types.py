@@ -1,7 +1,5 @@
 """The JSON types of the trade routes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NotRequired, Required, TypedDict
 

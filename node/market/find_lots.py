@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from passby.geo import _arrays
 from passby.geo.book_columns import Slots
 from passby.geo.book_index import EVERYTHING, kind_label
 from passby.geo.book_lots import BookLot, Side
@@ -319,7 +320,7 @@ async def _lots_by_spelling(
     is_listed_name = meaning.thing is not None and meaning.likeness > UNWRITTEN
     slots = book.near([EVERYTHING], seen.home, query.radius_m)
     kinds = book.other_rows(slots)["kind"]
-    nearby = filter(None, map(book.kinds.word, np.unique(kinds).tolist()))
+    nearby = filter(None, map(book.kinds.word, _arrays.unique(kinds).tolist()))
     candidates = list(filter(is_unknown, nearby) if is_listed_name else nearby)
     compared = await collect_in_slices(
         _similar_kinds(text, candidates[start : start + LOAD_SLICE])
@@ -331,7 +332,7 @@ async def _lots_by_spelling(
     # The book may have changed in the meantime.
     slots = book.near([EVERYTHING], seen.home, query.radius_m)
     kinds = book.other_rows(slots)["kind"]
-    slots = slots[np.isin(kinds, [*filter(None, map(book.kinds.find, similarities))])]
+    slots = slots[_arrays.is_among(kinds, map(book.kinds.find, similarities))]
     similar = _eligible(book, map(book.lot_at, slots.tolist()), query, seen, ())
 
     def rank(result: FoundLot) -> tuple[float, bytes]:

@@ -23,6 +23,7 @@ _DEFERRED: Final = (
     "libp2p.discovery.bootstrap.bootstrap",
     "libp2p.discovery.mdns.mdns",
     "libp2p.discovery.upnp.upnp",
+    "libp2p.rcmgr.manager",
     "libp2p.security.pnet.protector",
     "libp2p.security.tls.autotls.acme",
     "libp2p.security.tls.autotls.broker",
@@ -42,6 +43,10 @@ if os.environ.get("PASSBY_NO_LAZY_IMPORTS"):
 else:
     for _package in _PACKAGES:
         open_package(f"libp2p{_package}")
+    if import_module("google.protobuf.internal.api_implementation").Type() == "upb":
+        # The compiled implementation of protobuf imports the pure Python one without using it.
+        with stand_ins("google.protobuf.internal.python_message"):
+            import_module("google.protobuf.internal.builder")
     with stand_ins(*_DEFERRED):
         import_module("libp2p.host.basic_host")
         import_module("libp2p.transport.tcp.tcp")

@@ -12,7 +12,6 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.nlu import reply_words as known
-from passby.node.nlu.action_argv import StepLine, line_alone, line_for
 from passby.node.nlu.clause_analysis import name_stems, stem
 from passby.node.nlu.dialogue_context import STEPS_OF_LOTS
 from passby.node.nlu.phrase_matcher import plain
@@ -21,6 +20,7 @@ from passby.node.parsing.word_table_loader import lines_of, tables, words
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from passby.node.nlu.action_argv import StepLine
     from passby.node.nlu.clause_analysis import Clause
     from passby.node.nlu.dialogue_context import Subject
     from passby.node.nlu.parser import KnownHere
@@ -99,6 +99,8 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
         around: the subjects and other context.
         before: the subject of the previous clause, if any.
     """
+    from passby.node.nlu.action_argv import line_for  # large, and most nodes never need it
+
     if before and before.who and not said.people:
         said = said._replace(people=frozenset([before.who] if said.has(known.HIM) else []))
     if around.own_listings is not None:
@@ -220,6 +222,8 @@ def _standalone_candidates(
     is one for each, and both need confirmation. `is_there` means that the clause uses a definite
     article to name the item of an existing trade, listing or other `Subject`.
     """
+    from passby.node.nlu.action_argv import line_alone
+
     standalone = {
         intent: probability
         for intent, probability in clause.deeds.items()

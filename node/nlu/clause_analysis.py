@@ -14,9 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from passby.node.nlu import reply_words as known
 from passby.node.nlu import slot_values
 from passby.node.nlu.keyword_intents import times_in
-from passby.node.nlu.parser import is_for_all, writing_of
 from passby.node.nlu.phrase_matcher import plain
-from passby.node.nlu.slot_label_correction import relabelled
 from passby.node.nlu.tagger import TOKEN, network
 from passby.node.nlu.tokenizer import words_of
 from passby.node.parsing.amount_words import CONTAINERS, NUMBERS
@@ -125,6 +123,10 @@ def stem(word: str) -> str:
 
 def clause_of(text: str, home: KnownHere) -> Clause | None:
     """Tag `text` and extract its intents and slot values. Returns None if it has no words."""
+    # The daemon needs the rest of this module even if it never parses a sentence.
+    from passby.node.nlu.parser import is_for_all
+    from passby.node.nlu.slot_label_correction import relabelled
+
     bare = [word for word in map(plain, text.split()) if word]
     if not bare or not TOKEN.search(text):
         return None
@@ -214,6 +216,8 @@ def _money(
     Prices and numbers are in minor units. Numbers that belong to a time, an amount, a rating or a
     former value are skipped.
     """
+    from passby.node.nlu.parser import writing_of
+
     writing, prices, rest = writing_of(text, home), [], text
     currencies: set[str] = set()
     for span in tagged:

@@ -1,7 +1,5 @@
 """The JSON forms of a listing that is not published yet, and of its price and time window."""
 
-from __future__ import annotations
-
 from typing import Literal, NotRequired, TypedDict
 
 SideName = Literal["offer", "request"]

@@ -2,8 +2,6 @@
 
 A front end selects a `Region` with `use_formats`, as it selects a language with `use_catalogue`.
 Without one, English text uses the neutral formats: 1234.50, 2026-12-24, 17:30 and metric units.
-
-Babel takes about 35 ms to load, so it is imported only when a convention is needed.
 """
 
 from __future__ import annotations
@@ -12,18 +10,15 @@ import re
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from passby.node.parsing import _cldr
 from passby.protocol.i18n import current_formats, current_language
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from babel import Locale
-
 HEADER: Final = "Passby-Region"
 """The request header in which the CLI sends its region, as in "country=US; measure=us"."""
 
-_CONVENTIONS_CACHED: Final = 64
-"""Maximum number of cached pairs of language and country. A request header can name any country."""
 _GROUPED_FROM: Final = 1000
 M_PER_KM: Final = 1000
 M_PER_MILE: Final = 1609.344
@@ -137,34 +132,32 @@ def conventions() -> Conventions:
     return _conventions_of(current_language().partition("-")[0], region.country)
 
 
-@lru_cache(maxsize=_CONVENTIONS_CACHED)
+@lru_cache(maxsize=_cldr.LOCALES_CACHED)
 def _conventions_of(language: str, country: str | None) -> Conventions:
     """Return the conventions for text in `language` that is read in `country`.
 
     English follows the country only if that writes a decimal point, because "1.500" in an English
     sentence would be misread. Without a country, dates keep the neutral format in every language.
     """
-    locale = _locale(language, country) if country or language != "en" else None
-    if locale is None:
+    if language == "en" and not country:
         return Conventions()
-    symbols = locale.number_symbols["latn"]
-    if language == "en" and symbols["decimal"] != ".":
+    formats = _cldr.locale_data(language, country).formats
+    if formats is None or (language == "en" and formats.decimal != "."):
         return Conventions()
-    money = locale.currency_formats["standard"].pattern.partition(";")[0]
+    money = re.sub("[#0][#0,.]*", "#", formats.money)
     numbers = Conventions(
-        decimal=symbols["decimal"],
-        group=symbols["group"],
-        group_sizes=locale.decimal_formats[None].grouping,
-        money_pattern=re.sub("[^¤#\N{NO-BREAK SPACE}]", "", re.sub("[#0][#0,.]*", "#", money)),
+        decimal=formats.decimal,
+        group=formats.group,
+        group_sizes=(formats.last_group_size, formats.other_group_size),
+        money_pattern=re.sub("[^¤#\N{NO-BREAK SPACE}]", "", money),
         is_neutral=False,
     )
     if country is None:
         return numbers
-    date = str(locale.datetime_skeletons["yMd"])
     return numbers._replace(
-        date_order=_date_order(locale),
-        date_separator=next((mark for mark in "/.-" if mark in date), "/"),
-        is_12_hour="h" in _fields(str(locale.time_formats["short"])),
+        date_order=_date_order(formats.date),
+        date_separator=next((mark for mark in "/.-" if mark in formats.date), "/"),
+        is_12_hour="h" in _fields(formats.time),
     )
 
 
@@ -176,14 +169,14 @@ class Notation(NamedTuple):
     month_first: bool
 
 
-@lru_cache(maxsize=_CONVENTIONS_CACHED)
+@lru_cache(maxsize=_cldr.LOCALES_CACHED)
 def notation_of(language: str, country: str | None) -> Notation | None:
     """Return the notation of a language in a country, or None if CLDR knows neither."""
-    locale = _locale(language, country)
-    if locale is None:
+    formats = _cldr.locale_data(language, country).formats
+    if formats is None:
         return None
-    symbols, order = locale.number_symbols["latn"], _date_order(locale)
-    return Notation(symbols["decimal"], symbols["group"], order.index("m") < order.index("d"))
+    order = _date_order(formats.date)
+    return Notation(formats.decimal, formats.group, order.index("m") < order.index("d"))
 
 
 def local_notation() -> Notation | None:
@@ -198,35 +191,11 @@ def currency_sign(currency: str) -> str:
     A dollar is "$" at home, and "CA$" or "US$" across the border.
     """
     language, country = current_language().partition("-")[0], current_region().country
-    locale = _exact_locale(language, country) or _exact_locale(language) or _exact_locale("en")
-    assert locale is not None
-    sign: str = locale.currency_symbols.get(currency, currency)
-    return sign
+    return _cldr.locale_data(language, country).currency_signs.get(currency, currency)
 
 
-def _locale(language: str, country: str | None) -> Locale | None:
-    """Return the closest CLDR locale. For English, that may be the country's own language."""
-    locale = _exact_locale(language, country)
-    if locale is None and country and language == "en":
-        from babel.core import get_global
-
-        local_language = get_global("likely_subtags").get(f"und_{country}", "en").split("_")[0]
-        locale = _exact_locale(local_language, country) or _exact_locale(local_language)
-    return locale or _exact_locale(language)
-
-
-@lru_cache(maxsize=_CONVENTIONS_CACHED)
-def _exact_locale(language: str, country: str | None = None) -> Locale | None:
-    from babel import Locale, UnknownLocaleError
-
-    try:
-        return Locale(language, country)
-    except (UnknownLocaleError, ValueError):
-        return None
-
-
-def _date_order(locale: Locale) -> str:
-    fields = _fields(str(locale.datetime_skeletons["yMd"])).lower()
+def _date_order(pattern: str) -> str:
+    fields = _fields(pattern).lower()
     return "".join(sorted("ymd", key=fields.find))
 
 

@@ -1,7 +1,5 @@
 """The parts of a trade's JSON form that are built or read below the API layer."""
 
-from __future__ import annotations
-
 from typing import TypedDict
 
 from passby.node.parsing.listing_types import WindowJson

@@ -9,6 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from sqlite_utils import Database
 from tests.ledger.authors import Author
 
 from passby.ledger import schema
@@ -146,7 +147,7 @@ def test_another_applications_database_is_refused(path: Path) -> None:
 
 def test_interrupted_migrations_resume_on_the_next_open(path: Path) -> None:
     connection = schema._sqlite3.connect(path)
-    schema.migrations.apply(schema.Database(connection), stop_before="m002_folds")
+    schema.migrations.apply(Database(connection), stop_before="m002_folds")
     connection.close()
     store = SqliteStore(path)
     take(store, chain(3).records)

@@ -1,7 +1,5 @@
 """The JSON responses of the road map API."""
 
-from __future__ import annotations
-
 from typing import Literal, TypedDict
 
 

@@ -1,7 +1,5 @@
 """The JSON types of an audit report, as `passby audit --json` prints it."""
 
-from __future__ import annotations
-
 from typing import NotRequired, TypedDict
 
 

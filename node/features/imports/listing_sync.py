@@ -46,7 +46,6 @@ from passby.ledger.write_batch import ListedRow, NoteChanges, RowKey
 from passby.node.api.listing_types import PublishResult
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.name_prefetch import NamePrefetcher
-from passby.node.features.imports.readers.lot_draft import UNSAID_CATEGORY
 from passby.node.features.imports.row_tracking import (
     ListedRows,
     RowPlan,
@@ -524,6 +523,8 @@ class StockFiles:
 
         Also returns the new record by which the row is tracked.
         """
+        from passby.node.features.imports.readers.lot_draft import UNSAID_CATEGORY
+
         listed = read_listed(row, lambda title: title_category(title, self._node.market.meanings))
         draft = draft_of(
             listed, self._node.market.home, self._node.clock(), self._node.location_privacy.cell

@@ -20,7 +20,6 @@ from passby.ledger.open_lots import cell_until, said_in
 from passby.ledger.store_types import UNTIL_MAX
 from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
 from passby.node.api.listing_types import PublishResult
-from passby.node.features.imports.readers.api_payloads import keys_of
 from passby.node.idle_scheduling import collect_when_idle
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
 from passby.node.market.listing_edit_entries import paused_amount
@@ -193,6 +192,8 @@ def held_key(key: str, row: Json, held: Collection[str]) -> str | None:
     Row keys include the unit, but an amount that went from "20 kg" to "0" no longer has one. So the
     key is also tried with every unit, keeping any "#2" suffix of a repeated name.
     """
+    from passby.node.features.imports.readers.api_payloads import keys_of
+
     suffix = key.removeprefix(keys_of([row])[0])
     unit_keys = (keys_of([{**row, "unit": unit.value}])[0] + suffix for unit in Unit)
     return next((candidate for candidate in (key, *unit_keys) if candidate in held), None)

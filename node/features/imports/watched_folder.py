@@ -7,7 +7,7 @@ import os
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from urllib.parse import unquote_to_bytes
 
 import trio
@@ -15,18 +15,6 @@ import trio
 from passby.geo.cells import parse_place
 from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.listing_sync import StockFiles
-from passby.node.features.imports.readers import (
-    BadRow,
-    GoneRow,
-    LotDraft,
-    ReadOptions,
-    TableLots,
-    UnreadRow,
-    read_file,
-    written_ms,
-)
-from passby.node.features.imports.readers.api_payloads import keyed_rows, keys_of
-from passby.node.features.imports.readers.photo_paths import photo_file
 from passby.node.home.config import Config
 from passby.node.market.limits import LISTED_FOR_S
 from passby.node.parsing.amounts import Measure
@@ -34,6 +22,10 @@ from passby.node.parsing.times import local_zone
 from passby.node.parsing.typed_text import escape_undecodable, is_undecodable
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    # The readers take 3 MiB, and most nodes never read a file, so they are imported on first use.
+    from passby.node.features.imports.readers import BadRow
 
 STOCK_FILES_MAX: Final = 64
 """Maximum number of files read from the watched folder. A shop typically has one."""
@@ -181,6 +173,8 @@ class WatchedFolders:
 
         Photos that are not in the table's folder or cannot be read are skipped.
         """
+        from passby.node.features.imports.readers.photo_paths import photo_file
+
         if self._store_photo is None:
             return
         photo_refs = [
@@ -241,6 +235,17 @@ def read_rows(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], 
     Raises:
         UsageError: the file cannot be read or has more than `STOCK_ROWS_MAX` rows.
     """
+    from passby.node.features.imports.readers import (
+        GoneRow,
+        LotDraft,
+        ReadOptions,
+        TableLots,
+        UnreadRow,
+        read_file,
+        written_ms,
+    )
+    from passby.node.features.imports.readers.api_payloads import keyed_rows, keys_of
+
     since_ms = written_ms(path, now_ms)
     days = (now_ms - since_ms) // DAY_MS + LISTED_FOR_S * 1000 // DAY_MS
     reading = ReadOptions(

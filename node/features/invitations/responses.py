@@ -1,7 +1,5 @@
 """API response types of the invitations feature."""
 
-from __future__ import annotations
-
 from typing import TypedDict
 
 from passby.node.api.people_types import InviteJson

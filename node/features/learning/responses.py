@@ -1,7 +1,5 @@
 """Response types of the predictions API."""
 
-from __future__ import annotations
-
 from typing import TypedDict
 
 from passby.node.api.listing_types import LotJson

@@ -1,7 +1,5 @@
 """The JSON responses of the live position API."""
 
-from __future__ import annotations
-
 from typing import TypedDict
 
 from passby.node.features.routes.responses import PickupJson

@@ -1,7 +1,5 @@
 """Response types of the photo recognition API, and the messages of the inference subprocess."""
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple, TypedDict
 
 

@@ -1,7 +1,5 @@
 """The JSON responses of the routes API."""
 
-from __future__ import annotations
-
 from typing import Literal, TypedDict
 
 from passby.node.api.admin_types import NamedPlace

@@ -1,7 +1,5 @@
 """API response types of the saved searches feature."""
 
-from __future__ import annotations
-
 from typing import TypedDict
 
 from passby.node.api.listing_types import SavedSearch

@@ -31,6 +31,8 @@ ONLY_KEY: Final = b""
 """The key of the row of a collection that is a single value."""
 _WAL_BYTES_MAX: Final = 2**20
 """Size at which the write-ahead log is merged, and to which it shrinks after a large write."""
+_CACHE_KIB: Final = 128
+"""Size of the page cache. It is small because the components cache their own collections."""
 
 Rows = dict[bytes, bytes]
 Changes = Mapping[str, Mapping[bytes, bytes | None]]
@@ -74,7 +76,8 @@ class StateDatabase:
                 self._db.executescript(
                     "PRAGMA synchronous=FULL; PRAGMA fullfsync=ON; PRAGMA secure_delete=ON;"
                     f" PRAGMA journal_size_limit={_WAL_BYTES_MAX};"
-                    f" PRAGMA wal_autocheckpoint={_WAL_BYTES_MAX // 4096}"
+                    f" PRAGMA wal_autocheckpoint={_WAL_BYTES_MAX // 4096};"
+                    f" PRAGMA cache_size=-{_CACHE_KIB}"
                 )
                 self._versions = self._read_versions()
             except BaseException:
@@ -98,11 +101,11 @@ class StateDatabase:
 
     def add_tables(self) -> None:
         """Create the tables of newly declared collections, and record raised versions."""
-        from sqlite_utils import Database
-
         outdated = _declared_versions().items() - self._versions.items()
         if not outdated:
             return
+        from sqlite_utils import Database
+
         tables = Database(self._db, execute_plugins=False)
         columns = {"key": bytes, "value": bytes, "checksum": int}
         with self._transaction():
