@@ -53,7 +53,7 @@ def test_every_former_name_can_be_imported_from_its_old_module(path: Path) -> No
                 continue
         if ismodule(value):
             continue  # a moved module warns only on its first import
-        is_lazy = (module, name) == ("passby", "Client")
+        is_lazy = (module, name) in {("passby", "Client"), ("passby.ledger.schema", "migrations")}
         has_moved = name not in vars(import_module(module)) and not is_lazy
         # The module itself may have moved, which raises its own warning.
         texts = [str(one.message).removeprefix(f"{module} is ") for one in said]

@@ -7,12 +7,10 @@ import pytest
 from h2.connection import H2Connection
 from h2.events import ResponseReceived
 
-from passby.ledger.store_sqlite import SqliteStore
 from passby.node.clock import machine_clock
 from passby.node.lab.bench.harness import CELL, LOT
 from passby.node.lab.bench.startup_time_and_memory import _show_pages
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports
-from passby.node.storage.database_migration import Upgrade
 
 UNUSED = {
     *("PIL", "asyncio", "babel", "hpack", "numpy.ma", "sqlite_utils", "urllib.request"),
@@ -26,19 +24,19 @@ def test_unused_modules_are_loaded_only_on_demand(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = LocalNode(tmp_path / "ada", "ada", CELL, *free_ports(1), machine_clock())
-    # Creating the databases needs sqlite-utils.
-    SqliteStore(node.home.database_path).close()
-    Upgrade(node.home.path).run(lambda: None)
-    monkeypatch.setenv("PYTHONPROFILEIMPORTTIME", "1")
-    node.start()
     try:
+        node.start()  # the first run needs sqlite-utils to create the databases
+        node.wait_until_up()
+        node.stop()
+        monkeypatch.setenv("PYTHONPROFILEIMPORTTIME", "1")
+        node.start("passby")  # a new interpreter, not a fork of the preloaded one
         node.wait_until_up()
         node.post("/v1/lots", {"lots": [LOT]})
         _show_pages(node)
         log = node.home.log_path.read_text()
         loaded = {line.rpartition("|")[2].strip() for line in log.splitlines()}
         assert {"trio", "jinja2"} <= loaded
-        assert not UNUSED & loaded
+        assert UNUSED & loaded == set()
 
         assert node.post("/v1/read", {"words": "sell my ladder for 5 euros", "steps": True})["lot"]
         assert http2_status(node.home.socket_path) == b"200"
