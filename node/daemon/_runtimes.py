@@ -104,7 +104,9 @@ class ProcessRuntime(Runtime):
         nursery.start_soon(_handle_signals, self._home, stop)
         nursery.start_soon(beat)
         nursery.start_soon(run_with_restarts, "code cache cleanup", remove_code_cache)
-        nursery.start_soon(run_with_restarts, "memory trimming", keep_small)
+        nursery.start_soon(
+            run_with_restarts, "memory trimming", partial(keep_small, _home=self._home.path)
+        )
         nursery.start_soon(
             run_with_restarts, "update check", partial(self.watcher.run, stop.restart)
         )

@@ -12,8 +12,6 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
-from PIL import Image
-
 SHRINK_MEMORY_MAX: Final = 1024**3
 """Memory limit of the image decoding process in bytes. Fits `PHOTO_PIXELS_MAX` pixels."""
 
@@ -34,6 +32,8 @@ def read_confined(read: Callable[[bytes], bytes]) -> int:
     success. If the image is too large, stdout has `OUT_OF_MEMORY`, or `TOO_MANY_PIXELS` followed by
     the width and height.
     """
+    from PIL import Image  # the daemon imports this module only for its limits
+
     resource.setrlimit(resource.RLIMIT_CPU, (SHRINK_WITHIN_S, SHRINK_WITHIN_S))
     if sys.platform == "linux":  # other systems also count memory that was never used
         resource.setrlimit(resource.RLIMIT_AS, (SHRINK_MEMORY_MAX, SHRINK_MEMORY_MAX))

@@ -52,6 +52,13 @@ WRITE_GROUP_MAX: Final = 32
 """Maximum number of queued tasks that share one transaction."""
 BULK_IDLE_S: Final = 20
 """Seconds of inactivity after which the bulk process is stopped to free its 80 MiB or so."""
+_PAGE_CACHE_KIB: Final = 4096
+"""Size of the writer's SQLite page cache, which holds a shared transaction.
+
+The cache never shrinks, so only the short-lived bulk process has a large one.
+"""
+_COMPACT_BUFFERS: Final = (256, 1000)
+"""KiB of page cache and pages of write-ahead log, for each of hundreds of nodes on a machine."""
 
 GUARD_SYNC_EVERY_S: Final = 1.0
 """Minimum seconds between disk syncs of the rollback guard.
@@ -255,7 +262,7 @@ class SqliteStorage(Storage):
             raise self._failure
         self._reader = TolerantReader.open(self._path)
         if self._is_compact:
-            self._reader._use_small_buffers()  # noqa: SLF001 - not a public name
+            self._reader._limit_buffers(*_COMPACT_BUFFERS)  # noqa: SLF001 - not a public name
 
     async def stop(self) -> None:
         """Finish the queued writes, stop the writer thread and close the ledger."""
@@ -278,8 +285,8 @@ class SqliteStorage(Storage):
         guard = self._guard
         try:
             store.repair_heads()
-            if self._is_compact:
-                store._use_small_buffers()  # noqa: SLF001 - not a public name
+            limits = _COMPACT_BUFFERS if self._is_compact else (_PAGE_CACHE_KIB, None)
+            store._limit_buffers(*limits)  # noqa: SLF001 - not a public name
             helper = None if self._is_compact else self._helper
             self._writer = Writer(store, guard, self._own, helper)
         except Exception as error:  # noqa: BLE001 - re-raised by `start`

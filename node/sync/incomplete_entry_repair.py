@@ -61,6 +61,10 @@ At this limit, the peer is not asked again in that session.
 # entry, whether or not the peer has the rest. No work is done while no chain changes.
 
 _SIGNATURES_PER_ROUND: Final = int(SIGNATURES_CHECKED_PER_S * REFILL_EVERY_S)
+_SIGNATURES_PER_BUSY_ROUND: Final = _SIGNATURES_PER_ROUND // 8
+"""The limit while entries keep arriving, because they have to wait for the round to end."""
+_BUSY_CHANGES: Final = 4
+"""Number of commits between two rounds from which the lower limit applies."""
 
 
 class PeerGaps:
@@ -103,6 +107,7 @@ class GapFiller:
         """A counter of changes to the chains, starting at 1."""
         self._verified_at_count = 0
         """The value of the change counter when all signatures were last verified."""
+        self._last_round_count = self._change_count
         self._pending_ask: tuple[GapNeighbour, float] | None = None
         """The peer with the outstanding ASK and the trio time of the request, or None."""
         self._woken = trio.Event()
@@ -149,8 +154,11 @@ class GapFiller:
             self._ask_for_gaps(link)
         if self._verified_at_count != self._change_count:
             change_count = self._change_count
+            is_busy = change_count - self._last_round_count >= _BUSY_CHANGES
+            self._last_round_count = change_count
+            limit = _SIGNATURES_PER_BUSY_ROUND if is_busy else _SIGNATURES_PER_ROUND
             await self._restore_set_aside()
-            result = await self._chains.call(lambda store: recheck(store, _SIGNATURES_PER_ROUND))
+            result = await self._chains.call(lambda store: recheck(store, limit))
             # Entries with a bad signature now count as incomplete, which calls for a new scan.
             self._change_count += result.garbled > 0
             if result.done:

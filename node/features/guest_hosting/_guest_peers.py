@@ -9,6 +9,7 @@ import trio
 
 from passby.node.api.service import Service
 from passby.node.feature import NodeFeature
+from passby.node.features.guest_hosting._failover.files import folder_version
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import HOST_LOOK_S
 from passby.node.network.connection_gate import Gate
@@ -26,12 +27,11 @@ class GuestPeersFeature(NodeFeature):
 
 async def track_guest_peers(guests: Guests, gate: Gate) -> None:
     """Update the gate whenever a guest's directory appears or disappears, until cancelled."""
-    seen_ns = None
+    seen = None
     while True:
-        with suppress(FileNotFoundError):  # the fork server has not created the directory yet
-            if (changed_ns := guests.path.stat().st_mtime_ns) != seen_ns:
-                gate.capacity.update(guests=await trio.to_thread.run_sync(_peer_ids, guests))
-                seen_ns = changed_ns
+        if (version := folder_version(guests)) != seen:
+            gate.capacity.update(guests=await trio.to_thread.run_sync(_peer_ids, guests))
+            seen = version
         await trio.sleep(HOST_LOOK_S)
 
 

@@ -38,6 +38,8 @@ from passby.protocol.i18n import gettext as _
 
 _BIND_RETRY_S: Final = 2
 """Seconds between attempts to listen on port 443 while it is in use or not permitted."""
+_SETTLING_AT_ONCE: Final = 16
+"""Guests who are introduced together. All others then store the new vouches in one batch."""
 
 
 def listen_for_browsers(address: str) -> socket.socket:
@@ -150,26 +152,30 @@ async def settle_guests(guests: Guests) -> None:
     logged: set[str] = set()
     active: list[str] = []
     version = None
+    limiter = trio.CapacityLimiter(_SETTLING_AT_ONCE)
+
+    async def settle(name: str) -> None:
+        try:
+            # Abandon the thread on cancellation, so that a call to a node that is shutting down
+            # cannot delay our own exit.
+            await trio.to_thread.run_sync(
+                _introduce_guest, guests, name, abandon_on_cancel=True, limiter=limiter
+            )
+        except LocalError as error:  # one of the two nodes is still starting
+            if name not in logged:  # log once, however often we retry
+                log.info("%s is not settled yet: %s", name, error)
+            logged.add(name)
+        else:
+            settled.add(name)
+
     while True:
         previous, version = version, _files.folder_version(guests)
         if version != previous:
             active = guests.to_run()
         settled.intersection_update(active)  # a later guest may reuse a departed guest's name
-        for name in active:
-            if name in settled:
-                continue
-            try:
-                # Abandon the thread on cancellation, so that a call to a node that is shutting down
-                # cannot delay our own exit.
-                await trio.to_thread.run_sync(
-                    _introduce_guest, guests, name, abandon_on_cancel=True
-                )
-            except LocalError as error:  # one of the two nodes is still starting
-                if name not in logged:  # log once, however often we retry
-                    log.info("%s is not settled yet: %s", name, error)
-                logged.add(name)
-            else:
-                settled.add(name)
+        async with trio.open_nursery() as nursery:
+            for name in set(active) - settled:
+                nursery.start_soon(settle, name)
         await trio.sleep(SETTLE_EVERY_S)
 
 
