@@ -72,8 +72,7 @@ async def keep_small(*, _home: Path | None = None) -> None:
     from passby.node.market.name_classifier import listed_names, trim_heap
 
     await trio.sleep(GIVE_BACK_EVERY_S)
-    # Hosted guests already share one lexicon.
-    if _home is not None and _home.parent.name != "guests":
+    if _home is not None:
         await trio.to_thread.run_sync(lambda: map_tables(listed_names(), _home))
     while True:
         trim_heap()

@@ -12,6 +12,7 @@ import functools
 import re
 import tomllib
 import unicodedata
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import msgspec
@@ -224,13 +225,13 @@ def parse(text: str, where: str = "config.toml", *, strict: bool = True) -> Conf
             key.
     """
     try:
-        fields = tomllib.loads(text)
+        settings = _parse_toml(text)
     except (ValueError, RecursionError) as error:  # huge integers, deep nesting
         raise ConfigError(
             _("{where} is not valid TOML: {error}.", where=where, error=error),
             _("Correct that line in {where}.", where=where),
         ) from None
-    fields = _by_field(fields, where)
+    fields = _by_field(settings, where)
     for key in sorted(fields.keys() - KEYS.keys()):
         message = _("{where}: unknown setting {key!r}.", where=where, key=key)
         if strict:
@@ -240,7 +241,13 @@ def parse(text: str, where: str = "config.toml", *, strict: bool = True) -> Conf
     return _convert(fields, where)
 
 
-def _by_field(settings: dict[str, Any], where: str) -> dict[str, Any]:
+@functools.lru_cache(maxsize=64)
+def _parse_toml(text: str) -> Mapping[str, Any]:
+    """Cached, because every node of a process reads its settings every few seconds."""
+    return tomllib.loads(text)
+
+
+def _by_field(settings: Mapping[str, Any], where: str) -> dict[str, Any]:
     """Translate documented names and values. Raises `ConfigError` if a setting has both names."""
     fields = {}
     for name, value in settings.items():

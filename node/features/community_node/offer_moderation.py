@@ -7,6 +7,8 @@ in the host's `guests/`, reads the host's list.
 
 from __future__ import annotations
 
+import time
+from functools import lru_cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -224,9 +226,16 @@ class TakenDown:
         if self._host_path is None:
             return
         while True:
-            takedowns = PrivateFile(self._host_path, tuple[TakenDownOffer, ...], ()).read()
-            self._update_market(frozenset(bytes.fromhex(takedown.lot) for takedown in takedowns))
+            period = int(time.monotonic() / TAKEN_DOWN_LOOK_S)
+            self._update_market(_taken_down_by_host(self._host_path, period))
             await trio.sleep(TAKEN_DOWN_LOOK_S)
+
+
+@lru_cache(maxsize=1)
+def _taken_down_by_host(path: Path, _period: int) -> frozenset[bytes]:
+    """Read the host's list once per period for all guests of this process."""
+    takedowns = PrivateFile(path, tuple[TakenDownOffer, ...], ()).read()
+    return frozenset(bytes.fromhex(takedown.lot) for takedown in takedowns)
 
 
 def notify_flag(

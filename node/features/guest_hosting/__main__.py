@@ -30,7 +30,6 @@ def main(home: str, neighbour: str) -> None:
     gc.disable()
     from passby.node import _machine
     from passby.node.daemon.logging_setup import log_to_stderr
-    from passby.node.daemon.memory_tuning import loading_little
     from passby.node.features.guest_hosting.fork_server import ForkServer, load_all
     from passby.node.features.guest_hosting.gateway_process import (
         answer_browsers,
@@ -40,8 +39,7 @@ def main(home: str, neighbour: str) -> None:
     from passby.node.home.data_directory import Home
     from passby.node.home.tls_certificate import guests_origin
 
-    with loading_little():
-        load_all()
+    load_all()
     _machine.allow_open_files(_FILES_MAX)
     config = Home.open(Path(home)).config()
     log_to_stderr(config.log_level, Home(Path(home)).log_path)

@@ -285,7 +285,7 @@ def _send_signal(pid: int, number: signal.Signals) -> None:
 
 _NODE_PACKAGES: Final = (
     "api daemon home market messages net_libp2p network notifications parsing pictures storage"
-    " sync trade trust web"
+    " nlu sync trade trust web"
 )
 """Subpackages of `passby.node` to import in full, because a node imports parts of them lazily."""
 _LAZY_LIBRARY_MODULES: Final = ("encodings.ascii", "multiaddr.codecs.cid", "numpy.ma")

@@ -95,8 +95,9 @@ class GuestSupervisor:
             start_new_session=True,  # Ctrl-C goes to the operator's node, which stops this process
             env={
                 **child_environment,
-                "OPENBLAS_NUM_THREADS": "1",
-            },  # only one thread survives a fork
+                "OPENBLAS_NUM_THREADS": "1",  # only one thread survives a fork
+                "MALLOC_ARENA_MAX": "1",  # each thread's arena would stay at its peak size
+            },
         )
 
     def end(self) -> None:

@@ -173,10 +173,13 @@ async def settle_guests(guests: Guests) -> None:
         if version != previous:
             active = guests.to_run()
         settled.intersection_update(active)  # a later guest may reuse a departed guest's name
+        pending = set(active) - settled
         async with trio.open_nursery() as nursery:
-            for name in set(active) - settled:
+            for name in pending:
                 nursery.start_soon(settle, name)
-        await trio.sleep(SETTLE_EVERY_S)
+        # While many nodes are starting, wait for a whole batch.
+        is_crowded = len(pending - settled) > _SETTLING_AT_ONCE
+        await trio.sleep(SETTLE_EVERY_S * (_SETTLING_AT_ONCE if is_crowded else 1))
 
 
 def _introduce_guest(guests: Guests, name: str) -> None:

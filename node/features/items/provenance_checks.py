@@ -345,6 +345,8 @@ class DuplicateOfferWatcher:
     def __init__(self, node: Participant) -> None:
         self._node, self._histories = node, node.part(HistoryExchange)
         self._watched: dict[bytes, Watched] = {}
+        self._without_item: set[bytes] = set()
+        """Nearby offers that name no item, so that each scan need not decode them again."""
         self._described: dict[bytes, tuple[list[Product], int | None]] = {}
         self._new_offers: deque[bytes] = deque(maxlen=OFFERS_WATCHED_MAX)
         self._wakeup, self._round_done = trio.Event(), trio.Event()
@@ -372,7 +374,9 @@ class DuplicateOfferWatcher:
                     near = market.nearest_offer_ids(
                         radius_m=_SCAN_RADIUS_M, limit=OFFERS_WATCHED_MAX
                     )
-                    self._new_offers.extend(lot for lot in near if lot not in self._watched)
+                    self._without_item.intersection_update(near)
+                    known = self._without_item | self._watched.keys()
+                    self._new_offers.extend(lot for lot in near if lot not in known)
             while self._new_offers:
                 self._watch(self._new_offers.popleft())
                 await trio.lowlevel.checkpoint()
@@ -414,6 +418,8 @@ class DuplicateOfferWatcher:
             self._watched.setdefault(lot, Watched(entry, record.entry.author))
             if len(self._watched) > OFFERS_WATCHED_MAX:
                 del self._watched[next(iter(self._watched))]
+        elif record is not None and record.payload is not None:
+            self._without_item.add(lot)
 
     async def _fetch(self, watched: Watched) -> None:
         try:

@@ -55,7 +55,7 @@ class LoopMeter(trio.abc.Instrument):
         self._rounds = 0
         self._checked_at_s = time.monotonic()
         self._budget = CpuBudget(self._checked_at_s)
-        self._thread_s, self._process_s = 0.0, sum(os.times()[:4])
+        self._cpu_s, self._was_alone = 0.0, False
         self._has_warned = False
 
     def after_io_wait(self, timeout: float) -> None:  # noqa: ARG002 - trio's signature
@@ -70,9 +70,10 @@ class LoopMeter(trio.abc.Instrument):
         now_s = time.monotonic()
         if now_s - self._checked_at_s < WORK_PIECE_S:
             return
-        thread_s, process_s = time.thread_time(), sum(os.times()[:4])
-        used_s = process_s - self._process_s if self._is_alone() else thread_s - self._thread_s
-        self._thread_s, self._process_s, self._checked_at_s = thread_s, process_s, now_s
+        is_alone = self._is_alone()
+        cpu_s = sum(os.times()[:4]) if is_alone else time.thread_time()
+        used_s = cpu_s - self._cpu_s if is_alone == self._was_alone else 0
+        self._cpu_s, self._was_alone, self._checked_at_s = cpu_s, is_alone, now_s
         if pause_s := self._budget.charge(used_s, now_s):
             if not self._has_warned:
                 self._has_warned = True
