@@ -82,12 +82,13 @@ class IncomingFrames:
         self._arrived = trio.Event()
         self._progressed = trio.Event()
         self._is_idle = True
+        self._is_closed = False
         self.fault: RemoteError | LocalError | None = None
         """The peer's protocol error or the local error that stopped the queue, or None."""
 
     def put(self, received: Received) -> None:
-        """Queue a received frame for storing. It is dropped if `fault` is set."""
-        if self.fault is not None:
+        """Queue a received frame for storing. It is dropped after a `fault`, or once `run` ends."""
+        if self.fault is not None or self._is_closed:
             return
         self._queue.put(received)
         self._is_idle = False
@@ -153,6 +154,7 @@ class IncomingFrames:
                     self._arrived = trio.Event()
                     await self._arrived.wait()
         finally:
+            self._is_closed = True
             deadline_s = trio.current_time() + _CLOSING_S
             while self._queue and self.fault is None and trio.current_time() < deadline_s:
                 await self._store_next()

@@ -51,6 +51,8 @@ _GATEWAY: Final = ""
 """Key of the gateway process in the table of children. No guest can have an empty name."""
 _STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 """Signals that make the fork server, or any of its children, shut down."""
+_UNSEPARATED_PAUSE_S: Final = 1800
+"""Delay before restarting a guest that has brought its worker down, if no spare worker is left."""
 
 
 @dataclass
@@ -112,6 +114,7 @@ class ForkServer:
         self._children = {_GATEWAY: _Child()}
         self._workers: dict[int, _Worker] = {}
         """The worker of each group of guests."""
+        self._killed_groups: set[int] = set()
         self._placement = _placement.Placement(
             math.ceil(_capacity.guests_max(guests) / _placement.GUESTS_PER_WORKER)
         )
@@ -166,18 +169,30 @@ class ForkServer:
                 self._children[name].schedule_restart(time.monotonic())
 
     def _on_exit(self, pid: int, exit_code: int) -> None:
-        for group, worker in list(self._workers.items()):
-            if worker.pid == pid:
-                self._read_reports(worker)
-                self._workers.pop(group).channel.close()
-                # SIGKILL usually means a lack of memory, which a split would worsen.
-                if exit_code not in {0, -signal.SIGTERM, -signal.SIGKILL}:
-                    self._placement.split(group, worker.stuck)
+        group = next((group for group in self._workers if self._workers[group].pid == pid), None)
+        if group is not None:
+            self._read_reports(self._workers[group])
         for name, child in self._children.items():
             if child.pid == pid:
                 if not self._stopping:
                     log.warning("%s ended (%s)", name or "the gateway", exit_code)
                 child.schedule_restart(time.monotonic())
+        if group is not None:
+            worker = self._workers.pop(group)
+            worker.channel.close()
+            if exit_code not in {0, -signal.SIGTERM}:
+                self._separate(group, worker.stuck, was_killed=exit_code == -signal.SIGKILL)
+
+    def _separate(self, group: int, suspects: set[str], *, was_killed: bool) -> None:
+        """Protect the guests of a failed worker from the one that may have caused the failure."""
+        # SIGKILL usually means that the machine lacked memory. Only a repeat points to this group.
+        if was_killed and group not in self._killed_groups:
+            self._killed_groups.add(group)
+            return
+        self._placement.split(group, suspects)
+        if len(members := self._placement.members(group)) > 1:
+            for name in suspects.intersection(members):
+                self._children[name].at_s += _UNSEPARATED_PAUSE_S
 
     def _reconcile_children(self) -> None:
         to_run = {_GATEWAY, *self._guests.to_run()}
@@ -288,7 +303,12 @@ _NODE_PACKAGES: Final = (
     " nlu sync trade trust web"
 )
 """Subpackages of `passby.node` to import in full, because a node imports parts of them lazily."""
-_LAZY_LIBRARY_MODULES: Final = ("encodings.ascii", "multiaddr.codecs.cid", "numpy.ma")
+_LAZY_LIBRARY_MODULES: Final = (
+    "encodings.ascii",
+    "multiaddr.codecs.cid",
+    "numpy.ma",
+    "sqlite_utils",
+)
 """Library modules to preload, because their libraries import them only on first use."""
 
 

@@ -53,9 +53,9 @@ This is four times the size of the largest backup that peers store.
 """
 
 GUEST_MEMORY_MAX: Final = 768 * 2**20
-"""Limit on the private memory of a guest's process (RLIMIT_DATA). Most of it is never touched."""
+"""Base of a worker's limit on private memory (RLIMIT_DATA), to which each guest adds."""
 GUEST_FILES_MAX: Final = 512
-"""Maximum number of open files of a guest's node, which has one peer and a browser or two."""
+"""Open files that a worker gets for each guest, whose node has one peer and a browser or two."""
 WORK_SHARE: Final = 0.25
 """Average fraction of one CPU core that a guest may use. Normal use needs about 1%."""
 WORK_AT_ONCE_S: Final = 5
@@ -67,7 +67,7 @@ GUEST_DISK_MAX: Final = 500 * 2**20
 GUEST_OFFERS_MAX: Final = 200
 """Maximum number of open offers and requests per guest. A household has about 20."""
 GUEST_LOG_MAX: Final = 2**20
-"""Size in bytes above which a guest's log file is truncated when the node next starts."""
+"""Deprecated. A guest's log is rotated like that of any node."""
 REQUESTS_PER_MINUTE: Final = 600
 """Sustained rate limit on one guest's HTTP requests.
 

@@ -266,3 +266,14 @@ async def test_deadlines_wait_for_a_partners_queued_entries(autojump_clock: obje
         assert not progress.has_synced(since_ms, [ann.author])
         await trio.sleep(120)
         assert progress.has_synced(since_ms, [ann.author])
+
+
+@pytest.mark.usefixtures("autojump_clock")
+async def test_a_frame_that_arrives_after_its_session_has_closed_leaves_no_backlog(nursery):
+    node = SlowNode(nursery)
+    incoming = node.session([])
+    node.scopes[0].cancel()
+    await trio.sleep(1)
+    incoming.put(frame(author("shop", 2).records))
+    await trio.sleep(60)
+    assert (node.backlog.entries, node.backlog.is_behind) == (0, False)

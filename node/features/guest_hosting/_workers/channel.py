@@ -21,7 +21,7 @@ class Kind(Enum):
     ENDED = b"."
     """From the worker: this guest's node has stopped or failed."""
     STUCK = b"!"
-    """From the worker: it is about to exit, because this guest's thread does not respond."""
+    """From the worker: it is about to exit, because this guest hangs or is out of memory."""
 
 
 class Channel:

@@ -28,7 +28,7 @@ class Placement:
             sizes = Counter(self._groups.values())
 
             def rank(group: int) -> tuple[bool, bool, int]:
-                return sizes[group] > GUESTS_PER_WORKER, group in self._crashed, sizes[group]
+                return sizes[group] >= GUESTS_PER_WORKER, group in self._crashed, sizes[group]
 
             has_room = len(sizes) < self._groups_max
             self._groups[name] = next(self._numbers) if has_room else min(sizes, key=rank)

@@ -83,7 +83,8 @@ class _Worker:
         check_at_s = trim_at_s = time.monotonic()
         while self._exit_code is None:
             # This timer needs no GIL, so it also ends a worker in which one C call blocks all.
-            faulthandler.dump_traceback_later(_BLOCKED_MAX_S, exit=True)
+            with suppress(RuntimeError):  # the limit on threads is reached
+                faulthandler.dump_traceback_later(_BLOCKED_MAX_S, exit=True)
             select.select([self._channel.fileno(), self._wakeups], [], [], CHECK_EVERY_S)
             with suppress(BlockingIOError):
                 os.read(self._wakeups, 4096)
@@ -129,6 +130,7 @@ class _Worker:
         ended = [name for name, thread in self._threads.items() if thread.has_ended]
         for name in ended:
             if self._threads[name].ran_out_of_memory:
+                self._channel.send(Kind.STUCK, name)
                 self._exit_code = Exit.FAILED
             if self._channel.send(Kind.ENDED, name):
                 del self._threads[name]

@@ -11,6 +11,7 @@ from typing import NoReturn
 import pytest
 
 from passby.node.features.guest_hosting import fork_server as launcher_module
+from passby.node.features.guest_hosting._workers import placement
 from passby.node.features.guest_hosting.fork_server import ForkServer
 from passby.node.features.guest_hosting.guest_process import end_with_parent
 from passby.node.features.guest_hosting.guest_store import Guests
@@ -73,3 +74,29 @@ def launch_and_end(folder: Path) -> None:
         patch.setattr(os, "fork", fork_and_wait)
         patch.setattr(launcher_module, "_send_signal", note)
         ForkServer(Guests(folder), "", None, answer_browsers, operator).run()
+
+
+@pytest.fixture
+def two_guests(tmp_path):
+    """A fork server that has not started yet, with two guests in one group."""
+    server = ForkServer(Guests(tmp_path), "", None, pytest.fail, 0)
+    server._placement = placement.Placement(1)
+    for name in ("Lea", "Tom"):
+        server._children[name] = launcher_module._Child()
+        assert server._placement.group_of(name) == 0
+    return server
+
+
+def test_a_worker_is_split_only_when_it_is_killed_for_the_second_time(two_guests):
+    for members_left in (2, 1):
+        two_guests._separate(0, set(), was_killed=True)
+        assert len(two_guests._placement.members(0)) == members_left
+
+
+@pytest.mark.parametrize(("spare_workers", "paused"), [(1, []), (0, ["Lea"])])
+def test_a_hung_guest_is_paused_only_if_it_cannot_get_its_own_worker(
+    two_guests, monkeypatch, spare_workers, paused
+):
+    monkeypatch.setattr(placement, "SPARE_WORKERS", spare_workers)
+    two_guests._separate(0, {"Lea"}, was_killed=False)
+    assert [name for name, child in two_guests._children.items() if child.at_s] == paused
