@@ -72,6 +72,8 @@ class SelfRepair:
     def __init__(self, chains: Chains) -> None:
         self._chains = chains
         self.started_ms = chains.now_ms()
+        self.postponed_s = 0.0
+        """Delay of the first scheduled scan. Damage that a read finds still starts one at once."""
         self.repairs = 0
         """Number of repairs since the node started."""
         self.scanned_ms: int | None = None
@@ -238,6 +240,11 @@ class SelfRepair:
                 await self._suspect_added.wait()
 
     async def _scan_regularly(self) -> None:
+        if self.postponed_s and not self._is_urgent:
+            self._is_scan_due = False
+            with trio.move_on_after(self.postponed_s):
+                await self._wakeup.wait()
+        self.postponed_s = 0
         is_large = await self._chains.read(database_bytes) > LARGE_LEDGER_BYTES
         if is_large:
             with trio.move_on_after(SCAN_DELAY_S):

@@ -22,7 +22,7 @@ from importlib import import_module
 from typing import Final, NoReturn
 
 from passby.geo.lexicon.classify import shipped_names
-from passby.node.features.guest_hosting import _capacity
+from passby.node.features.guest_hosting import _capacity, _start_order
 from passby.node.features.guest_hosting._workers import (
     channel as _channel,
 )
@@ -131,13 +131,18 @@ class ForkServer:
             signal.signal(signum, lambda *_: None)
         for signum in _STOP_SIGNALS:
             signal.signal(signum, self._request_stop)
+        scan_at_s = 0.0
         while not self._stopping:
             self._reap_children()
-            self._reconcile_children()
+            if time.monotonic() >= scan_at_s:
+                scan_at_s = time.monotonic() + LOOK_EVERY_S / 2
+                self._reconcile_children()
             wait_s = self._start_whoever_is_due()
             channels = [worker.channel.fileno() for worker in self._workers.values()]
             watched = [wakeup_read_fd, self._operator_pipe, *channels]
             ready, _, _ = select.select(watched, [], [], wait_s)
+            if ready:
+                scan_at_s = 0.0
             if wakeup_read_fd in ready:
                 os.read(wakeup_read_fd, 4096)
             if self._operator_pipe in ready and not os.read(self._operator_pipe, 4096):
@@ -213,7 +218,11 @@ class ForkServer:
         now_s = time.monotonic()
         starting = sum(self._is_starting(name, now_s) for name in self._children)
         wait_s: float = LOOK_EVERY_S
-        for name, child in self._children.items():
+        stopped = [name for name, child in self._children.items() if name and not child.pid]
+        if not stopped:
+            _start_order.forget_waiting(self._guests)
+        for name in (_GATEWAY, *_start_order.waiting_first(self._guests, stopped)):
+            child = self._children[name]
             if child.pid:
                 continue
             if child.at_s > now_s:

@@ -7,6 +7,7 @@
       .https/               the ACME account key and the certificate for `guests_domain`
       .coming/NAME/         a data directory that is being created
       .uploads/             temporary files of the guests' nodes
+      .waiting/NAME         marks a guest whose browser is waiting for the node to start
       .leaving/NAME         marks a guest whose node must not be started again
       .left/NAME-MOMENT/    a removed guest's data directory, until the operator deletes it
 

@@ -17,7 +17,7 @@ from starlette.types import Message, Receive, Scope, Send
 
 from passby.node.api import admin_endpoints
 from passby.node.clock import machine_clock
-from passby.node.features.guest_hosting import _capacity
+from passby.node.features.guest_hosting import _capacity, _start_order
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import (
     ANSWER_WITHIN_S,
@@ -149,6 +149,8 @@ class ReverseProxy:
                     )
                     return await pool.handle_async_request(request)
             except NotRunningError:
+                if guest != OPERATOR:
+                    _start_order.mark_waiting(self._guests, guest)
                 if body_started or trio.current_time() >= deadline_s:
                     raise
                 await trio.sleep(FORM_TRIES_EVERY_S)

@@ -277,6 +277,8 @@ def _identifiers(products: Iterable[Product]) -> list[Product]:
 
 OFFERS_WATCHED_MAX: Final = 2048
 """Maximum number of offers whose claims are tracked, nearest first. Each takes about 1 kB."""
+_OFFERS_PER_SLICE: Final = 16
+"""Offers that are examined before other tasks may run: about two milliseconds of work."""
 OFFERS_LOOK_S: Final = 600
 """Seconds between scans of nearby offers, which find loans and offers that arrived unnoticed.
 
@@ -379,7 +381,8 @@ class DuplicateOfferWatcher:
                     self._new_offers.extend(lot for lot in near if lot not in known)
             while self._new_offers:
                 self._watch(self._new_offers.popleft())
-                await trio.lowlevel.checkpoint()
+                if len(self._new_offers) % _OFFERS_PER_SLICE == 0:
+                    await trio.lowlevel.checkpoint()
             await self._fetch_some()
             self._round_done.set()
             self._round_done = trio.Event()

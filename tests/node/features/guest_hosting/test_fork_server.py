@@ -10,6 +10,7 @@ from typing import NoReturn
 
 import pytest
 
+from passby.node.features.guest_hosting import _start_order
 from passby.node.features.guest_hosting import fork_server as launcher_module
 from passby.node.features.guest_hosting._workers import placement
 from passby.node.features.guest_hosting.fork_server import ForkServer
@@ -100,3 +101,13 @@ def test_a_hung_guest_is_paused_only_if_it_cannot_get_its_own_worker(
     monkeypatch.setattr(placement, "SPARE_WORKERS", spare_workers)
     two_guests._separate(0, {"Lea"}, was_killed=False)
     assert [name for name, child in two_guests._children.items() if child.at_s] == paused
+
+
+def test_a_guest_who_is_waiting_in_a_browser_starts_first(two_guests, monkeypatch):
+    started = []
+    monkeypatch.setattr(two_guests, "_start_guest", started.append)
+    monkeypatch.setattr(launcher_module, "_fork", lambda _run: 0)
+    two_guests._guests.path.mkdir()
+    _start_order.mark_waiting(two_guests._guests, "Tom")
+    two_guests._start_whoever_is_due()
+    assert started == ["Tom", "Lea"]
