@@ -30,6 +30,9 @@ from passby.protocol.limits import SEQ_MAX
 from passby.protocol.payloads import Vouched, encode_payload
 from passby.protocol.trade import OPEN_STATES, Trade, TradeState
 
+_MEMBERS_PER_PAUSE: Final = 25
+"""A larger web of trust is recomputed less often. On a host, all guests do so at the same time."""
+_PAUSES_MAX: Final = 10
 TRUST_AGAIN_S: Final = 1.0
 """Minimum seconds between background recomputations of the web of trust.
 
@@ -255,7 +258,9 @@ class WebOfTrust:
             except DamagedError as error:
                 # The previous result stays in use until the chain is repaired.
                 log.warning("could not compute the web of trust: %s", error)
-            await trio.sleep(TRUST_AGAIN_S)
+            await trio.sleep(
+                TRUST_AGAIN_S * min(1 + len(self._shares) // _MEMBERS_PER_PAUSE, _PAUSES_MAX)
+            )
 
     def _compute(self) -> None:
         def shares_with(partners: Iterable[bytes]) -> Mapping[bytes, int]:

@@ -49,6 +49,7 @@ def run_guest(home: Home, neighbour: str, link: str | None) -> NoReturn:
     exit_code = Exit.FAILED
     try:
         end_with_parent()
+        os.setsid()
         _redirect_output(home)
         _isolation.isolate(home.path, GUEST_MEMORY_MAX)
         resource.setrlimit(resource.RLIMIT_NOFILE, (GUEST_FILES_MAX, GUEST_FILES_MAX))

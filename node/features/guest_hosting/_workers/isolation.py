@@ -12,14 +12,13 @@ from pathlib import Path
 
 
 def isolate(spool: Path, memory_bytes: int, kept_fd: int = 2) -> None:
-    """Leave the parent's session, drop its files and random state, and limit private memory.
+    """Drop the parent's files and random state, and limit private memory.
 
     Args:
         spool: the directory for uploads. The system's temporary directory may be held in memory.
         memory_bytes: the value of RLIMIT_DATA.
         kept_fd: a file descriptor that stays open, besides stdout and stderr.
     """
-    os.setsid()
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.closerange(3, kept_fd)
     os.closerange(kept_fd + 1, resource.getrlimit(resource.RLIMIT_NOFILE)[0])

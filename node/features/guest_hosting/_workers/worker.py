@@ -40,6 +40,8 @@ CHECK_EVERY_S: Final = 5
 STUCK_AFTER_CHECKS: Final = 12
 """Checks without progress before a thread counts as hung. Unlike time, they stop in a suspend."""
 _BLOCKED_MAX_S: Final = 60
+_NICENESS: Final = 5
+"""The operator's node and the gateway come first, because all guests wait for them."""
 _MEMORY_MAX: Final = GUEST_MEMORY_MAX + GUESTS_PER_WORKER * 128 * 2**20
 """RLIMIT_DATA of a worker. Most of it is for thread stacks, which are hardly touched."""
 
@@ -51,6 +53,7 @@ def run_worker(guests: Guests, address: str, origin: str | None, channel: Channe
     exit_code = Exit.FAILED
     try:
         end_with_parent()
+        os.nice(_NICENESS)
         isolate(guests.path / ".uploads", _MEMORY_MAX, channel.fileno())
         _machine.allow_open_files(GUESTS_PER_WORKER * GUEST_FILES_MAX)
         exit_code = _Worker(guests, address, origin, channel).run()
