@@ -392,7 +392,7 @@ class GuestGateway:
         if is_rejected:
             heading = _("This link has expired or has already been used.")
             text = _("Ask the person who sent it for a new one.")
-            await self._page("kept", 401, heading=heading, text=text)(scope, receive, send)
+            await self._no_session_page(heading, text)(scope, receive, send)
 
     async def _show_invitation(
         self,
@@ -558,8 +558,13 @@ class GuestGateway:
         """
         heading = _("You're not signed in")
         text = _("Open your sign-in link, or ask your host for a new one.")
+        return self._no_session_page(heading, text)
+
+    def _no_session_page(self, heading: str, text: str) -> Response:
         can_recover = bool(self._community.partners())
-        return self._page("kept", 401, heading=heading, text=text, can_recover=can_recover)
+        return self._page(
+            "kept", 401, heading=heading, text=text, can_recover=can_recover, recovery_links=()
+        )
 
     async def _offline_page(self, __: Request) -> Response:
         """Serve the offline page that a browser caches and shows when the host is unreachable."""
@@ -567,7 +572,13 @@ class GuestGateway:
         text = _("This page will reload automatically when the connection is back.")
         links = self._community.recovery_links()
         return self._page(
-            "kept", 200, heading=heading, text=text, is_away=True, recovery_links=links
+            "kept",
+            200,
+            heading=heading,
+            text=text,
+            is_away=True,
+            can_recover=False,
+            recovery_links=links,
         )
 
     def _error_page(self, scope: Scope, error: LocalError) -> Response:
