@@ -188,7 +188,7 @@ class Reachability:
             self._next_test_s, self._retry_delay_s = now_s + REACH_EVERY_S, REACH_AGAIN_FIRST_S
 
     def _public_peers(self) -> list[PeerId]:
-        ips = _peer_ips.of_all(self._network)
+        ips = _peer_ips.of_all(self._network.peers())
         return [peer for peer, ip in ips.items() if not self._is_private(ip)]
 
     async def ask(self) -> ReachResult:

@@ -422,7 +422,7 @@ class WitnessPeers:
         if (
             cached is not None
             and peer in connected
-            and connected[peer].since_s <= cached.asked_s
+            and connected[peer] <= cached.asked_s
             and now_s < cached.until_s
         ):
             return cached.key

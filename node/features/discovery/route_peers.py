@@ -62,7 +62,7 @@ def unreplicated_cells(node: Participant, cells: Iterable[int]) -> set[int]:
 
 
 def _guests(node: Participant) -> set[PeerId]:
-    ips = _peer_ips.of_all(node.network) if node.messenger.has_guests else {}
+    ips = _peer_ips.of_all(node.network.peers()) if node.messenger.has_guests else {}
     return {peer for peer, ip in ips.items() if ip.is_loopback}
 
 

@@ -38,6 +38,8 @@ from passby.protocol.i18n import gettext as _
 
 _BIND_RETRY_S: Final = 2
 """Seconds between attempts to listen on port 443 while it is in use or not permitted."""
+_VOUCH_ATTEMPTS: Final = 5
+"""Invites that a new guest tries, because a busy host may not answer in time."""
 _SETTLING_AT_ONCE: Final = 16
 """Guests who are introduced together. All others then store the new vouches in one batch."""
 
@@ -205,5 +207,7 @@ def _introduce_guest(guests: Guests, name: str) -> None:
         return admin_endpoints.join(guest, address=invite.link())["vouched"]
 
     if not ((signup_invite := guests.came_by(name)) and join(signup_invite)):
-        join(admin_endpoints.create_invite(operator)["link"])
+        for _attempt in range(_VOUCH_ATTEMPTS):
+            if join(admin_endpoints.create_invite(operator)["link"]):
+                break
     guest.post("/v1/mailbox/use", {"at": operator_identity["peer_id"]})

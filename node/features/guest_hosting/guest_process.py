@@ -18,7 +18,7 @@ from contextlib import suppress
 from typing import Final, NoReturn
 
 from passby.node.daemon.main import serve
-from passby.node.features.guest_hosting._workers import isolation as _isolation
+from passby.node.features.guest_hosting import _isolation
 from passby.node.features.guest_hosting.guest_store import enforce_settings
 from passby.node.features.guest_hosting.limits import (
     GUEST_FILES_MAX,

@@ -22,9 +22,9 @@ from typing import Final, NoReturn
 from passby.node import _machine
 from passby.node.daemon._thread_logs import ThreadLogs
 from passby.node.daemon.memory_tuning import GIVE_BACK_EVERY_S
+from passby.node.features.guest_hosting._isolation import isolate
 from passby.node.features.guest_hosting._workers.channel import Channel, Kind
 from passby.node.features.guest_hosting._workers.guest_thread import GuestThread, LoopMeter
-from passby.node.features.guest_hosting._workers.isolation import isolate
 from passby.node.features.guest_hosting._workers.placement import GUESTS_PER_WORKER
 from passby.node.features.guest_hosting.guest_process import end_with_parent
 from passby.node.features.guest_hosting.guest_store import Guests
