@@ -32,6 +32,10 @@ class Community:
         """The factor by which this machine raises the limits on mail, photos and backups."""
         self.guests: Callable[[], Mapping[bytes, bytes]] = dict
         """Returns the root key of each of this node's guests, by device key."""
+        self.removed_guests: Callable[[], Sequence[bytes]] = tuple
+        """Returns the devices of the guests whom the operator has removed, latest first."""
+        self.free_places: Callable[[], int] = int
+        """Returns the number of further guests that this machine has the capacity for."""
         self.is_partner: Callable[[PeerId], bool] = lambda _peer: False
         self.partner_users: Mapping[bytes, PeerId] = {}
         """The partner that serves each guest or member of the other nodes."""

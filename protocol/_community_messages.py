@@ -26,6 +26,8 @@ ROSTER_MAX: Final = 64
 """Maximum number of entries in a roster, including removed nodes."""
 USERS_MAX: Final = 8192
 """Maximum number of guests, and of members, that one node can report."""
+REMOVED_MAX: Final = 2048
+"""Maximum number of removed guests that one node can report, so that `Users` fits a message."""
 MAIL_IDS_MAX: Final = 1024
 """Maximum number of messages that one request can name."""
 
@@ -63,13 +65,18 @@ class Hello(Request, frozen=True):
     origin: Origin
     roster: Annotated[tuple[RosterEntry, ...], Meta(max_length=ROSTER_MAX)]
     revocations: Annotated[tuple[bytes, ...], Meta(max_length=USERS_MAX)] = ()
+    free_places: Annotated[int, Meta(ge=0, le=USERS_MAX)] = 0
 
 
 class Users(Request, frozen=True):
-    """From a partner: all its guests as (device, root key), and its members. Response: true."""
+    """From a partner: all its guests as (device, root key), and its members. Response: true.
+
+    `removed` has the devices of the guests whom its operator has removed.
+    """
 
     guests: Annotated[tuple[tuple[Hash, Hash], ...], Meta(max_length=USERS_MAX)] = ()
     members: Annotated[tuple[Hash, ...], Meta(max_length=USERS_MAX)] = ()
+    removed: Annotated[tuple[Hash, ...], Meta(max_length=REMOVED_MAX)] = ()
 
 
 class ListBackups(Request, frozen=True):
@@ -115,8 +122,23 @@ class KeepReceived(Request, frozen=True):
     sealed: bytes
 
 
+class Changed(Request, frozen=True):
+    """From a guest's node: when the guest's data last changed. Response: true."""
+
+    at_ms: Millis
+
+
 AnyRequest = (
-    GetLink | Hello | Users | ListBackups | CopyMail | SyncMail | SignUp | MaySign | KeepReceived
+    GetLink
+    | Hello
+    | Users
+    | ListBackups
+    | CopyMail
+    | SyncMail
+    | SignUp
+    | MaySign
+    | KeepReceived
+    | Changed
 )
 
 

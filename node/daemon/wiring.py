@@ -210,7 +210,12 @@ def keep_backups(home: Home, node: Participant) -> BackupKeeper:
     """Store backups for the user's other devices and peers whose mailbox this node hosts."""
     root_key = None if home.is_trip else Certificate.parse(home.certificate).root
     community = node.part(_community.Community)
-    store = BackupStore(home.backups_path, node.clock, _partners=community)
+    store = BackupStore(
+        home.backups_path,
+        node.clock,
+        _partners=community,
+        _is_revoked=lambda device: device in node.chains.sealed,
+    )
     return BackupKeeper(
         node.network, node.chains, store, node.holds_for, root_key, _partners=community
     )

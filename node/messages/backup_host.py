@@ -267,8 +267,14 @@ class BackupStore:
     """
 
     def __init__(
-        self, path: Path, clock: Clock, *, _partners: _community.Community | None = None
+        self,
+        path: Path,
+        clock: Clock,
+        *,
+        _partners: _community.Community | None = None,
+        _is_revoked: Callable[[bytes], bool] = lambda _device: False,
     ) -> None:
+        self._is_revoked = _is_revoked
         self._community = _partners or _community.Community()
         self._path = path
         self._clock = clock
@@ -310,7 +316,10 @@ class BackupStore:
 
     def has_room(self, asked: KeepBackup) -> bool:
         """Return whether the backup fits within the total size limit after evictions."""
-        evicted, community = set(self._evicted_by(asked)), self._community
+        return self._fits(asked, self._evicted_by(asked))
+
+    def _fits(self, asked: KeepBackup, evicted: set[HeldBackup]) -> bool:
+        community = self._community
         guests = {*community.guests(), *community.partner_guests}
         is_guests = asked.certificate.device in guests
         total_bytes = asked.size + sum(
@@ -325,8 +334,22 @@ class BackupStore:
         free_bytes = shutil.disk_usage(self._path.parent).free - growth
         return growth <= 0 or free_bytes >= max(total_bytes, _FREE_BYTES_MIN)
 
-    def _evicted_by(self, request: KeepBackup) -> Sequence[HeldBackup]:
+    def _evicted_by(self, request: KeepBackup) -> set[HeldBackup]:
         """Return the backups that storing the new one would remove.
+
+        If space is short, they include those of revoked devices whose owners have a newer backup.
+        """
+        evicted = set(self._obsoleted_by(request))
+        if not self._fits(request, evicted):
+            evicted.update(
+                backup
+                for backup in self._metadata.values()
+                if self._is_revoked(backup.device) and backup != self.newest(backup.root)
+            )
+        return evicted
+
+    def _obsoleted_by(self, request: KeepBackup) -> Sequence[HeldBackup]:
+        """Return the backups that storing the new one removes even if there is enough space.
 
         These are expired backups, the owner's oldest backups beyond `BACKUPS_OF_PERSON_MAX`, and
         the device's previous backup.

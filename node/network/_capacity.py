@@ -17,12 +17,14 @@ class Capacity:
     Attributes:
         scale: the factor for the limits on connections, relaying and witnessing.
         guests: the peer ids of hosted guests, which are served in addition.
-        on_changed: called after either has changed.
+        partners: the peer ids of the community's other nodes, which are never evicted.
+        on_changed: called after `scale` or `guests` has changed.
     """
 
     def __init__(self) -> None:
         self.scale = 1.0
         self.guests = frozenset[str]()
+        self.partners = frozenset[str]()
         self.on_changed = Callbacks[Callable[[], None]]()
 
     def update(self, *, scale: float | None = None, guests: frozenset[str] | None = None) -> None:

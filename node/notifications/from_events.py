@@ -27,7 +27,12 @@ from passby.node.market.listing_edit_entries import first_id, newest_id, paused_
 from passby.node.market.passing_requests import is_passing_request
 from passby.node.messages import _delivery_wording
 from passby.node.messages.message_store import is_between_devices
-from passby.node.notifications import _late_purchases, _ledger_steps, _order_text
+from passby.node.notifications import (
+    _late_purchases,
+    _ledger_steps,
+    _order_text,
+    _stranded_requests,
+)
 from passby.node.notifications.new_reviews import recent_review_notices, review_notice
 from passby.node.notifications.notice_store import (
     NOTICES_KEPT_MAX,
@@ -90,6 +95,7 @@ class NotificationProducer:
         self._moved = trio.Event()
         """Set when other people's offers may have changed, to trigger an early re-check."""
         node.trading.own_trades.on_trade(self.see_trade)
+        node.chains.on_revoked(self._on_revoked)
         node.trading.failed_trades.on_ended(self._on_ending)
         node.messenger.on_heard(self._on_message)
         node.chains.on_records(self._on_records)
@@ -140,6 +146,16 @@ class NotificationProducer:
 
     # --- trades ------------------------------------------------------------------------------
 
+    def _on_revoked(self, device: bytes) -> None:
+        for trade in self._node.trading.device_takeover.unfinished_trades(device):
+            self._notify_if_stranded(trade)
+
+    def _notify_if_stranded(self, trade: Trade) -> None:
+        with use_catalogue(self._language):
+            title_of = partial(quoted_title, self._node)
+            if notice := _stranded_requests.notice_for(self._node, trade, title_of):
+                self._book.add(notice)
+
     def see_trade(self, trade: Trade) -> None:
         """Handle a trade update: notify the seller of a proposal, or the buyer of its acceptance.
 
@@ -159,6 +175,7 @@ class NotificationProducer:
             self._purchased_offers.pop(trade.id, None)
         with use_catalogue(self._language):
             self._late_purchases.see_trade(trade, partial(quoted_title, self._node))
+        self._notify_if_stranded(trade)
         if not self._is_step_news(_ledger_steps.last_activity_ms(trade)):
             return
         view = self._node.trading.views.of(trade)

@@ -20,9 +20,14 @@ from tests.shell import _enter, run_passby
 
 from passby.node.api.client import Client
 from passby.node.features.guest_hosting._failover.files import record_of
+from passby.node.features.guest_hosting.guest_admin import sign_in_path
 from passby.node.features.guest_hosting.guest_store import Guests, InvitedGuest
 from passby.node.features.guest_hosting.node_transport import NodeTransport
+from passby.node.home.backup import Backup
 from passby.node.home.data_directory import Home
+from passby.node.messages.backup_host import read_kept
+from passby.protocol.errors import LocalError
+from passby.protocol.keys import root_from_words
 
 pytestmark = pytest.mark.e2e
 
@@ -73,6 +78,12 @@ def chat(node):
     """Return the state of each chat message by its text."""
     threads = (node.get(f"/v1/threads/{each['id']}") for each in node.get("/v1/threads")["threads"])
     return {line.get("text"): line["state"] for thread in threads for line in thread["messages"]}
+
+
+def can_sign_in(host, name):
+    with suppress(LocalError):  # the guest's node is starting
+        return sign_in_path(host.guests, name)
+    return None
 
 
 def confirmed(node, seller):
@@ -128,6 +139,10 @@ def test_a_guest_finishes_her_trade_on_another_node_and_loses_no_mail(tmp_path, 
             assert f"{oak.origin}/recover" in elm.browse(phone.get, saved_page).page
 
         # One message is in no backup, and one has not even reached her node.
+        backups = Home(elm.path).backups_path
+        backups.rename(backups.with_name("lost-backups"))
+        backups.touch()  # Elm can store no further backup
+        written_ms = time.time() * 1000
         laptop.says("say", "ina", "Is it heavy")
         until(lambda: chat(bo)["Is it heavy"] == "sent")
         elm.guests.leave("Ina")
@@ -138,6 +153,13 @@ def test_a_guest_finishes_her_trade_on_another_node_and_loses_no_mail(tmp_path, 
         elm.destroy()
         laptop.says("down")  # so that he cannot send anything again
 
+        sealed = read_kept(Home(oak.path).backups_path, bytes.fromhex(old_device))[1]
+        assert Backup.open(sealed, root_from_words(phone.words)).made_at_ms < written_ms
+
+        # Her first attempt is interrupted.
+        link = oak.origin + oak.browse(ask, oak.origin, "/recover").goes_to
+        oak.browse(come_back, link, phone.words, is_interrupted=True)
+        until(lambda: can_sign_in(oak, "Ina"))
         link = oak.origin + oak.browse(ask, oak.origin, "/recover").goes_to
         phone, home = oak.browse(come_back, link, phone.words), oak.guests.home("Ina")
         ina = NodeTransport(home)

@@ -1,7 +1,8 @@
 """Copies held mail to the partners, so that it survives the loss of this node.
 
 A message counts as stored once a partner has it too. If no partner can be reached, the community
-has already lost a node, and one copy has to do until a partner is back.
+has already lost a node, and one copy has to do until a partner is back. The same goes for
+partners that answer but keep failing to store mail.
 
 Whichever node meets the recipient delivers the message, and tells the others. Partners also compare
 their messages on each new connection, so none of the bookkeeping here has to survive a restart.
@@ -36,6 +37,10 @@ _COPIES_AT_ONCE: Final = 16
 """Keeps the streams to one partner well below its limit."""
 _DELAY_S: Final = 1
 """Seconds for which changes are collected into one request."""
+_FAILING_AFTER_S: Final = 120
+"""Seconds of failed copies after which a partner no longer holds up acknowledgements."""
+_FAILURE_KEPT_S: Final = 3600
+"""Seconds after which a failed copy says nothing about a partner any more."""
 _STORED: Final = frozenset({MailStatus.HELD, MailStatus.TAKEN, MailStatus.REFUSED})
 
 log = logging.getLogger(__name__)
@@ -60,6 +65,8 @@ class MailCopies:
     ) -> None:
         self._node, self._store, self._partners = node, store, partners
         self._sessions: dict[PeerId, _Session] = {}
+        self._failures: dict[PeerId, tuple[float, float]] = {}
+        """The times of each partner's first and latest failure since it last stored a copy."""
         self._limiter = trio.CapacityLimiter(_COPIES_AT_ONCE)
         self._wakeup = trio.Event()
         community = node.part(Community)
@@ -75,6 +82,15 @@ class MailCopies:
         if peer not in self._sessions or self._sessions[peer].since_s != since_s:
             self._sessions[peer] = _Session(since_s)
         return self._sessions[peer]
+
+    def is_failing(self, peer: PeerId) -> bool:
+        """Return whether a partner has failed to store every copy for a while."""
+        first_s, last_s = self._recent_failures(peer)
+        return last_s - first_s >= _FAILING_AFTER_S
+
+    def _recent_failures(self, peer: PeerId) -> tuple[float, float]:
+        now_s, times = trio.current_time(), self._failures.get(peer)
+        return times if times and now_s - times[1] < _FAILURE_KEPT_S else (now_s, now_s)
 
     def _on_ended(self, mail_id: bytes) -> None:
         for session in self._sessions.values():
@@ -102,11 +118,11 @@ class MailCopies:
     async def _copy_to_all(self, deposit: Deposit) -> bool:
         if not (online := self._partners.online()):
             return self._partners.are_checked()
-        results: list[bool] = []
+        results: dict[PeerId, bool] = {}
 
         async def copy(peer: PeerId) -> None:
             try:
-                results.append(await self._copy(peer, deposit))
+                results[peer] = await self._copy(peer, deposit)
             except RemoteError as error:
                 log.debug("could not copy mail to %s: %s", peer, error)
 
@@ -116,7 +132,10 @@ class MailCopies:
                     nursery.start_soon(copy, peer)
         if len(results) < len(online):
             self._partners.wake()  # find out whether a partner is gone
-        return any(results)
+        for peer in online:
+            if not results.get(peer):
+                self._failures[peer] = self._recent_failures(peer)[0], trio.current_time()
+        return any(results.values()) or all(map(self.is_failing, online))
 
     async def _copy(self, peer: PeerId, deposit: Deposit) -> bool:
         request = CopyMail(
@@ -131,6 +150,7 @@ class MailCopies:
         )
         state = await call(self._node.network, peer, request, MailState)
         if state == bytes([MailStatus.HELD]):
+            self._failures.pop(peer, None)
             session = self._session(peer)
             # The message may have been delivered or withdrawn in the meantime.
             (session.held if self._store.get(deposit.id) else session.ended).add(deposit.id)

@@ -173,6 +173,11 @@ class PartnersFeature(NodeFeature):
         if missing := [node["name"] for node in self._nodes() if node["state"] != "online"]:
             detail = _("no contact with {names}", names=", ".join(missing))
             return False, detail, "`passby community nodes`"
+        if full := [
+            node["name"] for node in self._nodes() if self.mail.is_failing(node["peer_id"])
+        ]:
+            detail = _("mail cannot be copied to {names}", names=", ".join(full))
+            return False, detail, _("Run `passby doctor` there, and check the free disk space.")
         return True, _("all nodes are online"), ""
 
 

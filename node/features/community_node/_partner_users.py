@@ -14,7 +14,7 @@ from passby.node.home.atomic_files import PrivateFile
 from passby.node.network.interface import PeerId
 from passby.node.participant import Participant
 from passby.node.sync._grants import Grants, Reason
-from passby.protocol._community_messages import USERS_MAX, Users
+from passby.protocol._community_messages import REMOVED_MAX, USERS_MAX, Users
 from passby.protocol.root_statements import Revocation
 
 _LISTS_MAX: Final = 2 * PARTNERS_MAX
@@ -64,6 +64,7 @@ class PartnerUsers:
         users = Users(
             tuple(sorted(guest for guest in guests.items() if guest[0] not in revoked))[:USERS_MAX],
             tuple(sorted(self._grants.holders(Reason.MEMBER) - guests.keys()))[:USERS_MAX],
+            tuple(self._community.removed_guests()[:REMOVED_MAX]),
         )
         sent = network.connected_since().get(peer), users
         if self._sent.get(peer) != sent and await call(network, peer, users, bool):
@@ -79,6 +80,10 @@ class PartnerUsers:
         self._sent.pop(peer, None)
 
     async def _store(self, peer: PeerId, users: Users) -> bool:
+        # A guest who is merely missing has lost their host, and needs this entry to recover.
+        accounted_for = {*dict(users.guests), *users.removed, *self._node.chains.sealed}
+        missing = (guest for guest in self.of(peer).guests if guest[0] not in accounted_for)
+        users = Users((*users.guests, *missing)[:USERS_MAX], users.members)
         if users != self.of(peer):
             lists = self._file.read() | {peer: users}
             if len(lists) > _LISTS_MAX:
@@ -98,6 +103,7 @@ class PartnerUsers:
         users = guests | {device: peer for peer in partners for device in self.of(peer).members}
         community.partner_guests, community.partner_users = guests, users
         self.hosts = {root: peer for peer in partners for _device, root in self.of(peer).guests}
+        self._node.network.gate.capacity.partners = frozenset(partners)
         community.partner_links = [partner.link for partner in partners.values()]
         community.partner_cells = frozenset(
             cell for link in community.partner_links for cell in _area(link.cell)

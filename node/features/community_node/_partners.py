@@ -34,6 +34,7 @@ log = logging.getLogger(__name__)
 class _Contact(NamedTuple):
     at_ms: int
     is_online: bool
+    free_places: int = 0
 
 
 class Partners:
@@ -53,9 +54,11 @@ class Partners:
         self.answered_ms = node.clock()
         """When a partner last answered, or else when this node started."""
         self._node, self._describe, self._uptime = node, describe, node.part(Uptime)
+        self._own_origin = ""
         self._contacts: dict[PeerId, _Contact] = {}
         self._wakeup = trio.Event()
-        node.part(Community).is_partner = self._is_listed
+        self._community = node.part(Community)
+        self._community.is_partner = self._is_listed
         node.replication.on_introduced(self._introduced)
         server.handle(Hello, "partner", self._serve_hello)
 
@@ -78,6 +81,17 @@ class Partners:
         """Return the partners that have answered the latest greeting."""
         contacts = self._contacts
         return [peer for peer in self.active() if peer in contacts and contacts[peer].is_online]
+
+    def hosts(self) -> dict[PeerId, int]:
+        """Return the free places of each online partner that this node's guests can move to."""
+        # An origin without HTTPS is a loopback address, which serves only for a local trial.
+        scheme = "http" if self._own_origin.startswith("http:") else "https"
+        nodes = self.roster.mutual()
+        return {
+            peer: self._contacts[peer].free_places
+            for peer in self.online()
+            if nodes[peer].origin.startswith(scheme)
+        }
 
     def are_checked(self) -> bool:
         """Return whether each partner has recently either answered or failed to."""
@@ -132,8 +146,9 @@ class Partners:
                 callback(peer)
 
     async def _hello(self, peer: PeerId) -> Hello:
-        link, origin = await self._describe()
-        return Hello(link, origin, self.roster.shared(), self.users.revocations_for(peer))
+        link, self._own_origin = await self._describe()
+        revocations, free_places = self.users.revocations_for(peer), self._community.free_places()
+        return Hello(link, self._own_origin, self.roster.shared(), revocations, free_places)
 
     async def _serve_hello(self, peer: PeerId, hello: Hello) -> Hello:
         if peer not in self.online():
@@ -146,7 +161,9 @@ class Partners:
             # The revocations come first, because the contact allows guests to sign.
             await self._node.replication.heals.heard(hello.revocations, {})
             self.answered_ms = self._node.clock()
-            self._contacts[peer] = _Contact(self.answered_ms, is_online=True)
+            self._contacts[peer] = _Contact(
+                self.answered_ms, is_online=True, free_places=hello.free_places
+            )
         before = self.roster.listed()
         self.roster.note_answer(peer, hello)
         if self.roster.listed() != before:

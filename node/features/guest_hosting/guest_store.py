@@ -204,6 +204,7 @@ class Guests:
         name = self.free_name(config.name, now_ms, guest.name) if guest.invite else guest.name
         staging_path = self.path / ".coming" / name
         try:
+            self._make_folders()
             shutil.rmtree(staging_path, ignore_errors=True)
             if is_there(self._config_path(name)):
                 raise RefusedError(_("There is already a guest named {name}.", name=name))

@@ -55,12 +55,18 @@ class OffsiteBackups:
             Home(node.home).backups_path,
         )
         self._community = self._node.part(_community.Community)
-        self._partners = node.feature(_partner_api.PartnersFeature).partners
+        feature = node.feature(_partner_api.PartnersFeature)
+        feature.server.handle(_community_messages.Changed, "guest", self._note_change)
+        self._partners = feature.partners
         self._records: dict[bytes, _files.GuestRecord] = {}
         self._stored: dict[PeerId, dict[bytes, int]] = {}
         """The creation times of the backups that each connected partner has."""
         self._listed_on_s: dict[PeerId, float | None] = {}
         """The start time of the connection on which each partner has listed them."""
+        self._neighbour_ms: dict[bytes, int] = {}
+        self._changed_ms: dict[bytes, int] = {}
+        self._awaited_since_s: dict[bytes, float] = {}
+        """Since when this node has been waiting for the backup of each guest's change."""
         self._at_risk_since_s: dict[bytes, float] = {}
         self._retry_at_s: dict[tuple[bytes, PeerId], float] = {}
         self._wakeup = trio.Event()
@@ -72,7 +78,13 @@ class OffsiteBackups:
     def _wake(self) -> None:
         self._wakeup.set()
 
+    async def _note_change(self, peer: PeerId, change: _community_messages.Changed) -> bool:
+        if device := self._node.peer_identities.of(peer):
+            self._changed_ms[device] = change.at_ms
+        return True
+
     async def _on_backup(self, device: bytes, _made_at_ms: int) -> None:
+        self._awaited_since_s.pop(device, None)
         if device in self._community.guests():
             if not self._record(device).copies:
                 self._partners.wake()  # they accept backups only of the guests that they know
@@ -90,44 +102,79 @@ class OffsiteBackups:
     def _check(self) -> tuple[bool, str, str]:
         if count := sum(not self._record(device).is_safe for device in self._current_guests()):
             return False, *_files.warning(count)
+        hosts, guests = self._partners.hosts(), len(self._current_guests())
+        if hosts and (places := sum(hosts.values())) < guests:
+            problem = _(
+                "The other nodes have free places for {places} of your {guests} guests.",
+                places=places,
+                guests=guests,
+            )
+            return False, problem, _("Add another node, so that all can move if this one is lost.")
         return True, _("every guest has a backup on another node"), ""
 
     async def run(self) -> None:
         """Forward new guest backups to peers, until cancelled."""
-        while True:
-            self._wakeup, now_s = trio.Event(), trio.current_time()
-            self._retry_at_s = {key: at_s for key, at_s in self._retry_at_s.items() if now_s < at_s}
-            partners = await self._list_backups()
-            neighbours = [] if partners else self._trusted_peers()
-            for device, root in self._community.guests().items():
-                try:
-                    if device in self._node.chains.sealed:
-                        record = _files.GuestRecord(is_revoked=True, moved_to=self._host_of(root))
-                    else:
-                        record = await self._forward(device, partners, neighbours)
-                    if record != self._record(device):
-                        await trio.to_thread.run_sync(self._files.write_guest, device, record)
-                        self._records[device] = record
-                except LocalError as error:
-                    log.warning("could not forward a guest's backup: %s", error)
-                await trio.lowlevel.checkpoint()
-            await trio.sleep(_PAUSE_S)
-            with trio.move_on_after(LOOK_EVERY_S):
-                await self._wakeup.wait()
+        busy: set[PeerId | None] = set()
 
-    async def _list_backups(self) -> list[PeerId]:
-        """Ask each returned partner what it still has, and return the partners to upload to."""
-        network, request = self._node.network, _community_messages.ListBackups()
-        since_s = network.connected_since()
+        async def forward(partner: PeerId | None) -> None:
+            with suppress(RemoteError):  # the next round tries again
+                await (self._forward_to(partner) if partner else self._forward_to_neighbours())
+            busy.discard(partner)
+
+        async with trio.open_nursery() as nursery:
+            while True:
+                self._wakeup = trio.Event()
+                self._forget_outdated()
+                # Each partner has its own task, so that a slow one delays nothing else.
+                for partner in self._partners.online() or (None,):
+                    if partner not in busy:
+                        busy.add(partner)
+                        nursery.start_soon(forward, partner)
+                await self._update_records()
+                await trio.sleep(_PAUSE_S)
+                with trio.move_on_after(LOOK_EVERY_S):
+                    await self._wakeup.wait()
+
+    def _forget_outdated(self) -> None:
+        """Drop expired retry times, and the lists of partners that have reconnected or left."""
+        now_s, since_s = trio.current_time(), self._node.network.connected_since()
+        self._retry_at_s = {key: at_s for key, at_s in self._retry_at_s.items() if now_s < at_s}
         current = {peer: since_s.get(peer) for peer in self._partners.online()}
         unchanged = dict(current.items() & self._listed_on_s.items())
         self._stored = {peer: times for peer, times in self._stored.items() if peer in unchanged}
         self._listed_on_s = current
-        for peer in sorted(current.keys() - self._stored.keys()):
-            with suppress(RemoteError):
-                if (times := await _rpc.call(network, peer, request, dict[bytes, int])) is not None:
-                    self._stored[peer] = times
-        return list(self._stored)
+
+    async def _update_records(self) -> None:
+        hosts = list(self._partners.hosts())
+        for device, root in self._community.guests().items():
+            try:
+                if device in self._node.chains.sealed:
+                    record = _files.GuestRecord(is_revoked=True, moved_to=self._host_of(root))
+                else:
+                    record = self._assess(device, hosts)
+                if record != self._record(device):
+                    await trio.to_thread.run_sync(self._files.write_guest, device, record)
+                    self._records[device] = record
+            except LocalError as error:
+                log.warning("could not record where a guest's backup is: %s", error)
+            await trio.lowlevel.checkpoint()
+
+    def _assess(self, device: bytes, hosts: list[PeerId]) -> _files.GuestRecord:
+        """Return a guest's new record. `hosts` are the partners that they could move to."""
+        record, backup = self._record(device), self._others_backups.of_device(device)
+        made_ms, now_s = backup.made_at_ms if backup else 0, trio.current_time()
+        listed = {peer: times[device] for peer, times in self._stored.items() if device in times}
+        unlisted = set(self._partners.active()) - self._stored.keys()
+        copies = {peer: at_ms for peer, at_ms in record.copies.items() if peer in unlisted} | listed
+        neighbour_ms = self._neighbour_ms.get(device, record.neighbour_ms)
+        is_newest = backup is not None and device not in self._community.refused_backups
+        if is_safe := is_newest and made_ms in (neighbour_ms, *map(listed.get, hosts)):
+            self._at_risk_since_s.pop(device, None)
+        elif record.is_safe and (copies or neighbour_ms):
+            is_safe = now_s - self._at_risk_since_s.setdefault(device, now_s) < _GRACE_S
+        if made_ms <= self._changed_ms.get(device, 0) <= self._node.clock():
+            is_safe &= now_s - self._awaited_since_s.setdefault(device, now_s) < _GRACE_S
+        return _files.GuestRecord(copies, neighbour_ms, is_safe)
 
     def _host_of(self, root: bytes) -> str:
         """Return the web origin of the partner that hosts a user, or ""."""
@@ -145,51 +192,50 @@ class OffsiteBackups:
             and not self._community.is_partner(peer)
         ]
 
-    async def _forward(
-        self, device: bytes, partners: list[PeerId], neighbours: list[PeerId]
-    ) -> _files.GuestRecord:
-        """Upload a guest's backup where it is missing, and return their new record."""
-        record, backup = self._record(device), self._others_backups.of_device(device)
-        if backup is None:
-            return record
-        made_ms, active = backup.made_at_ms, self._partners.active()
-        copies = {peer: at_ms for peer, at_ms in record.copies.items() if peer in active}
-        for peer in list(partners):
-            stored = self._stored[peer]
-            is_due = stored.get(device) != made_ms and self._partners.users.is_sent(peer, device)
-            if is_due and await self._upload(device, peer, partners, _ASK_PARTNER_AGAIN_S):
-                stored[device] = made_ms
-            if device in stored:
-                copies[peer] = stored[device]
-            else:
-                copies.pop(peer, None)
-        neighbour_ms = record.neighbour_ms
-        for peer in list(neighbours):
-            if neighbour_ms != made_ms and await self._upload(
-                device, peer, neighbours, ASK_AGAIN_S
-            ):
-                neighbour_ms = made_ms
-        is_newest = device not in self._community.refused_backups
-        if is_safe := is_newest and made_ms in (neighbour_ms, *map(copies.get, partners)):
-            self._at_risk_since_s.pop(device, None)
-        elif record.is_safe and (copies or neighbour_ms):
-            now_s = trio.current_time()
-            is_safe = now_s - self._at_risk_since_s.setdefault(device, now_s) < _GRACE_S
-        return _files.GuestRecord(copies, neighbour_ms, is_safe)
+    def _has_other_backup(self, device: bytes, copied_ms: int | None) -> bool:
+        backup = self._others_backups.of_device(device)
+        return backup is not None and backup.made_at_ms != copied_ms
 
-    async def _upload(
-        self, device: bytes, peer: PeerId, candidates: list[PeerId], retry_s: float
-    ) -> bool:
-        """Return whether a peer has stored a backup. If it fails, it leaves `candidates`."""
+    async def _forward_to(self, partner: PeerId) -> None:
+        """Upload the backups that a partner lacks. Raises `RemoteError`."""
+        if partner not in self._stored:
+            request = _community_messages.ListBackups()
+            times = await _rpc.call(self._node.network, partner, request, dict[bytes, int])
+            if times is None:
+                return
+            self._stored[partner] = times
+            self._wake()
+        stored = self._stored[partner]
+        for device in self._current_guests():
+            if (
+                self._has_other_backup(device, stored.get(device))
+                and self._partners.users.is_sent(partner, device)
+                and (made_ms := await self._upload(device, partner, _ASK_PARTNER_AGAIN_S))
+            ):
+                stored[device] = made_ms
+
+    async def _forward_to_neighbours(self) -> None:
+        for peer in self._trusted_peers():
+            with suppress(RemoteError):  # the peer is gone or does not support backups
+                for device in self._current_guests():
+                    copied_ms = self._neighbour_ms.get(device, self._record(device).neighbour_ms)
+                    is_due = self._has_other_backup(device, copied_ms)
+                    if is_due and (made_ms := await self._upload(device, peer, ASK_AGAIN_S)):
+                        self._neighbour_ms[device] = made_ms
+
+    async def _upload(self, device: bytes, peer: PeerId, retry_s: float) -> int | None:
+        """Return a backup's creation time if the peer has stored it. Raises `RemoteError`."""
         if (device, peer) in self._retry_at_s:
-            return False
+            return None
         self._retry_at_s[device, peer] = trio.current_time() + retry_s
-        label, data = await trio.to_thread.run_sync(read_kept, self._backups_path, device)
         try:
+            label, data = await trio.to_thread.run_sync(read_kept, self._backups_path, device)
             status = await leave_backup(self._node.network, peer, label, data)
-        except RemoteError:  # the peer is gone or does not support backups
-            candidates.remove(peer)
-            return False
-        if status is KeepStatus.KEPT:
-            del self._retry_at_s[device, peer]
-        return status is KeepStatus.KEPT
+        except LocalError as error:
+            log.warning("could not forward a guest's backup: %s", error)
+            return None
+        if status is not KeepStatus.KEPT:
+            return None
+        self._retry_at_s.pop((device, peer), None)
+        self._wake()
+        return label.made_at_ms

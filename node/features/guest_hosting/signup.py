@@ -42,6 +42,7 @@ from passby.node.api.route_registration import language_in, whole_body
 from passby.node.clock import machine_clock
 from passby.node.features.guest_hosting import _capacity
 from passby.node.features.guest_hosting._failover import recovery as _recovery
+from passby.node.features.guest_hosting.guest_admin import sign_in_path
 from passby.node.features.guest_hosting.guest_store import Guests, InvitedGuest, guest_config
 from passby.node.features.guest_hosting.limits import (
     BROUGHT_MAX,
@@ -81,6 +82,10 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import STATEMENT_MAX, Certificate
 
 log = logging.getLogger(__name__)
+_RESTORES_MAX: Final = 4
+"""Maximum number of restores in progress. Each holds up to `BROUGHT_MAX` bytes in memory."""
+_UPLOAD_WITHIN_S: Final = 1200
+"""Seconds after which a stalled upload gives up its turn. The largest needs 0.5 Mbit/s."""
 _NO_STORE: Final = {"Cache-Control": "no-store"}
 
 
@@ -113,8 +118,8 @@ class SignupPage:
         self._templates = templates
         self._recovery = _recovery.Recovery(guests)
         self._create_lock = trio.Lock()
-        self._restoring: set[str] = set()
-        """Names of guests with a restore in progress. Each gets one at a time, to bound memory."""
+        self._restoring: set[str | bytes] = set()
+        """The invited names and recovering root keys with a restore in progress: one each."""
 
     def routes(self) -> list[Route]:
         return [
@@ -161,6 +166,8 @@ class SignupPage:
     def _invalid_link_response(self, request: Request) -> Response:
         message = _("This link has expired or has already been used.")
         hint = _("Ask the person who sent it for a new one.")
+        if _recovery.is_link(request.path_params["key"]):
+            hint = _("To continue, open {address} again.", address=f"{request.url.netloc}/recover")
         if request.url.path.count("/") > 2:  # an API call from the page's script
             return refusal_answer(RefusedError(message, hint))
         text = self._templates.get_template("error.html").render(message=message, hint=hint)
@@ -223,8 +230,10 @@ class SignupPage:
 
     async def _known_devices(self, request: Request, guest: InvitedGuest) -> Response:
         """List the user's earlier devices, for a user who has the recovery phrase but no backup."""
-        root = self._proof(request, guest).root
-        devices = await trio.to_thread.run_sync(known_devices, self._operator(), root)
+        certificate = self._proof(request, guest)
+        devices = await trio.to_thread.run_sync(known_devices, self._operator(), certificate.root)
+        if isinstance(guest, _recovery.Recovering) and (begun := self._recovery.check(certificate)):
+            devices = [known for known in devices if known["device"] != begun.device.hex()]
         return json_answer({"devices": devices})
 
     async def _stored_backup(self, request: Request, guest: InvitedGuest) -> Response:
@@ -251,11 +260,16 @@ class SignupPage:
         the device named in the query.
         """
         certificate = self._proof(request, guest)
-        if guest.name in self._restoring:
+        # Anyone can get any number of recovery links, each with another name.
+        owner = certificate.root if isinstance(guest, _recovery.Recovering) else guest.name
+        if owner in self._restoring or len(self._restoring) >= _RESTORES_MAX:
             raise RefusedError(_("Too many requests. Try again in a minute."))
-        self._restoring.add(guest.name)
+        self._restoring.add(owner)
         try:
-            data = await whole_body(request.stream(), BROUGHT_MAX)
+            with trio.move_on_after(_UPLOAD_WITHIN_S) as upload:
+                data = await whole_body(request.stream(), BROUGHT_MAX)
+            if upload.cancelled_caught:
+                raise RefusedError(_("The upload took too long."), _("Please try again."))
             device = request.query_params.get("device", "")
             backup = await trio.to_thread.run_sync(
                 partial(Backup.read, data, certificate.root)
@@ -273,7 +287,7 @@ class SignupPage:
                 request, guest, certificate, backup.config, backup
             )
         finally:
-            self._restoring.discard(guest.name)
+            self._restoring.discard(owner)
 
     async def _create_data_directory(
         self,
@@ -306,9 +320,12 @@ class SignupPage:
             if self._holder_of_link(request) is None:
                 return self._invalid_link_response(request)
             if isinstance(guest, _recovery.Recovering):
-                self._recovery.check(certificate)
+                if begun := self._recovery.check(certificate):
+                    return await self._resume(begun)
+                # The usual limit must not lock anyone out. `check_space` protects the machine.
+                if len(self._guests.names()) >= _capacity.GUESTS_CEILING:
+                    raise RefusedError(_("This server can't accept new guests right now."))
                 name = self._guests.free_name(config.name, now_ms, guest.name)
-                self._guests.invite(name, now_ms, COMING_FOR_MS)  # takes a place, if one is left
                 guest = msgspec.structs.replace(guest, name=name)
             await trio.to_thread.run_sync(
                 self._guests.move_in, guest, certificate, config, now_ms, fill
@@ -321,6 +338,16 @@ class SignupPage:
         response = json_answer(payload, 201)
         set_session_cookie(response, certificate.device, session_token)
         return response
+
+    async def _resume(self, begun: _recovery.Unfinished) -> Response:
+        """Let the browser sign in to an interrupted recovery's account, and finish it."""
+        try:
+            link = await trio.to_thread.run_sync(sign_in_path, self._guests, begun.name)
+        except LocalError:
+            raise RefusedError(
+                _("Your account is still starting."), _("Please try again.")
+            ) from None
+        return json_answer({"path": "/", "replaces": begun.replaces.hex(), "enter": link})
 
     def _restore_into(self, backup: Backup, now_ms: int, home: Home) -> None:
         """Restore a backup into `home`, then add chains from the operator's ledger."""

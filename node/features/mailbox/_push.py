@@ -163,7 +163,9 @@ class Pusher:
     def _needs_push(self, deposit: Deposit, peer: PeerId) -> bool:
         """Return whether a peer has proved to be a recipient that will not fetch this message."""
         device = self._node.peer_identities.of(peer)
-        if device is None or (device == deposit.owner and not deposit.copy_of):
+        # A received message is held only for the device that may replace its recipient.
+        is_for_owner = deposit.copy_of and not deposit.is_received
+        if device is None or (device == deposit.owner and not is_for_owner):
             return False
         return receives_for(self._node.chains, device, deposit.owner)
 

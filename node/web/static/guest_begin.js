@@ -152,7 +152,8 @@ find("back").addEventListener("submit", (event) => {
     if (saved) await keepWords(known.device, saved.split(" "));
     else way += "&phrase=confirmed";
     const answer = await fetch(way, { method: "POST", body });
-    const { path, replaces } = await asked(answer);
+    const { path, replaces, enter } = await asked(answer);
+    if (enter) await fetch(enter); // signs in to the account of an interrupted attempt
     location.replace(await blockOld(root, replaces) ? path : `/node/leave?device=${replaces}`);
   });
 });

@@ -369,7 +369,10 @@ async def test_a_larger_capacity_admits_more_peers_and_all_guests_in_addition(mo
     guests = frozenset(client.network.peer_id for client in clients[5:])
     async with up(host, *clients):
         host.network.gate.capacity.update(scale=2, guests=guests)
+        partner = clients[4].network.peer_id  # the newest, which would be evicted
+        host.network.gate.capacity.partners = frozenset({partner})
         for client in clients:
             await client.network.connect(host.address, keep=False)
         await eventually(lambda: guests <= host.network.peers().keys())
         await eventually(lambda: len(host.network.peers().keys() - guests) == 4)
+        assert partner in host.network.peers()

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import logging
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Final, NamedTuple
 
@@ -23,12 +24,15 @@ from passby.node.home.atomic_files import files_in
 from passby.node.home.data_directory import Home
 from passby.node.messages._own_prekeys import OwnPrekeys
 from passby.node.participant import Participant
+from passby.protocol._community_messages import Changed
 from passby.protocol.errors import LocalError
 
 _DELAY_S: Final = 10
 """Seconds after an event, in which the action and its consequences are stored."""
 _RECHECK_S: Final = 3600
 """Seconds between checks without an event, for changes that background tasks make."""
+_REPORT_AGAIN_S: Final = 120
+"""Seconds before the next check if the host has not received the result of the last one."""
 _ALONE_S: Final = 60
 """Seconds between checks for a first partner. Until then, the daily backup is enough."""
 _INCIDENTAL: Final = frozenset({"news", "searched", "favourite-prices", "taken-down"})
@@ -43,9 +47,16 @@ class _Change(NamedTuple):
 
 
 class Changes:
-    """Maintains `Hosted.changed_ms`, also across restarts."""
+    """Maintains `Hosted.changed_ms`, also across restarts, and reports it to the host."""
 
-    def __init__(self, node: Participant, home: Home, files: CommunityFiles) -> None:
+    def __init__(
+        self,
+        node: Participant,
+        home: Home,
+        files: CommunityFiles,
+        report: Callable[[Changed], Awaitable[bool]],
+    ) -> None:
+        self._report = report
         self._node, self._home, self._files = node, home, files
         self._hosted, self._maps = node.part(Hosted), node.part(LazyMaps)
         self._saved = self._maps.map("last_change", _Change, 1)
@@ -71,7 +82,8 @@ class Changes:
                 await self._check()
             except LocalError as error:
                 log.warning("could not check whether a backup is due: %s", error)
-            with trio.move_on_after(_RECHECK_S):
+            is_reported = await self._report(Changed(self._last().at_ms))
+            with trio.move_on_after(_RECHECK_S if is_reported else _REPORT_AGAIN_S):
                 await self._wakeup.wait()
 
     async def _check(self) -> None:

@@ -32,7 +32,7 @@ class GuestRecord(msgspec.Struct, frozen=True):
     Attributes:
         copies: the creation time of the backup that each partner has.
         neighbour_ms: that of the newest backup that another trusted peer has, or 0.
-        is_safe: whether another node has a current backup.
+        is_safe: whether a partner that hosts guests, or a trusted peer, has a current backup.
         is_revoked: whether the guest has left.
         moved_to: the web origin of their new host, if that is a partner.
     """
@@ -122,7 +122,9 @@ def warning(count: int) -> tuple[str, str]:
         "{number} guest has no current backup on another node.",
         "{number} guests have no current backup on another node.",
     )
-    return problem, _("Add a second node, or check that it is online: `passby community nodes`")
+    return problem, _(
+        "Add a second node that hosts guests, or check that it is online: `passby community nodes`"
+    )
 
 
 class GuestKeys:
@@ -133,6 +135,17 @@ class GuestKeys:
         self._version: tuple[int, int] | None = None
         self._certificates: dict[tuple[str, int], Certificate] = {}
         self._roots: dict[bytes, bytes] = {}
+        self._removed: dict[str, Certificate | None] = {}
+
+    def removed(self) -> list[bytes]:
+        """Return the devices of the guests whose directories are archived, latest first."""
+        folders = [f".left/{path.name}" for path in self._guests.path.glob(".left/*")]
+        folders.sort(key=lambda folder: folder.rpartition("-")[2], reverse=True)
+        self._removed = {
+            folder: self._removed.get(folder) or certificate_of(self._guests, folder)
+            for folder in folders
+        }
+        return [certificate.device for certificate in self._removed.values() if certificate]
 
     def roots(self) -> dict[bytes, bytes]:
         """Return each guest's root key, by device key."""

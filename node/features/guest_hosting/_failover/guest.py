@@ -38,7 +38,7 @@ class Guest:
         self._service = service
         self._node = node = service.participant
         self._files = CommunityFiles(service.home.parent.parent)
-        self._changes = Changes(node, Home(service.home), self._files)
+        self._changes = Changes(node, Home(service.home), self._files, self._ask_host)
         self._visited_ms = 0 if node.chains.head_seq(node.chains.author) else node.clock()
         """When the guest last used the app. Signing up counts too."""
         self._is_running = False

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 
 from passby.node._community import Community
 from passby.node.features.community_node._partner_api import PartnersFeature
+from passby.node.features.guest_hosting import _capacity
 from passby.node.features.guest_hosting._failover.files import CommunityFiles, GuestKeys
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.network.interface import PeerId
@@ -39,7 +40,10 @@ class Host:
         feature = service.feature(PartnersFeature)
         self._partners, self._mail = feature.partners, feature.mail
         community = self._node.part(Community)
-        community.guests = GuestKeys(Guests(service.home)).roots
+        guests = Guests(service.home)
+        keys = GuestKeys(guests)
+        community.guests, community.removed_guests = keys.roots, keys.removed
+        community.free_places = lambda: max(_capacity.guests_max(guests) - len(keys.roots()), 0)
         community.on_changed(self._publish_partners)
         self._publish_partners()
         feature.server.handle(MaySign, "guest", self._may_sign)

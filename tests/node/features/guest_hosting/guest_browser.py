@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import secrets
+from contextlib import closing
 from http.client import HTTPConnection
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
@@ -54,7 +55,7 @@ def move_in(link: str, name: str, place: str = "", **headers: str) -> MovedIn:
     return MovedIn(origin, words, passes, all("; Secure" in one for one in cookies))
 
 
-def come_back(link: str, words: str) -> MovedIn:
+def come_back(link: str, words: str, *, is_interrupted: bool = False) -> MovedIn:
     """Run the setup page's steps for a guest who has only the recovery phrase."""
     url = urlsplit(link)
     origin, root = f"{url.scheme}://{url.netloc}", root_from_words(words)
@@ -67,6 +68,13 @@ def come_back(link: str, words: str) -> MovedIn:
         sealed = urlopen(f"{link}/kept?{place}").read()  # noqa: S310 - a local test server
         body = root.unseal(sealed.removeprefix(MAGIC))
     answer, cookies = call(f"{link}/copy?{place}", body)
+    if is_interrupted:  # the response is lost
+        return MovedIn(origin, words, "", False)
+    if "enter" in answer:
+        with closing(HTTPConnection(url.netloc, timeout=60)) as connection:
+            fetch = {"Sec-Fetch-Site": "same-origin", "Sec-Fetch-Mode": "cors"}
+            connection.request("GET", answer["enter"], headers=fetch)
+            cookies = connection.getresponse().headers.get_all("Set-Cookie")
     assert answer["replaces"] == known["device"]
     moved = MovedIn(origin, words, "; ".join(one.partition(";")[0] for one in cookies), False)
 

@@ -4,19 +4,24 @@ import io
 import shutil
 from unittest.mock import patch
 
+import httpx
 import pytest
 import trio
 from PIL import Image
+from starlette.applications import Starlette
 from tests.node.features.community_node.town import story
 from tests.node.strangers import publish, received, states
 
-from passby.node._community import Hosted
+from passby.node._community import Community, Hosted
+from passby.node.features.guest_hosting import _capacity, offsite_backups, signup
 from passby.node.features.guest_hosting._failover import files, recovery
 from passby.node.features.guest_hosting.guest_store import Guests
+from passby.node.features.mailbox.server import MailboxServer
 from passby.node.home.backup import Backup
 from passby.node.messages._peer_prekeys import PeerPrekeys
 from passby.node.pictures.peer_transfer import SHRUNK
-from passby.protocol.errors import RefusedError
+from passby.protocol.backup_messages import KeepBackup
+from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate
 from passby.protocol.picture import SKETCH_BYTES
 
@@ -235,6 +240,139 @@ async def test_the_new_device_gets_a_chat_photo_that_no_backup_has(town):
     assert "chat-photos" not in dict(oak.backup_of(ina).files)
     moved = await town.guest("Ina", oak, replaces=ina)
     assert list(moved.home.pictures_path.glob(f"chat/{photo[:64]}*"))
+
+
+@story
+async def test_guests_can_recover_after_hosting_is_turned_off_unless_they_were_removed(town):
+    elm, oak = await town.community("Elm", "Oak")
+    ina, tom = await town.guest("Ina", elm), await town.guest("Tom", elm)
+    await tom.crash()
+    (elm.home.path / "guests/.left").mkdir(exist_ok=True)
+    Guests(elm.home.path).put_away("Tom", town.clock())
+    await trio.sleep(30)
+    await elm.crash()
+    elm.home.change_setting("guests", "off")
+    await elm.start()
+    await trio.sleep(30)
+    assert recovery.hosted_elsewhere(oak.home, ina.root.public) == {ina.device}
+    assert not recovery.hosted_elsewhere(oak.home, tom.root.public)
+
+
+@story
+async def test_a_change_that_gets_no_backup_causes_a_warning(town, monkeypatch):
+    monkeypatch.setattr(offsite_backups, "_GRACE_S", 40)
+    elm, _oak = await town.community("Elm", "Oak")
+    ina = await town.guest("Ina", elm)
+    with patch.object(elm.service.others_backups, "_write", side_effect=OSError(5, "I/O error")):
+        await publish(ina.node)
+        await trio.sleep(100)
+        assert (ina.passes("second copy"), elm.passes("guest backups")) == (False, False)
+    await trio.sleep(60)
+    assert (ina.passes("second copy"), elm.passes("guest backups")) == (True, True)
+
+
+@story
+async def test_a_partner_that_cannot_take_the_guests_causes_a_warning(town, monkeypatch):
+    monkeypatch.setattr(offsite_backups, "_GRACE_S", 0)
+    elm, oak = await town.community("Elm", "Oak")
+    ina = await town.guest("Ina", elm)
+    assert oak.node.network.gate.capacity.partners == {elm.peer}
+    monkeypatch.setattr(_capacity, "guests_max", lambda _guests: 0)
+    await trio.sleep(30)
+    assert "free places for 0 of" in elm.service.health.checks["guest backups"]()[1]
+    await oak.crash()
+    oak.home.change_setting("guests", "off")
+    await oak.start()
+    await trio.sleep(60)
+    assert elm.passes("community")
+    assert not ina.passes("second copy")
+
+
+@story
+async def test_a_partner_that_cannot_store_mail_delays_it_only_for_a_while(town):
+    elm, oak, ina, ben, lot = await seller_and_buyer(town)
+    with patch.object(oak.node.part(MailboxServer).room, "_save", side_effect=LocalError("full")):
+        ben.write(ina, lot, "Still there?")
+        await trio.sleep(400)
+        assert states(ben, lot) == ["sent"]
+        assert not elm.passes("community")
+    ben.write(ina, lot, "Hello?")
+    await trio.sleep(30)
+    assert elm.passes("community")
+
+
+@story
+async def test_a_slow_partner_does_not_delay_the_backups_on_another(town):
+    elm, oak, ash = await town.community("Elm", "Oak", "Ash")
+    async with oak.service.others_backups._write_lock:
+        ina = await town.guest("Ina", elm)
+        assert files.record_of(Guests(elm.home.path), "Ina").copies.keys() == {ash.peer}
+        assert ina.passes("second copy")
+
+
+@story
+async def test_a_partner_keeps_received_mail_while_the_guest_is_connected_to_it(town):
+    _elm, oak, ina, ben, lot = await seller_and_buyer(town)
+    await ina.node.network.connect(oak.node.network.addresses()[0])
+    await trio.sleep(20)
+    ben.write(ina, lot, "Still there?")
+    await trio.sleep(5)
+    assert len(oak.mail_for(ina)) == 1
+
+
+@story
+async def test_a_moved_guests_old_backup_makes_way_when_space_is_short(town, monkeypatch):
+    elm, oak = await town.community("Elm", "Oak")
+    ina = await town.guest("Ina", elm)
+    await publish(ina.node, 30)
+    await trio.sleep(60)
+    moved, store = await town.guest("Ina", oak, replaces=ina), oak.service.others_backups
+    size = store.of_device(ina.device).size
+    monkeypatch.setattr("passby.node.messages.backup_host.BACKUPS_BYTES_MAX", size)
+    oak.node.part(Community).scale = 1
+    ben = await town.member("Ben", oak.link)
+    header = KeepBackup.sign(
+        Certificate.parse(ben.home.certificate), ben.home.ledger_key(), town.clock(), b"backup"
+    )
+    assert await store.put(header, b"backup")
+    assert {backup.device for backup in store.all()} == {moved.device, ben.device}
+
+
+@story
+async def test_both_parties_are_told_to_repeat_a_request_that_was_not_accepted(town):
+    elm, oak, ina, ben, lot = await seller_and_buyer(town)
+    await ben.node.trading.trade_service.propose(lot, None)
+    await trio.sleep(3)
+    await ina.crash()
+    await elm.crash()
+    moved = await town.guest("Ina", oak, replaces=ina)
+    for party in (ben, moved):
+        assert sum("request it again" in each.text for each in party.service.notices.latest()) == 1
+
+
+@story
+async def test_a_full_node_runs_one_recovery_per_guest_and_can_resume_it(town, monkeypatch):
+    elm, oak = await town.community("Elm", "Oak")
+    ina, guests = await town.guest("Ina", elm), Guests(oak.home.path)
+    monkeypatch.setattr(_capacity, "guests_max", lambda _guests: 0)
+    monkeypatch.setattr(signup, "check_space", bool)  # the test machine may be short of it
+    app = Starlette(routes=signup.SignupPage(guests, "", None).routes())
+    browser = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://oak.example")
+
+    async def recover(body):
+        link = recovery.new_path()
+        device = bytes.fromhex((await browser.get(f"{link}/device")).json()["device"])
+        certificate = Certificate.issue(ina.root, device, town.clock())
+        query = {"certificate": certificate.raw.hex(), "device": ina.device.hex()}
+        return await browser.post(f"{link}/copy", params=query, content=body)
+
+    async def slow_body():
+        assert "Too many requests" in (await recover(b"")).text
+        yield b""
+
+    assert (await recover(slow_body())).status_code == 201
+    assert "still starting" in (await recover(b"")).text
+    assert guests.names() == ["Ina"]
 
 
 async def upload():
