@@ -143,6 +143,7 @@ class Machine:
             self.service = service = wiring.make_service(
                 home, config, node, storage, runs, bool, bool, network, backups
             )
+            wiring.make_news(config, service)
             self.api = LocalApi(make_app(service))
             tasks = node.peer_identities.run, service.daily_backup.run, service.pictures.run
             try:
