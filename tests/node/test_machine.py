@@ -48,7 +48,9 @@ def test_the_limits_of_enclosing_control_groups_count_only_for_their_processes(
 @pytest.mark.parametrize(
     ("gib", "cores", "limit"), [(0.5, 4, 10), (3, 4, 30), (64, 2, 40), (512, 64, 160)]
 )
-def test_a_limit_grows_with_the_scarcer_of_memory_and_cores(monkeypatch, gib, cores, limit):
+def test_a_resource_limit_scales_with_the_scarcer_of_memory_and_cores(
+    monkeypatch, gib, cores, limit
+):
     monkeypatch.setattr(_machine, "memory_bytes", lambda _root: gib * 2**30)
     monkeypatch.setattr(_machine, "cores", lambda _root: cores)
     assert _machine.scaled(10) == limit

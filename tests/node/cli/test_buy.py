@@ -103,7 +103,7 @@ def test_buy_all_orders_the_whole_stock_unless_the_word_all_is_part_of_the_title
         bo.says(capsys, "trade", "cancel", title)
 
 
-def test_buy_with_a_sum_above_the_default_orders_price_asks_for_or_infers_the_quantity(
+def test_buy_with_a_sum_of_money_infers_the_quantity_or_asks_if_it_is_ambiguous(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

@@ -170,7 +170,9 @@ STATEMENTS = (
 )
 
 
-def test_a_statement_is_sent_as_a_reply_to_the_latest_question(pair: Pair, capsys: Capture) -> None:
+def test_free_text_that_is_not_a_command_is_sent_as_a_reply_to_the_pending_question(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     for thing in ("bookcase", "garden hose"):
         told(anna, capsys, f"sell {thing} for 12 euro")

@@ -105,7 +105,7 @@ def test_an_error_in_the_settings_does_not_bring_back_withdrawn_consent(tmp_path
     assert (home.config().name, home.config().public_discovery) == ("Anna", False)
 
 
-def test_public_discovery_cannot_be_enabled_on_a_trip_device(
+def test_public_discovery_cannot_be_enabled_on_a_pseudonymous_travel_device(
     tmp_path: Path, capsys: Capture
 ) -> None:
     path = tmp_path / "h"

@@ -138,7 +138,7 @@ def test_a_message_that_names_another_day_suggests_rescheduling(
     assert "at the gate" in told(bo, capsys, "tell Anna I am at the gate at six today")
 
 
-def test_sentences_reschedule_hand_over_confirm_payment_and_rate(
+def test_free_text_commands_can_reschedule_hand_over_confirm_payment_and_rate_a_trade(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
@@ -170,7 +170,7 @@ def test_sentences_reschedule_hand_over_confirm_payment_and_rate(
     assert anna.says(capsys, "trade", "show", "tiles")["legs"][0]["handed_over"]
 
 
-def test_sentences_that_name_an_owner_suggest_the_matching_swap_or_loan(
+def test_free_text_can_propose_a_swap_and_answer_a_request_to_borrow(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

@@ -95,7 +95,7 @@ def test_acceptance_rescheduling_and_cancellation_reach_a_peer_that_was_offline(
     until(lambda: bo.code("book", lot) == 0)
 
 
-def test_withdrawing_a_request_before_acceptance_leaves_no_cancellation_mark(
+def test_withdrawing_a_request_before_acceptance_is_not_recorded_against_either_party(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

@@ -1,4 +1,7 @@
-"""A backup contains the collections declared as user data, and reports any that did not fit."""
+"""A backup contains the collections declared as user data, and reports any that did not fit.
+
+A collection is a named set of records in the node's private database, `state.db`.
+"""
 
 from contextlib import closing
 from dataclasses import replace

@@ -18,7 +18,7 @@ def sessions() -> BrowserSessions:
 
 
 @pytest.mark.parametrize("scope", ["whole", "door", "look", "away"])
-def test_away_sessions_work_only_through_the_tunnel_and_other_sessions_only_outside_it(
+def test_remote_sessions_work_only_through_the_tunnel_and_other_sessions_only_outside_it(
     sessions: BrowserSessions, scope: Scope
 ) -> None:
     token = sessions.give(scope)

@@ -132,7 +132,9 @@ def test_an_inventory_of_every_earlier_version_still_opens(tmp_path: Path) -> No
     assert bike.shown
 
 
-def test_only_unpublished_items_move_to_a_new_trip_device(tmp_path: Path) -> None:
+def test_only_unpublished_items_are_copied_to_a_new_pseudonymous_travel_device(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "things.db"
     path.write_bytes((SCHEMAS / "things.1.db").read_bytes())
     found = [one.life.product for one in read_copied(copied_things(path, is_untold=True))]

@@ -1,4 +1,7 @@
-"""The store for private state: declarations, transactions and files beside the database."""
+"""The node's private database, `state.db`: its schema, transactions and import of JSON files.
+
+A collection is a named set of records. The state catalogue lists each one with its value type.
+"""
 
 import msgspec
 import pytest
@@ -32,7 +35,7 @@ def prices(home):
     return Table(home / "lowest.json", "lowest", LowestPrice)
 
 
-async def test_a_node_opens_only_declared_collections_with_their_declared_types(
+async def test_a_node_opens_only_the_collections_and_value_types_listed_in_the_state_catalogue(
     tmp_path, monkeypatch
 ):
     home, _ = create_home(tmp_path / "home", Config(name="Anna", cell="881969c9b7fffff"), now_ms=1)
@@ -140,7 +143,7 @@ def test_a_legacy_json_file_with_crlf_a_bom_or_utf_16_is_imported(home, encoding
     assert (names(home).read(), all_aside(home)) == (("Käse",), [])
 
 
-def test_public_board_consent_is_still_marked_as_used_after_withdrawal_and_a_restart(home):
+def test_a_restarted_node_remembers_that_consent_to_public_listing_boards_was_edited(home):
     def restarted():
         return BoardConsent(home / "board-consent.json", None)
 

@@ -75,7 +75,7 @@ def test_a_renewed_device_uses_the_users_root_key_only_if_that_key_is_supplied(
     assert Certificate.parse(home.certificate).root != ROOT.public
 
 
-def test_only_a_trip_device_can_be_renewed(tmp_path: Path) -> None:
+def test_only_a_pseudonymous_travel_device_can_renew_its_keys(tmp_path: Path) -> None:
     with pytest.raises(RefusedError, match="not a trip device"):
         renew(made(tmp_path, trip=False), NOW_MS)
 

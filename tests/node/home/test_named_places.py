@@ -38,7 +38,7 @@ def test_home_is_built_in_and_follows_the_nodes_location(places: OwnPlaces) -> N
         places.add("home", "Haarlem")
 
 
-def test_the_station_defaults_to_the_town_centre_until_it_is_saved(
+def test_the_place_name_station_means_the_town_centre_until_the_user_saves_a_location(
     places: OwnPlaces,
 ) -> None:
     found = places.find("the station")

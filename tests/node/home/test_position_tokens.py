@@ -1,4 +1,4 @@
-"""The stored form of position tokens."""
+"""The file format of position tokens, which authorise a phone app to report its location."""
 
 from __future__ import annotations
 

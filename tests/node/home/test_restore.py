@@ -97,7 +97,7 @@ def test_a_damaged_backup_leaves_nothing_behind(
     assert backup.restore(tmp_path / "new", root, 0)[0].config().name == "Anna"
 
 
-def test_restoring_an_own_backup_keeps_photos_box_keys_and_machine_settings(
+def test_a_restore_keeps_this_devices_photos_encryption_keys_and_machine_settings(
     tmp_path: Path, anna: tuple[Backup, SigningKey]
 ) -> None:
     backup, root = anna

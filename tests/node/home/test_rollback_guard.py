@@ -1,4 +1,7 @@
-"""The machine ID in the rollback guard on a Mac, imitated with a stand-in for ioreg."""
+"""The machine ID in the rollback guard on a Mac, imitated with a stand-in for ioreg.
+
+The rollback guard is a file that detects a ledger that was copied or restored from an old state.
+"""
 
 from __future__ import annotations
 

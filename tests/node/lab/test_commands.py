@@ -77,6 +77,8 @@ def test_the_market_benchmark_runs_without_data(
 
 
 @pytest.mark.parametrize("option", ["--data", "--track"])
-def test_story_only_rejects_the_options_of_the_side_scenes(capsys, tmp_path, option) -> None:
+def test_the_story_only_demo_rejects_options_that_apply_only_to_the_full_demo(
+    capsys, tmp_path, option
+) -> None:
     assert run(["--home", str(tmp_path), "dev", "demo", "--story-only", option, __file__]) == 2
     assert "without --story-only" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""A signal ends a lab command without leaving processes or temporary files behind."""
+"""A signal ends a `passby dev` command without leaving processes or temporary files behind."""
 
 from __future__ import annotations
 

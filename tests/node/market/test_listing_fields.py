@@ -157,7 +157,7 @@ def test_export_and_import_preserve_every_field(form: str, said: Offer | Request
     assert told(listed({"category": "goods", **lot_of(row)})) == told(said)
 
 
-def test_the_field_table_covers_every_field_of_the_local_api() -> None:
+def test_the_list_of_exported_and_relisted_fields_accounts_for_every_api_listing_field() -> None:
     apart = {"side", "name", "unit", "amount", "price"}
     places, kept = {"lat", "lon", "cell_res"}, {"lowest", "exported", "thing", "pictures"}
     told = {field.name for field in FIELDS}

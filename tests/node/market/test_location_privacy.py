@@ -145,7 +145,7 @@ def test_coarsening_listing_cells_enlarges_the_anonymity_sets_as_expected() -> N
     assert figures == {1: (553, 1, 4), 5: (20, 5, 9)}
 
 
-async def test_in_wide_mode_homes_in_the_same_coarse_cell_look_identical_to_peers(
+async def test_with_wide_area_subscriptions_homes_in_one_coarse_cell_look_identical_to_peers(
     lane: Street,
 ) -> None:
     there = next(

@@ -1,4 +1,4 @@
-"""The lexicon works the same from a mapped file, and frees its own copy of the tables."""
+"""The product-name lexicon works the same when memory-mapped, and frees its in-memory tables."""
 
 import gc
 import tracemalloc

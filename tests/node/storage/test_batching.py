@@ -1,4 +1,4 @@
-"""When the writer is woken, on virtual time."""
+"""How long the ledger writer waits to collect writes into a batch, on virtual time."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from passby.node.storage.batching import TICK_MAX_S, BatchPace, Wakeup
 from passby.node.storage.limits import TICK_MIN_S
 
 
-async def test_the_first_write_is_immediate_and_later_ones_are_batched_for_a_tick(
+async def test_the_first_write_is_immediate_and_later_ones_wait_for_the_batch_interval(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     bell, begun_s = Wakeup(BatchPace()), trio.current_time()
@@ -29,7 +29,7 @@ async def test_the_first_write_is_immediate_and_later_ones_are_batched_for_a_tic
     assert trio.current_time() == begun_s + TICK_MIN_S + 1
 
 
-async def test_an_urgent_wakeup_does_not_wait_for_the_tick(
+async def test_an_urgent_wakeup_does_not_wait_for_the_batch_interval(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     bell = Wakeup(BatchPace())
@@ -45,7 +45,7 @@ async def test_an_urgent_wakeup_does_not_wait_for_the_tick(
     assert trio.current_time() == begun_s + TICK_MIN_S / 2
 
 
-async def test_the_tick_grows_under_load_and_shrinks_again_within_its_bounds(
+async def test_the_batch_interval_grows_under_load_and_shrinks_again_within_its_bounds(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     pace = BatchPace()

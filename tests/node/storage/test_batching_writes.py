@@ -1,4 +1,7 @@
-"""Batching peers' entries and local appends into one transaction, on virtual time."""
+"""Batching peers' entries and local appends into one transaction, on virtual time.
+
+A frame is a sync message that carries ledger entries from a peer.
+"""
 
 from __future__ import annotations
 
@@ -177,7 +180,7 @@ async def test_an_unreadable_record_does_not_block_notifications_for_others(
     assert chains.head_seq(bob) == 1
 
 
-async def test_the_tick_grows_if_ingest_takes_longer_than_a_tick(
+async def test_the_batch_interval_grows_if_storing_a_batch_takes_longer_than_the_interval(
     storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     storage.takes_s = 1.0

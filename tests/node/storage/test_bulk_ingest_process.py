@@ -1,4 +1,7 @@
-"""Bulk ingest in a helper process gives the same result, even if the process dies."""
+"""Bulk ingest in a helper process gives the same result, even if the process dies.
+
+A frame is a sync message that carries ledger entries from a peer.
+"""
 
 from __future__ import annotations
 

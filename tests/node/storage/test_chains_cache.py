@@ -115,7 +115,7 @@ async def test_bulk_ingest_blocked_on_the_order_books_resumes_when_they_update_o
 
 
 @pytest.mark.parametrize("at_once", [False, True])
-async def test_a_signature_that_arrives_with_a_late_payload_is_not_served(
+async def test_a_late_payload_with_a_bad_signature_does_not_replace_the_entrys_valid_signature(
     chains: Chains, at_once: bool
 ) -> None:
     records = chain("ada", 1)

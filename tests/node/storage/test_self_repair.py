@@ -256,7 +256,7 @@ async def test_a_task_is_restarted_after_damage_but_not_for_ever(nodes: DamagedS
     assert len(runs) == 3
 
 
-async def test_pruned_blocks_are_fetched_again_only_if_their_root_is_damaged(
+async def test_pruned_blocks_are_fetched_again_only_if_their_merkle_root_is_damaged(
     nodes: DamagedStreet,
 ) -> None:
     ben, ada = nodes.ben, Author("ada")

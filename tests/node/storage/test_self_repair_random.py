@@ -108,7 +108,9 @@ async def test_damage_under_a_running_node_is_repaired(
             await check_running(nodes, seed)
 
 
-async def test_a_reader_left_over_from_one_case_does_not_affect_the_next(tmp_path: Path) -> None:
+async def test_resetting_the_test_ledger_restores_its_content_even_while_a_reader_is_open(
+    tmp_path: Path,
+) -> None:
     async with damaged_street(tmp_path) as nodes:
         with closing(SqliteReader.open(nodes.path)):
             nodes.sql("DELETE FROM entries")

@@ -1,4 +1,7 @@
-"""When a shared transaction fails, the writer retries each request separately."""
+"""When a shared transaction fails, the writer retries each request separately.
+
+A frame is a sync message that carries ledger entries from a peer.
+"""
 
 from __future__ import annotations
 

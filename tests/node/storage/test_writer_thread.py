@@ -1,4 +1,8 @@
-"""The storage thread persists before sending, and the head guard detects old copies."""
+"""The storage thread persists before sending, and the rollback guard detects old copies.
+
+The guard is a file beside the ledger that records the newest own entry. It stops a restored or
+copied ledger from appending, which would fork the chain.
+"""
 
 from __future__ import annotations
 
@@ -131,7 +135,9 @@ async def test_an_invalid_frame_fails_only_its_own_sender(path: Path) -> None:
         assert storage.reader.head(bad.public) is None
 
 
-async def test_a_refusal_from_compose_reaches_the_caller(path: Path) -> None:
+async def test_reserving_more_than_the_stock_raises_in_the_caller_and_appends_nothing(
+    path: Path,
+) -> None:
     async with open_storage(path, OWN) as storage:
         await say(storage, GENESIS)
         lot = Draft(EntryType.OFFER, facts=(CELL, UNTIL_MS), payload=b"\x80", move=OpenStock(5))
@@ -474,7 +480,9 @@ async def test_an_unreadable_guard_refuses_appends(home: Path) -> None:
     assert "not readable" in refusal.message
 
 
-def test_a_different_entry_at_the_guarded_seq_is_refused(home: Path) -> None:
+def test_the_rollback_guard_refuses_a_chain_whose_entry_differs_from_the_recorded_one(
+    home: Path,
+) -> None:
     path = home.parent / "head.guard"
     guard = RollbackGuard(path, "m")
     guard.write(Head(4, named("written"), NOW_MS))

@@ -1,4 +1,7 @@
-"""Back-pressure and priorities on a node that stores entries more slowly than they arrive."""
+"""Back-pressure and priorities on a node that stores entries more slowly than they arrive.
+
+A frame is a sync message that carries ledger entries from a peer.
+"""
 
 from __future__ import annotations
 
@@ -98,7 +101,7 @@ async def test_a_backlog_is_stored_in_short_transactions_and_reported(
     assert not any(task.is_bulk for tasks in node.transactions for task in tasks)
 
 
-async def test_one_slow_transaction_keeps_a_backlog_out_of_the_bulk_process(
+async def test_after_a_slow_transaction_the_next_backlog_is_not_stored_by_bulk_ingest(
     autojump_clock: object, node: SlowNode
 ) -> None:
     await trio.sleep(5)
@@ -152,7 +155,7 @@ async def test_only_steps_of_own_trades_overtake_the_backlog(
     assert sum(node.credit) == flood_size + frame(ben.records + shop.records).size
 
 
-async def test_the_end_of_a_request_waits_only_for_its_own_chain(
+async def test_waiting_for_one_chain_to_be_stored_does_not_wait_for_the_rest_of_the_backlog(
     autojump_clock: object, node: SlowNode
 ) -> None:
     ben = author("ben")
@@ -181,7 +184,7 @@ async def test_a_closed_session_discards_a_long_backlog(
     assert not node.backlog.queues
 
 
-async def test_an_invalid_frame_releases_the_backlog(
+async def test_an_invalid_frame_raises_and_leaves_nothing_queued(
     autojump_clock: object, node: SlowNode
 ) -> None:
     session = node.session([])
@@ -213,7 +216,7 @@ async def publish(shop: Household, slow: Household) -> int:
     return max(sizes)
 
 
-async def test_a_full_node_stops_reading_and_catches_up(
+async def test_a_slow_node_keeps_its_backlog_bounded_and_catches_up(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(_backlog, "BACKLOG_BYTES_MAX", BULK_MIN)
@@ -251,7 +254,9 @@ async def test_the_status_reports_a_backlog_until_it_is_stored(
         assert (status["sync"], status["notes"]) == (before["sync"], before["notes"])
 
 
-async def test_deadlines_wait_for_a_partners_queued_entries(autojump_clock: object) -> None:
+async def test_a_trade_partner_does_not_count_as_synced_while_their_entries_are_still_queued(
+    autojump_clock: object,
+) -> None:
     async with street(MemoryMaker()) as here:
         ann, ben = await here.settle("ann", "ben")
         await trio.sleep(5)

@@ -1,4 +1,7 @@
-"""A node stores the newest entries of a chain over its quota, and the rest when that grows."""
+"""If a chain exceeds its storage quota, a node stores only its tail: the newest entries.
+
+The older entries are fetched when the quota grows.
+"""
 
 from __future__ import annotations
 
@@ -352,7 +355,9 @@ async def test_a_peer_that_serves_only_the_chain_tail_cannot_make_us_drop_a_stor
     assert chains.reader.checkpoint(ann.author) is not None
 
 
-async def test_the_proposal_of_an_evicted_buyer_is_not_an_open_trade(here: Street) -> None:
+async def test_a_proposal_is_no_longer_an_open_trade_once_the_buyers_chain_is_evicted(
+    here: Street,
+) -> None:
     ann, ben = await here.settle("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
@@ -379,7 +384,9 @@ async def test_a_fork_within_the_tail_is_proven(here: Street) -> None:
     await eventually(lambda: ben.participant.chains.frozen_from(cheat.public) == 195)
 
 
-async def test_the_oldest_entries_stored_by_an_earlier_version_are_replaced(here: Street) -> None:
+async def test_a_stored_chain_prefix_that_fills_the_quota_is_replaced_by_the_newest_entries(
+    here: Street,
+) -> None:
     ben, cyd = await here.open("ben"), await here.open("cyd")
     stranger = sybil("stranger", 200)
     oldest, newest = stranger.records[1].entry.id, stranger.records[-1].entry.id
@@ -404,7 +411,7 @@ async def test_a_partial_chain_is_not_announced_to_an_older_peer(
     assert (session.named_seq(ben.author), session.named_seq(ann.author)) == (1, 0)
 
 
-def test_a_range_that_its_author_did_not_sign_is_rejected() -> None:
+def test_a_range_of_entries_with_a_forged_signature_or_another_authors_entry_is_rejected() -> None:
     *earlier, last = sybil("stranger", 5).records[1:]
     forged = Record(parse_entry(bytes(64) + last.entry.raw[64:]), last.salt, last.payload)
     foreign = sybil("other", 1).records[1]

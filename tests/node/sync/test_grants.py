@@ -1,4 +1,7 @@
-"""Quotas keep the steps of open trades first, then open listings, then history."""
+"""Quotas keep the steps of open trades first, then open listings, then history.
+
+A grant is a temporarily larger storage quota for a stranger whose older entries are needed.
+"""
 
 from __future__ import annotations
 
@@ -93,7 +96,9 @@ async def test_all_listings_of_an_offline_member_can_be_loaded_from_the_communit
 
 @pytest.mark.parametrize("setup", [Setup.COMMUNITY])
 @story
-async def test_a_full_pool_evicts_its_largest_chain(world, ann, ben, setup, monkeypatch):
+async def test_a_full_storage_pool_for_community_members_evicts_its_largest_chain(
+    world, ann, ben, setup, monkeypatch
+):
     monkeypatch.setattr(Reason.MEMBER, "pool_bytes", 20_000)
     lot = await listed(ann)
     async with visit(ben) as node:

@@ -51,7 +51,7 @@ def test_hop_counts_are_sent_only_for_shared_authors_and_only_when_they_change()
     assert hearer.hops.theirs == {B: 3}
 
 
-def test_a_peer_without_the_feature_is_sent_no_hop_counts() -> None:
+def test_hop_counts_are_not_sent_to_a_peer_that_does_not_support_them() -> None:
     teller, _ = met(features=0)
     teller.hops.tell({A: 1})
     assert teller.data_to_send() == b""

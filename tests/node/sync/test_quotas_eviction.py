@@ -1,4 +1,7 @@
-"""Which strangers are evicted, by the size of their chains and how long they have been known."""
+"""Which strangers are evicted, by the size of their chains and how long they have been known.
+
+Strangers' chains share pools of limited storage. Evicting an author deletes their chain.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +56,7 @@ def test_among_known_authors_the_largest_is_evicted_first() -> None:
     assert make_room(crowd) == [large]
 
 
-def test_each_subscribed_cell_has_a_pool_and_all_other_cells_share_one() -> None:
+def test_each_subscribed_cell_has_a_storage_pool_and_all_other_cells_share_one() -> None:
     crowd = StrangerPools([CELL])
     come(crowd, "here", 16, 0)
     crowd.weigh(b"moves", Footprint(0, None), 0)

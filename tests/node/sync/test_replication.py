@@ -66,7 +66,9 @@ async def test_new_entries_are_forwarded_without_gossip_and_only_within_the_quot
             )
 
 
-async def test_a_burst_beyond_the_awaited_range_arrives_completely(autojump_clock: object) -> None:
+async def test_a_burst_of_more_entries_than_a_chain_subscription_covers_arrives_completely(
+    autojump_clock: object,
+) -> None:
     async with street(MemoryMaker()) as here:
         ann, *_, dan = await strangers(here)
         async with trio.open_nursery() as nursery:
@@ -96,7 +98,7 @@ async def test_an_edited_offer_never_disappears_from_the_book_during_the_change(
         assert open_ == {before + 2}
 
 
-async def test_a_peer_without_the_await_feature_is_notified_by_gossip(
+async def test_a_peer_that_does_not_support_chain_subscriptions_is_notified_by_gossip(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(replication, "FEATURES", replication.FEATURES & ~Feature.AWAIT)
@@ -122,7 +124,9 @@ async def test_idle_strangers_give_up_their_request_slots_to_others(
             await stranger.stop()
 
 
-async def test_an_evicted_author_is_no_longer_awaited(autojump_clock: object) -> None:
+async def test_evicting_an_author_ends_the_subscription_to_their_chain(
+    autojump_clock: object,
+) -> None:
     async with street(MemoryMaker()) as here:
         ann, *_, dan = await strangers(here)
         sources = dan.participant.replication.eager.at
@@ -150,7 +154,9 @@ async def test_a_peer_that_claims_a_chain_and_disconnects_does_not_block_other_s
 
 
 @pytest.mark.parametrize(("first", "last"), [(0, 0), (0, 5), (6, 5)])
-def test_an_await_with_an_invalid_range_is_refused(first: int, last: int) -> None:
+def test_a_chain_subscription_with_an_invalid_sequence_range_is_refused(
+    first: int, last: int
+) -> None:
     one, other = (SyncSession(NETWORK, {}, lambda _: SEQ_MAX, Feature.AWAIT) for _ in range(2))
     hear(other, one.data_to_send())
     other.data_to_send()

@@ -1,4 +1,7 @@
-"""Trade chains displace neither people nor the user's own trades."""
+"""Under storage quotas, trade chains evict neither users' chains nor the user's own trades.
+
+A trade chain is a separate log for one private purchase, signed with a key of its own.
+"""
 
 from __future__ import annotations
 

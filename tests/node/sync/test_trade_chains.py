@@ -1,4 +1,8 @@
-"""Trade chains are replicated with their sellers, and survive restarts and rollbacks."""
+"""Trade chains are replicated with their sellers, and survive restarts and rollbacks.
+
+A trade chain is a separate log for one private purchase, signed with a key of its own. A node's
+sync scope is the set of map cells and authors whose chains it asks peers to announce.
+"""
 
 from __future__ import annotations
 
@@ -107,7 +111,7 @@ async def test_a_relay_outside_the_offers_cell_carries_the_purchase(lane):
     await settled(ben, ann)
 
 
-async def test_subscriptions_end_with_the_trade(lane):
+async def test_nodes_unsubscribe_from_a_trade_chain_once_the_trade_is_settled(lane):
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     trade = await propose(ben, ann)
     chain = trade.propose.author
@@ -198,7 +202,9 @@ async def test_a_peers_claim_of_a_longer_trade_chain_blocks_signing_until_it_tim
     await service(ben).cancel(trade.id)
 
 
-async def test_a_lost_purchase_is_fetched_through_its_seller(lane, tmp_path: Path):
+async def test_a_buyer_who_lost_a_trade_chain_fetches_it_from_a_peer_that_follows_the_seller(
+    lane, tmp_path: Path
+):
     ann, relay = await lane.settle("ann", "relay")
     ben = await lane.open("ben", home=AWAY)
     ben.private = replace(ben.private, talk_path=tmp_path / "talk.json")
@@ -210,7 +216,7 @@ async def test_a_lost_purchase_is_fetched_through_its_seller(lane, tmp_path: Pat
     await ben.sees(trade.id, TradeState.PROPOSED)
 
 
-async def test_a_purchase_keeps_its_offer_and_reservation_in_the_sellers_tail(lane):
+async def test_a_declined_purchase_stays_readable_after_the_sellers_older_entries_are_dropped(lane):
     ann, ben = await lane.settle("ann", "ben")
     trade = await propose(ben, ann)
     await service(ann).cancel(trade.id)
@@ -223,7 +229,9 @@ async def test_a_purchase_keeps_its_offer_and_reservation_in_the_sellers_tail(la
 
 
 @pytest.mark.parametrize("role", ["buyer", "seller"])
-async def test_the_smallest_backup_has_the_whole_trade(lane, tmp_path: Path, role):
+async def test_a_backup_with_no_room_for_other_users_chains_still_restores_a_whole_trade(
+    lane, tmp_path: Path, role
+):
     ann, ben = await lane.settle("ann", "ben", home=HOME)
     user = ben if role == "buyer" else ann
     user.private = replace(user.private, talk_path=tmp_path / "talk.json")

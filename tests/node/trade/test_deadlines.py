@@ -107,7 +107,7 @@ async def test_an_accepted_trade_that_the_buyer_never_confirms_lapses_at_the_pic
 
 
 @story
-async def test_a_seller_does_not_release_stock_after_syncing_with_a_peer_that_lacks_the_confirm(
+async def test_overdue_stock_stays_reserved_if_the_synced_peer_lacks_the_buyers_confirmation(
     world, ann, ben
 ):
     trade = await accepted(ann, ben, pickup_h=20)

@@ -1,4 +1,7 @@
-"""Quotes and bids: prices that are negotiated outside the ledger and then enforced."""
+"""Quotes and bids: prices that are negotiated outside the ledger and then enforced.
+
+A bid is a price that a buyer offers. A quote is a price that a seller offers to one buyer.
+"""
 
 from __future__ import annotations
 

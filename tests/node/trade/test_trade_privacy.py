@@ -266,7 +266,7 @@ async def test_an_outsider_cannot_identify_a_trades_parties_from_their_response_
         assert rules.judge(probe, now_ms) is Status.NOT_NOW
 
 
-async def test_the_trade_index_identifies_a_private_buyer_once_the_genesis_payload_arrives(
+async def test_a_private_buyer_is_indexed_once_the_payload_of_the_trades_first_entry_arrives(
     autojump_clock, lane
 ):
     ann, ben = await lane.settle("ann", BUYER)
@@ -360,7 +360,7 @@ async def recovered(world, lost):
 
 
 @story
-async def test_a_cancellation_due_to_a_revoked_private_buyer_is_excused_only_on_the_sellers_node(
+async def test_only_the_sellers_node_excuses_cancelling_on_a_private_buyer_with_a_revoked_device(
     world, ann, ben
 ):
     trade, cleo = await accepted(ann, ben, **CHAIR), world.add("Cleo")

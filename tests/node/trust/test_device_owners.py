@@ -25,7 +25,7 @@ async def test_a_name_lookup_reads_no_certificates_after_preloading(node, monkey
         assert len(node.names.one_of_each(device.public for device in devices)) == 2
 
 
-async def test_a_revocation_reveals_the_owner_of_a_device_that_is_already_frozen(node):
+async def test_a_revocation_reveals_the_owner_of_a_device_whose_chain_has_already_forked(node):
     bob = Person("bob")
     phone, private = bob.device("phone"), bob.device("laptop", private=True)
     private.note()

@@ -25,7 +25,7 @@ def settled_with(partner: bytes) -> SimpleNamespace:
     )
 
 
-async def test_adding_a_trade_partner_reads_their_vouches_once_and_applies_them_on_catch_up(
+async def test_each_new_trade_partners_vouches_are_read_once_and_extend_the_web_of_trust(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async with street(MemoryMaker()) as lane:

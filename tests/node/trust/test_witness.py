@@ -1,4 +1,7 @@
-"""Peers that witness each other, and buyers who require a quorum, on both networks."""
+"""Peers that witness each other, and buyers who require a quorum, on both networks.
+
+A witness is a peer that cosigns a checkpoint, which is a signed Merkle root of a chain.
+"""
 
 from __future__ import annotations
 
@@ -199,7 +202,7 @@ async def test_the_witness_check_before_an_advance_payment_requires_fresh_cosign
 
 
 @pytest.mark.slow
-async def test_a_buyer_can_check_the_quorum_while_the_seller_is_offline_after_its_commit(
+async def test_a_buyer_can_check_the_witness_quorum_of_a_confirmed_trade_with_the_seller_offline(
     lane: Street,
 ) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")

@@ -10,7 +10,7 @@ from passby.node.web import qr_code
 pytestmark = pytest.mark.e2e
 
 
-def test_the_poster_lists_public_offers_and_has_an_open_invite_link(
+def test_the_poster_lists_public_offers_and_has_a_reusable_invite_that_creates_no_vouch(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both

@@ -142,7 +142,7 @@ def test_the_event_stream_ends_when_its_session_is_revoked(
 
 
 @pytest.mark.slow
-def test_the_rights_table_names_only_existing_routes_and_abilities() -> None:
+def test_the_permissions_table_names_only_existing_routes_and_feature_attributes() -> None:
     paths = {path for _, path, _ in PATHS}
     beside = {"/live", "/missed", "/pictures/{id}.jpg", "/houses/{key}.svg", "/streets/{keys}.svg"}
     assert rights("whole", "opens") <= paths | beside
@@ -165,7 +165,7 @@ def test_a_remote_session_can_trade_but_cannot_access_keys_devices_or_settings()
 
 
 @pytest.mark.e2e
-def test_a_route_notification_opens_the_listing_in_a_pickup_only_session(
+def test_a_pickup_only_session_can_open_a_listing_from_an_on_your_way_notification(
     both: tuple[Browser, Browser], ids: dict[str, list[str]]
 ) -> None:
     home = both[0].home

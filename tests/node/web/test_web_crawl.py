@@ -77,7 +77,7 @@ def test_every_page_and_form_works_on_a_new_node(tmp_path_factory: pytest.TempPa
     assert reached(new_home(tmp_path_factory.mktemp("c"))) >= NEW_HOME
 
 
-def test_every_page_and_form_works_on_a_full_node_and_every_route_is_reached(
+def test_every_page_and_form_works_on_a_populated_node_and_every_route_is_reached(
     tmp_path_factory: pytest.TempPathFactory,
 ) -> None:
     left = {(way, path) for way, path, _ in ROUTES} - reached(

@@ -1,4 +1,4 @@
-"""The parts of the mesh benchmark that need no mesh."""
+"""The mesh benchmark's topology, statistics and argument checks, without starting nodes."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def test_delivery_counts_missing_entries_as_lost_and_duplicates_once() -> None:
     assert not holds(figures)
 
 
-def test_entries_published_late_do_not_inflate_the_rate() -> None:
+def test_the_rate_is_computed_over_the_actual_duration_if_publishing_runs_late() -> None:
     made = [(0, 1, 1000.0), (0, 2, 11_000.0)]
     figures = outcome(2, 1000.0, 1.0, made, {1: [(0, 1, 2, 11_000.0)]}, cpu_s=0)
     assert figures["entries_per_s"] == 0.2

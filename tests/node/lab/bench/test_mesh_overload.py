@@ -8,7 +8,9 @@ from passby.node.lab.bench._mesh_overload import has_survived, is_normal
 
 
 @pytest.mark.parametrize("worse", [{"delivery": 0.99}, {"p50_ms": 81}, {"p99_ms": 171}])
-def test_latency_is_normal_only_near_its_earlier_values(worse: dict) -> None:
+def test_recovery_from_overload_requires_delivery_and_latency_close_to_the_earlier_values(
+    worse: dict,
+) -> None:
     before = {"delivery": 1.0, "p50_ms": 40, "p99_ms": 100}
     assert is_normal(before | {"p50_ms": 80, "p99_ms": 170}, before)
     assert not is_normal(before | worse, before)

@@ -24,7 +24,7 @@ def best(attempts: list[tuple[float, bool]]) -> float:
     return max(rate for rate, sustained in attempts if sustained)
 
 
-def test_ratios_count_only_receivers_and_completed_deliveries() -> None:
+def test_throughput_and_cpu_cost_are_reported_relative_to_the_cost_of_a_signature_check() -> None:
     load = {"entries_per_s": 1000.0, "delivery": 0.5, "cpu_us_per_delivery": 250}
     assert ratios(load, nodes=11, cores=2, check_s=100e-6) == {
         "signature_check_us": 100,

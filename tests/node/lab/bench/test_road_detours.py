@@ -17,7 +17,7 @@ DATA = Path(__file__).parents[4].parent / "shared" / "data"
 @needs_extra
 @pytest.mark.system
 @pytest.mark.skipif(not (DATA / "osm").exists(), reason="../shared/data/osm is not here")
-def test_the_first_commutes_by_car_meet_the_targets():
+def test_detours_for_six_car_commutes_match_osrm_within_the_accuracy_targets():
     path, extract = next(pair for pair in _road_detours.baselines_in(DATA) if "car" in pair[0].name)
     baseline = msgspec.json.decode(gzip.decompress(path.read_bytes()), type=_road_detours.Baseline)
     del baseline.commutes[6:]

@@ -22,7 +22,9 @@ ASIDE = 0.01
 PLACES = [(middle[0] + ASIDE, middle[1]) for middle in (*MIDDLES, MIDDLES[0])]
 
 
-def test_a_published_request_reveals_only_topic_cells_and_hours(tmp_path: Path) -> None:
+def test_a_request_published_along_a_route_reveals_only_coarse_map_cells_and_hours(
+    tmp_path: Path,
+) -> None:
     lines = ["trip,lat,lon,time"]
     for number, place in enumerate(PLACES):
         for latitude, longitude, at_ms in shift_track(real_trip(None), place, NOON_MS + 60_000):

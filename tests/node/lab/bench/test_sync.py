@@ -1,4 +1,4 @@
-"""The part of the sync benchmark that needs no second process."""
+"""The sync benchmark's measurement of the traffic that a returning peer needs to catch up."""
 
 from __future__ import annotations
 

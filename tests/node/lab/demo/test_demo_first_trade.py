@@ -1,4 +1,4 @@
-"""The demo's first page, where accepting is all that the trade needs."""
+"""The demo opens on a pending request, and accepting it completes the user's first trade."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""`passby dev simulate`: scenarios, topology, the verdict, and the command's output."""
+"""`passby dev simulate`: scenarios, topology, the verdict, and the command's output.
+
+The verdict is the report of which guarantees held at the end of a simulation.
+"""
 
 from __future__ import annotations
 
@@ -154,7 +157,7 @@ async def test_the_verdict_names_lagging_nodes_and_lost_entries() -> None:
     assert not verdict.holds
 
 
-async def test_the_verdict_names_an_honest_author_that_is_frozen() -> None:
+async def test_the_verdict_names_an_honest_author_whose_chain_a_node_treats_as_forked() -> None:
     villagers, author = await street()
     other = author.fork(3)
     other.say(201)
@@ -265,7 +268,7 @@ def test_a_curve_spans_the_outer_ticks_and_stays_inside_the_chart() -> None:
     assert ys[0] > ys[1] > ys[2] > 0
 
 
-def test_four_round_axis_steps_cover_the_maximum() -> None:
+def test_the_chart_axis_step_is_a_round_number_and_four_steps_cover_the_maximum() -> None:
     for most in (0.003, 0.4, 1, 3.9, 17, 99, 101, 2_400, 88_000):
         step = nice_step(most)
         assert most <= 4 * step <= 2.6 * most

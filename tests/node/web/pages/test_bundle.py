@@ -1,4 +1,4 @@
-"""What the bundle pages do when the listings change or the selection is invalid."""
+"""Requesting several listings as one bundle, including changed or invalid selections."""
 
 import html
 import re

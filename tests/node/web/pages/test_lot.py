@@ -250,7 +250,9 @@ def test_the_listing_counts_on_the_map_equal_the_number_of_search_results(
     assert counts("/near", q="xylophone qqq") == 0
 
 
-def test_the_preview_shows_the_same_drawing_as_the_listing(both: tuple[Browser, Browser]) -> None:
+def test_the_preview_shows_the_same_illustration_as_the_published_listing(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, _ = both
     words_typed = "Rotes Damenfahrrad, 40 Euro"
     assert "/art/bicycle.svg" in anna.get("/offer", what=words_typed).page

@@ -1,4 +1,4 @@
-"""The search page finds compounds, and its map accounts for every result."""
+"""The search page finds compound words, and its map accounts for every result."""
 
 from __future__ import annotations
 

@@ -47,7 +47,7 @@ def _send_code(browser: Browser, to: str, code: str) -> Any:
     return json.loads(answer.page)
 
 
-def test_an_offer_keeps_its_details_and_shares_the_address_that_was_shown(
+def test_counter_offers_preserve_the_quantity_pickup_time_note_and_chosen_address(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both

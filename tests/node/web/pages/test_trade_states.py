@@ -119,7 +119,7 @@ def _assert_claims(browser: Browser, trade_id: str, expected: str) -> None:
 
 
 @pytest.mark.parametrize("item", TRUE)
-def test_the_trade_page_shows_each_party_exactly_the_statements_expected_in_each_state(
+def test_the_trade_page_and_trade_list_show_each_party_the_expected_text_in_each_state(
     both: tuple[Browser, Browser], trades: dict[str, str], item: str
 ) -> None:
     status, *expected = TRUE[item]
