@@ -76,7 +76,7 @@ def read_entries(pattern: str) -> set[Entry]:
     return parse_entries("\n".join(path.read_text("utf-8") for path in SNAPSHOTS.glob(pattern)))
 
 
-def test_the_public_interface_matches_the_snapshots_and_the_reviewed_list() -> None:
+def test_the_public_interface_matches_earlier_releases_plus_the_approved_additions() -> None:
     current = {*Sources(ROOT).entries(), *runtime_entries()}
     if found := problems(current, read_entries("*.inventory"), read_entries("reviewed.list")):
         report = "\n\n".join(f"{advice}\n\n{lines}" for advice, lines in found.items())
@@ -131,7 +131,9 @@ def problems_after_appending(root: Path, file: str, source: str) -> dict[str, st
         ("geo/a.py", "    def __init__(self, x): ...", "parameter passby.geo.a.C.__init__: x"),
     ],
 )
-def test_new_public_code_is_reported(tmp_path: Path, file: str, source: str, expected: str) -> None:
+def test_the_interface_check_reports_new_public_names(
+    tmp_path: Path, file: str, source: str, expected: str
+) -> None:
     assert problems_after_appending(tmp_path, file, source) == {ADDED: expected}
 
 
@@ -164,7 +166,9 @@ def test_the_interface_check_reports_a_re_export_from_a_private_module(
         ("geo/a.py", "if TYPE_CHECKING:\n    from passby.geo._impl import Impl"),
     ],
 )
-def test_new_private_code_is_accepted(tmp_path: Path, file: str, source: str) -> None:
+def test_the_interface_check_accepts_new_private_names(
+    tmp_path: Path, file: str, source: str
+) -> None:
     assert problems_after_appending(tmp_path, file, source) == {}
 
 
@@ -201,13 +205,15 @@ def test_a_removed_member_is_reported_but_an_inherited_one_is_not() -> None:
     assert problems(current, promised, set()) == {REMOVED: f"{owner}: gone"}
 
 
-def test_a_reviewed_list_entry_is_reported_as_stale_if_it_is_unused_or_already_released() -> None:
+def test_an_approved_interface_addition_is_reported_as_stale_if_unused_or_already_released() -> (
+    None
+):
     line = "flag passby up: --new"
     entries = parse_entries(line)
     assert problems(set(), set(), entries) == {STALE: line}
     assert problems(entries, entries, entries) == {STALE: line}
 
 
-def test_a_malformed_reviewed_line_is_rejected() -> None:
+def test_a_malformed_line_in_the_list_of_approved_interface_additions_is_rejected() -> None:
     with pytest.raises(ValueError, match="KIND OWNER: ITEM"):
         parse_entries("passby.geo.a.f")

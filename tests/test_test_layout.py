@@ -55,7 +55,9 @@ def test_every_test_file_is_named_after_a_module_or_its_package() -> None:
     assert misnamed_files(ROOT) == [], "use test_<module>.py or test_<module>_<aspect>.py"
 
 
-def test_tests_of_private_modules_and_packages_need_no_underscore(tmp_path: Path) -> None:
+def test_test_paths_may_omit_the_leading_underscore_of_private_modules_and_packages(
+    tmp_path: Path,
+) -> None:
     sources = ("__init__", "_cache", "_bins/__init__", "_bins/api")
     tests = ("test_cache", "bins/test_api", "bins/test_bins", "bins/test_typo", "gone/test_gone")
     for name in (*(f"node/{name}" for name in sources), *(f"tests/node/{name}" for name in tests)):

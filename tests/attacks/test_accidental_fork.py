@@ -276,7 +276,7 @@ async def test_a_fork_resolution_is_forwarded_only_once_its_chain_has_arrived() 
             assert heals.known() == [heal.raw]
 
 
-async def test_a_statement_with_a_forged_signature_penalises_its_sender() -> None:
+async def test_a_fork_resolution_with_a_forged_signature_penalises_its_sender() -> None:
     async with street(MemoryMaker()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
         heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())

@@ -50,7 +50,7 @@ async def test_attackers_in_one_subnet_cannot_keep_a_node_from_honest_peers(
         assert {node.peer_id for node in honest} <= victim.network.peers().keys()
 
 
-async def test_a_restart_among_attackers_reconnects_to_the_anchor_peers(
+async def test_a_node_restarted_among_attackers_reconnects_to_its_saved_honest_peers(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("passby.node.network.peer_selection.ANCHOR_AFTER_S", 0)

@@ -1,4 +1,4 @@
-"""Attack 29: a relay corrupts the inner signatures of a run, which are not checked on arrival."""
+"""Attack 29: a relay corrupts signatures in a batch, where only the last is checked at once."""
 
 from __future__ import annotations
 

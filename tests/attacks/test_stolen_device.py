@@ -72,7 +72,7 @@ async def test_keeping_a_stolen_device_offline_does_not_evade_its_revocation(lan
     assert bo.participant.chains.head_seq(phone.author) == 2
 
 
-async def test_a_stolen_trip_device_is_revoked_with_its_owners_recovery_phrase(
+async def test_a_stolen_anonymous_device_is_revoked_with_its_owners_recovery_phrase(
     lane: Street,
 ) -> None:
     laptop, bo = await lane.settle("laptop", "bo")
@@ -89,7 +89,7 @@ async def test_a_stolen_trip_device_is_revoked_with_its_owners_recovery_phrase(
     await eventually(lambda: phone.participant.chains.is_closed(phone.author))
 
 
-async def test_a_stranger_can_neither_revoke_a_trip_device_nor_reveal_its_owner(
+async def test_a_stranger_can_neither_revoke_an_anonymous_device_nor_reveal_its_owner(
     lane: Street,
 ) -> None:
     phone = await lane.open("phone", trip=True)

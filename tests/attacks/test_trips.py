@@ -1,4 +1,4 @@
-"""Attacks on travellers' privacy: no traffic may link a trip device to its owner."""
+"""Attacks on travellers' privacy: no traffic may link an anonymous device to its owner."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def marks(who: Household) -> Iterator[bytes]:
 
 
 @pytest.mark.parametrize("maker", MAKERS)
-async def test_a_trip_devices_traffic_contains_nothing_that_identifies_its_owner(
+async def test_an_anonymous_devices_traffic_contains_nothing_that_identifies_its_owner(
     maker: type[Maker],
 ) -> None:
     """Inspect an anonymous device's traffic as it syncs, trades, chats and handles invites."""
@@ -118,7 +118,9 @@ class Wire:
         await other.aclose()
 
 
-async def test_a_network_eavesdropper_can_identify_neither_the_trip_device_nor_its_owner() -> None:
+async def test_a_network_eavesdropper_can_identify_neither_an_anonymous_device_nor_its_owner() -> (
+    None
+):
     async with street(Libp2pMaker()) as here:
         ann, eve = await here.settle("ann", "eve")
         await ann.list()

@@ -94,7 +94,7 @@ def test_a_rollback_keeps_entries_written_since_the_upgrade(home: Path) -> None:
 
 
 @pytest.mark.parametrize("since", [b"\xff" * 20, b"\x04what"])
-def test_an_unreadable_file_of_later_entries_does_not_prevent_startup(
+def test_an_upgrade_sets_aside_an_unreadable_file_of_entries_saved_during_a_rollback(
     home: Path, since: bytes
 ) -> None:
     Upgrade(home).run()

@@ -30,7 +30,9 @@ def members(node):
     return [(member["name"], member["state"]) for member in listed]
 
 
-def test_a_format_9_data_directory_and_its_backup_load_with_their_tunnel_members(tmp_path):
+def test_format_9_remote_access_data_and_road_map_load_and_a_backup_restores_tunnel_members(
+    tmp_path,
+):
     node = SampleNode(tmp_path, sample=ARCHIVE)
     with node.running():
         front = {"peer_id": FRONT, "name": "Elm Street", "domain": "market.example.org"}

@@ -59,7 +59,7 @@ def test_every_passby_environment_variable_is_documented() -> None:
     assert not used - set(re.findall(r"`(PASSBY_[A-Z_]+)`", PAGE))
 
 
-def test_the_table_of_collections_is_current() -> None:
+def test_the_manuals_table_of_stored_data_collections_matches_the_code() -> None:
     assert with_current_table(PAGE) == PAGE, "Run `python scripts/collection_reference.py`"
 
 

@@ -70,7 +70,7 @@ def _subclasses() -> Iterator[tuple[type, list[type]]]:
                 yield cls, bases
 
 
-def test_every_replaced_attribute_is_listed_and_no_other() -> None:
+def test_the_manual_lists_exactly_the_libp2p_attributes_that_passby_replaces() -> None:
     assert set(_replaced_attributes()) == {name for name in _LISTED if name.startswith("libp2p.")}
 
 
@@ -97,7 +97,7 @@ def test_every_private_attribute_of_libp2p_that_is_used_is_listed() -> None:
     assert {name[1:] for name in used} <= {name.rpartition(".")[2] for name in _LISTED}
 
 
-def test_every_entry_names_a_test_that_exists() -> None:
+def test_every_documented_libp2p_patch_names_a_test_that_exists() -> None:
     existing = {
         name
         for path in (_ROOT / "tests").rglob("test_*.py")

@@ -106,13 +106,15 @@ def rejection(parse: Callable[[bytes], object], data: bytes) -> Code:
 
 
 @pytest.mark.parametrize("statement", STATEMENTS.values(), ids=STATEMENTS)
-def test_a_root_statement_is_not_accepted_as_search_counts(statement: bytes) -> None:
+def test_a_certificate_revocation_or_fork_resolution_is_not_accepted_as_search_counts(
+    statement: bytes,
+) -> None:
     assert parse_statement(statement).raw == statement
     assert rejection(parse_searches, statement) == Code.BAD_FIELD
 
 
 @pytest.mark.parametrize("parse", [parse_statement, Certificate.parse])
-def test_search_counts_are_not_accepted_as_a_root_statement(
+def test_search_counts_are_not_accepted_as_a_certificate_revocation_or_fork_resolution(
     parse: Callable[[bytes], object],
 ) -> None:
     assert parse_searches(SEARCH_COUNTS).author == KEY.public

@@ -55,7 +55,7 @@ def test_the_allocation_does_not_depend_on_the_order_of_the_bids(
 
 
 @given(st.tuples(st.integers(1, 6), st.integers(1, 4)), bids, needs)
-def test_a_bid_above_the_floor_wins_and_one_below_it_loses(
+def test_a_bid_above_the_computed_price_to_beat_wins_and_one_below_it_loses(
     capacity: tuple[int, int], offered: list[AuctionBid], asked: tuple[int, int]
 ) -> None:
     (floor,) = floors(capacity, offered, [asked])

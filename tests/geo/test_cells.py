@@ -137,7 +137,7 @@ def test_all_longitudes_meet_at_the_pole() -> None:
 
 
 @given(latitudes, longitudes, st.integers(5, 15), st.sampled_from([5, 7, 8]))
-def test_the_index_cell_contains_the_centre(
+def test_a_cell_converted_to_another_resolution_covers_the_original_centre(
     latitude: float, longitude: float, resolution: int, grid: int
 ) -> None:
     cell = cell_at(latitude, longitude, resolution)

@@ -32,7 +32,9 @@ def test_a_cell_with_too_few_authors_is_published_as_its_parent_cell() -> None:
     assert "one level finer there are 1" in told.reason
 
 
-def test_an_empty_area_uses_the_topic_cell_and_reports_too_few_authors() -> None:
+def test_a_location_in_an_empty_area_is_coarsened_to_resolution_5_and_reports_too_few_authors() -> (
+    None
+):
     told = coarsen(HOME, {}, 3)
     assert (told.resolution, told.enough) == (5, False)
     assert "only 0 of the 3" in told.reason

@@ -32,7 +32,7 @@ def _book():
 
 
 @given(st.data())
-def test_a_scan_finds_the_listings_that_have_any_of_the_labels(data):
+def test_a_scan_finds_the_listings_indexed_under_any_of_the_search_keys(data):
     offers, book = _offers(), _book()
     every_label = sorted({label for offer in offers for label in labels_of(offer)})
     labels = data.draw(st.lists(st.sampled_from(every_label), min_size=1, max_size=4))

@@ -298,7 +298,9 @@ def test_the_id_index_agrees_with_a_dict_after_inserts_and_removals(
 
 
 @given(st.lists(st.tuples(st.integers(0, 3), st.integers(0, 9)), max_size=100))
-def test_buckets_agree_with_a_set_after_adds_and_removals(steps: list[tuple[int, int]]) -> None:
+def test_the_index_of_slots_by_key_agrees_with_a_set_after_adds_and_removals(
+    steps: list[tuple[int, int]],
+) -> None:
     buckets, model = SlotsByKey(), set[tuple[int, int]]()
     for key, slot in steps:
         if (key, slot) in model:

@@ -46,5 +46,5 @@ class Person:
 
 
 def state(author: Author, statement: Statement) -> Record:
-    """Append a root statement to the chain of `author`."""
+    """Append a certificate, revocation or fork resolution to the chain of `author`."""
     return author.say(EntryType.STATEMENT, encode_payload(Stated(statement.raw)))

@@ -579,7 +579,7 @@ def trades(history: History) -> Iterator[tuple[Entry, list[Entry]]]:
 
 
 class Ledger:
-    """A store that received every chain in short runs, each signed only at its end."""
+    """A store that received every chain in short batches, each signed only at its end."""
 
     def __init__(self, history: History) -> None:
         self.store = MemoryStore()

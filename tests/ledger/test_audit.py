@@ -217,7 +217,9 @@ def test_progress_is_reported_for_every_entry() -> None:
     assert sum(seen) == 10
 
 
-def test_the_default_audit_checks_one_signature_per_run_and_the_full_audit_all() -> None:
+def test_the_default_audit_checks_one_signature_per_batch_of_entries_and_the_full_audit_all() -> (
+    None
+):
     world = World()
     drafts = [Draft(FREE)] * 700
     world.say(LISTER, *drafts)
@@ -260,14 +262,16 @@ def test_the_full_audit_reports_any_flipped_bit_as_corruption_and_not_as_misbeha
 
 
 @pytest.mark.parametrize("seq", [2, 4])
-def test_the_default_audit_detects_every_flipped_bit_except_in_inner_signatures(seq: int) -> None:
+def test_the_default_audit_detects_every_flipped_bit_except_in_the_signatures_that_it_skips(
+    seq: int,
+) -> None:
     for at, report in damaged_reports(TAKER, seq, signatures=False):
         assert not texts(report, Severity.PROVEN), at
         inner = seq == 2 and at < SIGNATURE_BYTES
         assert report.exit_code is (AuditExit.CLEAN if inner else AuditExit.CORRUPT), at
 
 
-def test_the_full_audit_detects_a_corrupt_inner_signature() -> None:
+def test_only_the_full_audit_detects_a_corrupt_signature_in_the_middle_of_a_chain() -> None:
     world = World()
     records = world.say(LISTER, *[Draft(FREE)] * 5)
     entry = records[2].entry

@@ -1,4 +1,4 @@
-"""The audit re-verifies root statements and the state that the store derived from them."""
+"""The audit re-verifies revocations, fork resolutions and the state derived from them."""
 
 from __future__ import annotations
 
@@ -114,7 +114,9 @@ def test_a_fork_resolution_that_abandons_a_branch_with_trade_entries_is_void(sto
     assert noted.seqs == (3,)
 
 
-def test_a_statement_by_an_unrelated_root_key_changes_nothing(store: Stores) -> None:
+def test_a_revocation_or_fork_resolution_signed_by_another_user_changes_nothing(
+    store: Stores,
+) -> None:
     phone = ANNA.device("phone")
     take(store, phone.records)
     store.add_statement(BO.seal(phone.records[0]))
@@ -124,7 +126,7 @@ def test_a_statement_by_an_unrelated_root_key_changes_nothing(store: Stores) -> 
     assert (report.statements, report.seals, report.heals) == (2, 0, 0)
 
 
-def test_an_invalid_statement_in_a_chain_is_noted_and_has_no_effect(
+def test_a_malformed_revocation_or_fork_resolution_entry_is_noted_but_passes_the_audit(
     store: Stores,
 ) -> None:
     phone = ANNA.device("phone")

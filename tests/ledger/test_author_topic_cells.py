@@ -7,7 +7,9 @@ from passby.ledger import schema
 from passby.node.lab.bench.large_ledger_startup import bulk_ingest, listed_records
 
 
-def test_an_offer_in_a_known_cell_does_not_rewrite_the_row_counter(tmp_path: Path) -> None:
+def test_repeated_offers_in_one_cell_update_one_row_without_advancing_sqlite_autoincrement(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "passby.db"
     records = list(listed_records(5, 1_750_000_000_000, [(None, "Ladder")], 5))
     for record in records:

@@ -205,7 +205,7 @@ def test_the_audit_of_a_partial_chain_with_a_huge_seq_checks_only_the_stored_ent
     assert audit(store, NOW_MS).verified == 2
 
 
-def test_a_chain_tail_is_split_into_signed_runs_that_each_fit_in_a_sync_frame() -> None:
+def test_a_chain_tail_is_split_into_frame_sized_batches_that_end_in_a_verified_signature() -> None:
     ada = writer("ada", 0)
     records = [ada.note(bytes(3000 if number < 200 else 1)) for number in range(600)]
     runs = list(signed_runs([Appended(record, record.entry.seq % 50 == 1) for record in records]))

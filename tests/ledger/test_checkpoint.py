@@ -123,7 +123,7 @@ def test_of_two_cosignatures_of_one_witness_the_newest_counts() -> None:
     assert twice.with_lines(twice.note.signatures) == twice
 
 
-def test_a_note_is_capped_at_the_signature_limit_that_the_parser_accepts() -> None:
+def test_a_checkpoint_is_capped_at_the_signature_limit_that_the_parser_accepts() -> None:
     key = WITNESSES[0]
     lines = tuple(key.cosign(SIGNED.head.text, AT_S + at) for at in range(NOTE_SIGNATURES_MAX + 9))
     full = SIGNED.with_lines(lines)
@@ -267,7 +267,7 @@ NO_NOTES = {
 
 
 @pytest.mark.parametrize("data", NO_NOTES.values(), ids=NO_NOTES)
-def test_a_malformed_note_is_refused(data: bytes) -> None:
+def test_a_malformed_signed_note_envelope_of_a_checkpoint_is_refused(data: bytes) -> None:
     with pytest.raises(RemoteError):
         parse_note(data)
 

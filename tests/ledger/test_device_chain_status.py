@@ -168,7 +168,9 @@ def test_entries_stored_before_the_revocation_arrived_stay_but_their_listings_ar
     assert store.head(phone.public).seq == 3  # type: ignore[union-attr]  # it is held
 
 
-def test_an_invalid_statement_is_ignored_and_does_not_freeze_the_chain(store: SqliteStore) -> None:
+def test_a_malformed_or_forged_revocation_is_ignored_and_does_not_freeze_the_chain(
+    store: SqliteStore,
+) -> None:
     phone = ANNA.device("phone")
     forged = ANNA.seal(phone.records[0])
     phone.say(14, b"\x81\xa9statement\xc4\x01x")
@@ -180,7 +182,7 @@ def test_an_invalid_statement_is_ignored_and_does_not_freeze_the_chain(store: Sq
     assert store.statements() == []
 
 
-def test_a_statement_takes_effect_when_its_payload_arrives(store: SqliteStore) -> None:
+def test_a_revocation_takes_effect_when_its_payload_arrives(store: SqliteStore) -> None:
     phone, laptop = ANNA.device("phone"), ANNA.device("laptop")
     carried = state(laptop, ANNA.seal(phone.records[0]))
     take(store, [*phone.records, laptop.records[0], Record(carried.entry)])
@@ -367,7 +369,7 @@ def test_a_second_fork_of_the_kept_branch_freezes_again(store: SqliteStore) -> N
     assert evidence.seq == 4
 
 
-def test_statements_survive_a_restart(tmp_path: Path) -> None:
+def test_revocations_and_fork_resolutions_survive_a_restart(tmp_path: Path) -> None:
     kept, abandoned = forked()
     laptop = ANNA.device("laptop")
     first = SqliteStore(tmp_path / "l.db")
@@ -418,7 +420,7 @@ def test_a_chain_without_revocations_or_fork_resolutions_has_the_default_status(
     assert ChainStanding() == FREE
 
 
-def test_a_rebuild_reapplies_the_statements_in_chains(tmp_path: Path) -> None:
+def test_a_rebuild_reapplies_the_revocations_recorded_in_chains(tmp_path: Path) -> None:
     person = Person("anna")
     phone, laptop = person.device("phone"), person.device("laptop")
     last = phone.note()

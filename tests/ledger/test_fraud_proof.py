@@ -1,4 +1,4 @@
-"""Every breach found by ingestion or the trade fold yields a self-contained fraud proof."""
+"""Every detected breach of the chain or trade rules yields a self-contained fraud proof."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def lister() -> tuple[Author, Record, Record]:
 
 
 def unsigned(record: Record) -> Record:
-    """Return the record with an invalid signature, as a relay could send it inside a run."""
+    """Return the record with an invalid signature, as a relay could send it inside a batch."""
     entry = record.entry
     return Record(
         Entry(b"\x07" * 64 + entry.raw[SIGNATURE_BYTES:], entry.id, entry.body),
@@ -186,7 +186,7 @@ def test_a_timestamp_earlier_than_the_previous_entry_is_proven() -> None:
     assert proven(evidence_against(anna.records)).kind is ProofKind.TIME
 
 
-def test_corrupt_inner_signatures_do_not_prevent_a_proof() -> None:
+def test_entries_with_corrupt_signatures_prove_fraud_if_signed_successors_link_to_them() -> None:
     evidence = garbled()
     assert [len(element) for element in evidence.elements] == [2, 2]
     proven(evidence)
@@ -195,7 +195,9 @@ def test_corrupt_inner_signatures_do_not_prevent_a_proof() -> None:
     assert proof.elements[0][0].raw.startswith(NO_SIGNATURE)
 
 
-def test_a_proof_with_the_longest_runs_fits_the_limit_and_is_split_into_frames() -> None:
+def test_a_fork_proof_with_the_most_entries_allowed_fits_the_limit_and_is_split_into_frames() -> (
+    None
+):
     anna, other = (Author("anna") for _ in range(2))
     for author, text in ((anna, b"a"), (other, b"b")):
         author.genesis()

@@ -1,4 +1,4 @@
-"""Fork proofs from checkpoints: any two conflicting claims prove a fork, consistent ones never."""
+"""Checkpoints (signed Merkle roots) prove a fork if they contradict each other or an entry."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def proven(proof: Proof) -> Verified:
 
 
 @pytest.mark.parametrize("seq", [4, 6])
-def test_conflicting_claims_of_any_kind_at_one_seq_prove_a_fork(seq: int) -> None:
+def test_conflicting_entries_or_checkpoints_at_one_seq_prove_a_fork(seq: int) -> None:
     for left, right in product(sides(HONEST, seq), sides(LYING, seq)):
         verified = proven(fork(left, right))
         assert (verified.author, verified.seq) == (HONEST.public, seq)
@@ -162,7 +162,7 @@ def test_checkpoints_and_entries_that_do_not_conflict_make_no_valid_fork_proof()
             verify_proof(proof)
 
 
-def test_a_proof_needs_two_claims_in_canonical_order_that_match_its_rule() -> None:
+def test_a_fork_proof_needs_two_pieces_of_evidence_of_the_right_kind_in_canonical_order() -> None:
     good = fork(leaf_claim(HONEST, 4, 9), leaf_claim(LYING, 4, 9))
     one, other = good.claims
     entry = entry_side(HONEST, 4)
@@ -208,7 +208,7 @@ def test_every_truncation_of_a_checkpoint_fork_proof_is_refused() -> None:
         decode_proof(good + b"\x00")
 
 
-def test_a_leaf_claim_with_the_wrong_position_is_refused() -> None:
+def test_an_inclusion_proof_with_a_wrong_position_path_or_checkpoint_is_refused() -> None:
     good = leaf_claim(HONEST, 4, 9)
     check_claim(good)
     for claim in (
@@ -230,7 +230,7 @@ def test_a_claim_whose_checkpoint_has_an_extra_signature_line_is_refused() -> No
         check_claim(RootClaim(more.encode()))
 
 
-def test_a_malformed_claim_is_refused() -> None:
+def test_malformed_or_oversized_checkpoint_evidence_is_refused() -> None:
     good = encode_claim(leaf_claim(HONEST, 4, 9))
     at_count = len(good) - 32 * len(leaf_claim(HONEST, 4, 9).hashes) - 1
     for data in (

@@ -314,7 +314,7 @@ def test_a_whole_frame_is_refused_if_a_run_of_entries_ends_in_an_invalid_signatu
 
 
 @pytest.mark.parametrize("held", [1, 5, 11])
-def test_only_the_new_entries_of_a_partly_stored_run_are_appended(
+def test_only_the_new_entries_of_a_partly_stored_batch_are_appended(
     store: MemoryStore, ada: Author, held: int
 ) -> None:
     take(store, ada.records[:held])
@@ -333,7 +333,7 @@ def test_a_gap_splits_entries_into_two_runs_that_must_each_end_in_a_valid_signat
         take(store, swapped, SignatureCheck.RUNS)
 
 
-def test_a_chain_longer_than_the_run_limit_is_split_into_two_runs() -> None:
+def test_a_chain_with_more_entries_than_one_signature_may_cover_is_split_into_two_batches() -> None:
     bob = Author("bob")
     bob.genesis()
     for _ in range(RUN_MAX + 3):
@@ -363,7 +363,9 @@ def test_the_last_entry_stored_before_a_stock_violation_has_its_signature_verifi
 
 
 @pytest.mark.parametrize("breach", ["time", "stock"])
-def test_a_breach_is_proven_whichever_inner_signatures_a_relay_corrupts(breach: str) -> None:
+def test_a_breach_is_proven_even_if_a_relay_corrupts_any_signatures_before_the_last(
+    breach: str,
+) -> None:
     bob = Author("bob")
     bob.genesis()
     lot = bob.offer(100)

@@ -46,7 +46,7 @@ def test_the_buyers_proof_cannot_be_used_by_another_person():
         check(read_history(history_of(eve, buy_privately(ann, ben, ann.register(946)))))
 
 
-def test_a_bystander_cannot_claim_a_private_purchase_by_signing_its_buyer_link():
+def test_a_bystander_cannot_claim_a_private_purchase_by_signing_its_proof_with_their_own_key():
     ann, ben, eve = map(Owner, ("ann", "ben", "eve"))
     item = buy_privately(ann, ben, ann.register(946))
     (proof,) = proofs_among(item.openings)
@@ -73,7 +73,7 @@ def test_the_item_history_in_the_private_purchase_test_vector_verifies():
 
 
 @given(st.sampled_from(["buyer", "link", "endorsement"]), st.binary(max_size=70) | st.none())
-def test_a_payload_with_an_arbitrary_field_proves_nothing(name, value):
+def test_a_proof_of_purchase_with_an_altered_buyer_or_signature_is_invalid(name, value):
     history = read_history(bytes.fromhex(VECTORS["private_purchase"]["history"]))
     (proof,) = proofs_among(history.openings)
     (propose,) = (entry for entry in history.entries if entry.id == proof.trade)

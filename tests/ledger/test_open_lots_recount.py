@@ -36,7 +36,9 @@ def seller() -> Author:
     return one
 
 
-def test_the_lines_of_a_recount_add_up_to_the_remaining_stock(seller: Author) -> None:
+def test_a_recount_reports_the_listed_reserved_handed_over_and_remaining_stock(
+    seller: Author,
+) -> None:
     counted = _counted(seller, _stored(seller.records))
     assert [(line.kind, line.amount) for line in counted.lines] == [
         (CountKind.LISTED, 946),

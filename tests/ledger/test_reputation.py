@@ -84,7 +84,7 @@ def test_a_user_who_traded_only_with_strangers_has_partners_but_no_trust() -> No
     assert [partner.author for partner in found.partners] == [key("y")]
 
 
-def test_the_evidence_lists_partners_with_trade_counts_and_dates() -> None:
+def test_a_users_reputation_lists_trade_partners_with_trade_counts_and_dates() -> None:
     dealings = dealt(("ben", "cleo"), ("me", "ben"), ("cleo", "ben"))
     found = reputation(key("ben"), dealings, seen(dealings))
     assert {p.author: (p.trades, p.first_ms, p.last_ms) for p in found.partners} == {

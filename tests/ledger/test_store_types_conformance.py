@@ -123,7 +123,7 @@ def test_an_idempotency_key_matches_unless_it_was_stored_with_a_different_finger
 def test_only_the_last_steps_of_an_import_are_kept(
     store: SqliteStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Reusing one run id for all imports must not fill the disk."""
+    """Reusing one id for all imports must not fill the disk."""
     for module in (memory_store, rows_sqlite):
         monkeypatch.setattr(module, "IMPORT_STEPS_MAX", 3)
     for key in "abcd":
@@ -314,7 +314,7 @@ def test_reading_a_run_of_entries_respects_the_range_count_and_byte_limits(
     assert reader.run(key, 1, 100, 10) == []
 
 
-def test_a_run_read_from_the_store_ends_at_an_entry_whose_signature_was_verified(
+def test_a_range_read_from_the_store_ends_at_an_entry_whose_signature_was_verified(
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair

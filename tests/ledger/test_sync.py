@@ -572,7 +572,7 @@ def test_a_sync_session_parses_only_one_frame_ahead_of_validation() -> None:
     assert right.session.in_flight == found.size
 
 
-def test_a_frame_holds_at_most_one_run_of_each_author() -> None:
+def test_a_frame_holds_at_most_one_batch_of_entries_per_author() -> None:
     """Two batches of one author would merge, leaving the first one's signature unchecked."""
     left, right = Node(chain(KEYS[0], 600), chain(KEYS[1], 10)), Node()
     talk(left, right)

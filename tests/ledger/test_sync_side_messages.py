@@ -53,7 +53,7 @@ def carry(source: SyncSession, target: SyncSession) -> list[SyncEvent]:
     return hear(target, said(source))
 
 
-def test_statements_are_delivered_to_a_peer_that_supports_them() -> None:
+def test_revocation_and_fork_resolution_messages_reach_a_peer_that_supports_them() -> None:
     left, right = pair()
     left.state([b"one", b"two"])
     assert carry(left, right) == [StatementsTold((b"one",)), StatementsTold((b"two",))]

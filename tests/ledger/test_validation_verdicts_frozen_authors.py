@@ -92,7 +92,7 @@ def test_other_entries_are_refused_after_a_freeze(store: SqliteStore) -> None:
     assert street.head() == 3
 
 
-def test_a_finishing_entry_that_follows_a_refused_entry_is_refused_too(store: SqliteStore) -> None:
+def test_a_cancellation_that_follows_a_refused_entry_is_refused_too(store: SqliteStore) -> None:
     street = Street(store)
     note = street.anna.note()
     cancel = street.anna.say(EntryType.CANCEL, refs=(street.propose.entry.id,), facts=(0,))

@@ -209,7 +209,7 @@ def test_a_witness_cosigns_an_empty_tree_only_if_its_root_hash_is_correct() -> N
         assert isinstance(witness(EMPTY, AddCheckpoint(0, (), signed), KEY, AT_S), expected)
 
 
-def test_the_stored_note_has_only_the_authors_signature() -> None:
+def test_a_witness_stores_a_checkpoint_with_only_the_authors_signature() -> None:
     signed = checkpoint(0, 7)
     busy = signed.with_lines((WITNESS.cosign(signed.head.text, AT_S),))
     assert cosigned(EMPTY, AddCheckpoint(0, (), busy)).note == signed.encode()

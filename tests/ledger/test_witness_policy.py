@@ -72,7 +72,7 @@ def test_future_and_outdated_cosignatures_are_not_counted() -> None:
     assert not satisfied(cosigned(KEYS[0]), policy, NOW_S, since_s=NOW_S + 1).reached
 
 
-def test_an_invalid_cosignature_by_a_listed_witness_invalidates_the_note() -> None:
+def test_an_invalid_cosignature_by_a_listed_witness_invalidates_the_checkpoint() -> None:
     line = KEYS[1].cosign(b"another\n", NOW_S)
     with pytest.raises(RemoteError):
         satisfied(cosigned(KEYS[0]).with_lines((line,)), k_of(1, VERIFIERS), NOW_S)

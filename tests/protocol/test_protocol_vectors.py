@@ -270,7 +270,7 @@ def test_mailbox_request_vectors_parse_and_invalid_ones_are_refused() -> None:
             parse_request(bytes.fromhex(raw), case["holder"])
 
 
-def test_the_effective_root_statements_match_the_vectors_in_any_order() -> None:
+def test_the_revocation_and_fork_resolution_in_effect_match_the_vectors_in_any_order() -> None:
     case = read("statements")
     root, device = bytes.fromhex(case["root"]), bytes.fromhex(case["device"])
     for made in case["sets"]:

@@ -1,4 +1,4 @@
-"""Root statements: parsed strictly, merged as a set."""
+"""Parsing and merging the certificates, revocations and fork resolutions signed by a root key."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def opened(*told: object, kind: int = 4, key: SigningKey = ROOT) -> bytes:
 
 
 @pytest.mark.parametrize("statement", [SEAL, HEAL, CERTIFICATE, OPENED])
-def test_a_statement_round_trips(statement: Statement) -> None:
+def test_certificates_revocations_and_fork_resolutions_round_trip(statement: Statement) -> None:
     assert parse_statement(statement.raw) == statement
 
 
@@ -77,7 +77,9 @@ def test_a_statement_round_trips(statement: Statement) -> None:
         (STATEMENT_PREFIX.rjust(68, b"\x00") + b"\xc0", Code.BAD_FIELD),
     ],
 )
-def test_an_invalid_statement_is_refused(raw: bytes, code: Code) -> None:
+def test_a_malformed_or_forged_revocation_or_fork_resolution_is_refused(
+    raw: bytes, code: Code
+) -> None:
     with pytest.raises(RemoteError) as caught:
         parse_statement(raw)
     assert caught.value.code is code
@@ -99,7 +101,7 @@ def test_the_revocation_with_the_lowest_seq_counts_in_any_order() -> None:
         assert effective_revocation(order, ROOT.public, DEVICE.public) == SEAL
 
 
-def test_statements_by_another_root_have_no_effect() -> None:
+def test_revocations_and_fork_resolutions_need_the_right_root_key_and_device() -> None:
     strange = [
         Revocation.issue(OTHER, DEVICE.public, 1, A, 0),
         ForkResolution.issue(OTHER, DEVICE.public, 1, A, 0),

@@ -313,7 +313,7 @@ def test_a_giver_whose_goods_were_returned_need_not_be_paid(two: Deal) -> None:
     expect(two, TradeState.SETTLED)
 
 
-def test_a_trade_stays_in_custody_when_the_carrier_is_a_day_past_its_deadline(
+def test_a_trade_is_not_yet_disputed_when_the_carrier_holds_the_goods_a_day_too_long(
     carried: Deal,
 ) -> None:
     carried.agree().handover(1)

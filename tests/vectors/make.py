@@ -190,7 +190,7 @@ def frames() -> list[Json]:
 
 
 def statements() -> Json:
-    """Return sets of root statements about one device, and the statements that take effect."""
+    """Return sets of revocations and fork resolutions for a device, and those that take effect."""
     root, other = root_from_words(root_words(b"\x01" * 32)), SigningKey(b"\x09" * 32)
     device = DEVICE.public
     ids = [bytes([number]) * 32 for number in (0x10, 0x11)]

@@ -59,7 +59,7 @@ def test_an_export_in_an_older_format_passes_the_audit_with_a_note(capsys: Captu
 
 
 @pytest.mark.parametrize("extent", [None, {}, {"export": "a", "chains": 0, "last_seq": 1}], ids=str)
-def test_audit_reports_damage_if_the_extent_field_of_an_export_is_invalid(
+def test_audit_reports_damage_if_the_field_that_declares_an_exports_size_is_invalid(
     tmp_path: Path, capsys: Capture, lines: Lines, extent: object
 ) -> None:
     lines[0]["extent"] = extent

@@ -174,7 +174,7 @@ def test_an_export_has_the_same_verdict_on_a_fork_as_its_database(
 @pytest.mark.parametrize(
     "fields", [{"proof": "0101"}, {"proof": 7}, {"statements": ["00"]}, {"statements": 7}], ids=str
 )
-def test_audit_reports_damage_if_an_export_contains_an_invalid_proof_or_statement(
+def test_audit_reports_damage_if_an_export_has_a_malformed_fraud_proof_or_revocation_list(
     tmp_path: Path, capsys: Capture, fields: dict[str, Any]
 ) -> None:
     first, *rest = map(json.loads, SAMPLE.read_text().splitlines())

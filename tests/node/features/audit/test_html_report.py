@@ -152,7 +152,7 @@ def test_a_trade_is_drawn_with_a_link_for_each_cross_chain_reference() -> None:
         assert place(picture.marks[link.target]) < place(picture.marks[link.source])
 
 
-def test_offenders_are_drawn_first_and_next_to_their_trade_partners() -> None:
+def test_the_chain_of_a_proven_cheater_is_drawn_first_and_next_to_its_trade_partner() -> None:
     store = MemoryStore()
     for name in ("abe", "bob", "carl"):
         hold(store, Person(name).device("phone").records)
@@ -192,7 +192,7 @@ def test_revocations_resolved_forks_and_entries_after_a_revocation_are_drawn() -
     assert [mark.from_seq for mark in picture.marks if mark.above] == [3]
 
 
-def test_missing_damaged_and_trusted_ranges_are_drawn_differently(tmp_path: Path) -> None:
+def test_missing_damaged_and_pruned_entries_are_drawn_differently(tmp_path: Path) -> None:
     store = SqliteStore(tmp_path / "ledger.db")
     author = Author("gap")
     author.genesis()
@@ -315,7 +315,7 @@ def test_the_diagram_can_be_laid_out_for_chains_that_reference_each_other_in_a_c
     assert picture.links
 
 
-def test_chains_beyond_the_lane_limit_are_only_counted() -> None:
+def test_chains_that_do_not_fit_in_the_diagram_are_only_counted() -> None:
     store = MemoryStore()
     for number in range(PICTURE_LANES_MAX + 5):
         hold(store, Person(f"p{number}").device("phone").records)

@@ -227,7 +227,7 @@ def sealed(content: bytes) -> bytes:
 
 
 def samples() -> dict[str, bytes]:
-    """Return small bundles: a listing in a run with garbage signatures, a trade, an offender."""
+    """Return small encoded proof bundles for a listing, a forked chain and a breached trade."""
     anna = Author("anna")
     anna.genesis()
     lot = anna.offer(10)

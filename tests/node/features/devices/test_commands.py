@@ -180,7 +180,7 @@ def test_the_first_ledger_entry_of_a_device_created_with_the_trip_flag_hides_its
     reader.close()
 
 
-def test_a_trip_device_has_private_network_defaults_unless_overridden(tmp_path: Path) -> None:
+def test_an_anonymous_device_has_private_network_defaults_unless_overridden(tmp_path: Path) -> None:
     def made(name: str, *words: str) -> Config:
         path = tmp_path / name
         told = ["init", "--at", "52.375,4.884", "--yes", "--json", "--home", str(path), *words]
@@ -198,7 +198,7 @@ def test_a_trip_device_has_private_network_defaults_unless_overridden(tmp_path: 
 
 
 @pytest.mark.e2e
-def test_a_lost_trip_device_is_revoked_with_only_the_recovery_phrase(
+def test_a_lost_anonymous_device_is_revoked_with_only_the_recovery_phrase(
     phone: Device, tmp_path: Path, capsys: Capture
 ) -> None:
     words = ["--words-file", str(tmp_path / "words")]
@@ -226,7 +226,7 @@ def test_a_lost_trip_device_is_revoked_with_only_the_recovery_phrase(
         phone.says("down")
 
 
-def test_a_strangers_trip_device_does_not_match_the_users_recovery_phrase(
+def test_a_strangers_anonymous_device_cannot_be_revoked_with_the_users_recovery_phrase(
     phone: Device, tmp_path: Path, capsys: Capture
 ) -> None:
     trip = Device(tmp_path / "trip", capsys)

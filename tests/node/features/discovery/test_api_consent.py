@@ -36,7 +36,7 @@ def opted_in(folder: Path, *, trip: bool) -> Iterator[LocalNode]:
             node.stop()
 
 
-def test_a_trip_device_neither_runs_nor_offers_public_discovery(tmp_path: Path) -> None:
+def test_an_anonymous_device_neither_runs_nor_offers_public_discovery(tmp_path: Path) -> None:
     with opted_in(tmp_path, trip=True) as node:
         assert node.home.chosen().public_discovery
         with pytest.raises(LocalError, match="trip device cannot"):

@@ -67,7 +67,7 @@ def test_a_recall_is_shown_before_the_item_is_offered_or_requested(
     assert anna.says(capsys, "buy", "honey", "--yes", "--anyway")["state"] == "PROPOSED"
 
 
-def test_a_copied_code_is_flagged_and_the_makers_own_item_is_not(
+def test_an_item_with_a_copied_serial_code_is_flagged_and_the_makers_original_is_not(
     pair: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
     anna, bo = pair

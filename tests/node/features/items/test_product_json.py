@@ -39,7 +39,7 @@ def test_a_json_type_has_the_fields_of_its_struct(
     assert set(struct.__struct_fields__) ^ get_type_hints(json_type).keys() == differing
 
 
-def test_the_documented_values_are_those_of_the_enums() -> None:
+def test_the_literal_values_in_json_types_match_their_enums() -> None:
     assert set(get_args(responses.EventKind)) == set(ItemEventKind)
     assert set(get_args(responses.UserEventKind)) == BY_PERSON
     assert set(get_args(responses.FigureName)) == set(Fate)

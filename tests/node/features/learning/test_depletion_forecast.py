@@ -25,7 +25,7 @@ async def lane() -> AsyncIterator[Street]:
 
 
 @pytest.mark.parametrize(("within", "fires"), [(9, False), (30, True)])
-async def test_a_rule_requests_more_before_the_item_runs_out(
+async def test_a_restock_rule_fires_only_if_the_item_is_forecast_to_run_out_within_its_period(
     lane: Street, within: int, *, fires: bool
 ) -> None:
     (ann,) = await lane.settle("ann")

@@ -1,4 +1,4 @@
-"""Item-to-item recommendations, and the limits on hint notifications."""
+"""Item-to-item recommendations, and the limits on notifications about them."""
 
 from __future__ import annotations
 
@@ -49,19 +49,19 @@ def test_a_recurring_purchase_scores_higher_when_it_is_due_again() -> None:
     assert habits.suits(DRILL, 70, None).chance == 0
 
 
-def test_hints_are_limited_to_three_a_week() -> None:
+def test_recommendation_notifications_are_limited_to_three_a_week() -> None:
     dice, hints = np.random.default_rng(1), Hints()
     told = [day / 20 for day in range(20 * 60) if hints.is_worth(float(dice.random()), day / 20)]
     assert len(told) > 2 * 60 / 7
     assert all(sum(start <= day < start + 7 for day in told) <= HINTS_A_WEEK for start in told)
 
 
-def test_a_zero_score_never_causes_a_hint() -> None:
+def test_a_recommendation_with_a_zero_score_causes_no_notification() -> None:
     hints = Hints()
     assert not any(hints.is_worth(0.0, day) for day in range(10))
 
 
-def test_one_hint_per_product_type_per_week_and_future_timestamps_are_ignored() -> None:
+def test_a_product_type_is_recommended_once_a_week_and_future_dated_history_is_ignored() -> None:
     hints = Hints([900.0, 901.0, 902.0])
     told = [hints.is_worth(0.9, day, "food/honey") for day in (10, 11, 16, 17.5)]
     assert told == [True, False, False, True]

@@ -118,7 +118,9 @@ def test_a_header_can_mark_times_as_utc(tmp_path: Path, monkeypatch: pytest.Monk
         ("time,lat,lon\n2026-09-07 08:10,0,0\n", "it has no valid position"),
     ],
 )
-def test_a_file_without_tracks_is_refused(tmp_path: Path, text: str, reason: str) -> None:
+def test_an_empty_malformed_or_unusable_track_file_is_refused_with_the_reason(
+    tmp_path: Path, text: str, reason: str
+) -> None:
     path = tmp_path / "way"
     path.write_text(text)
     with pytest.raises(UsageError, match=reason):
@@ -137,7 +139,7 @@ def test_line_endings_and_encoding_do_not_change_a_track(
 
 
 def drives(tmp_path: Path, header: str, row: Callable[[int, int, str], str]) -> list[object]:
-    """Read three drives from CSV and return their ends. `row` gets the day, minute and position."""
+    """Return each trip's first and last latitude from a CSV log of `row(day, minute, position)`."""
     lines = [f"time,lat,lon{header}"]
     for day, start_ms in enumerate(STARTS_MS):
         for minute in range(11):
@@ -157,7 +159,7 @@ def drives(tmp_path: Path, header: str, row: Callable[[int, int, str], str]) -> 
         ({10}, "48.5,11.9", (48.0, 48.09)),
     ],
 )
-def test_location_errors_are_left_out(
+def test_gps_outliers_and_zero_coordinates_are_dropped_from_a_trip(
     tmp_path: Path, minutes: set[int], wrong: str, ends: tuple[float, float]
 ) -> None:
     found = drives(tmp_path, "", lambda _, minute, at: wrong if minute in minutes else at)

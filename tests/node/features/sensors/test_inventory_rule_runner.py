@@ -175,7 +175,7 @@ async def test_a_used_up_item_is_requested_only_if_the_inventory_has_no_spare(la
     assert [draft.lot["amount"] for draft in drafts.every() if draft.lot] == [946]
 
 
-async def test_removing_a_rule_dismisses_its_open_drafts(lane: Street) -> None:
+async def test_removing_a_rule_dismisses_the_pending_listings_that_it_drafted(lane: Street) -> None:
     (ann,) = await lane.settle("ann")
     drafts, _ = watching(ann, LOW)
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])

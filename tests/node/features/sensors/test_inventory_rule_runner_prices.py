@@ -57,7 +57,7 @@ async def test_approval_is_refused_if_the_price_has_changed(lane: Street, shown:
     assert (await drafts.agree(draft.id, "3.60-2.40EUR")).state == "done"
 
 
-def test_a_draft_from_an_older_release_still_loads() -> None:
+def test_an_offer_drafted_by_a_rule_in_an_older_release_still_loads() -> None:
     stored = (
         b'{"id":"ab12cd34","key":"k","thing":"00","name":"Oil","then":"offer","reason":"",'
         b'"lot":{"price":{"minor":600,"per_amount":946,"currency":"EUR"}},"made_ms":1}'

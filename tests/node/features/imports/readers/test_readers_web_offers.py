@@ -130,7 +130,7 @@ def test_line_endings_and_encoding_do_not_change_the_result(
 
 
 @pytest.mark.parametrize("stock", [{}, {"inventoryLevel": {"value": 5, "unitCode": "KGM"}}])
-def test_a_sold_out_row_has_the_same_tracking_key_as_the_row_in_stock(
+def test_a_product_is_identified_as_the_same_row_whether_sold_out_or_in_stock(
     stock: dict[str, object], tmp_path: Path
 ) -> None:
     path = tmp_path / "lots.jsonld"
