@@ -166,6 +166,8 @@ def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
             yield f"{path} was {old!r}, is {new!r}"
     elif path.endswith(".meaning") and isinstance(new, str) and new:
         return  # a setting's description is a message for people, which may be reworded
+    elif path.startswith("./v1/street.most.") and new >= old:
+        return  # these limits are not stored, and grow with the machine
     elif isinstance(old, dict) and isinstance(new, dict):
         for key, value in old.items():
             if key in new:

@@ -49,6 +49,12 @@ async def test_every_record_in_the_format_4_mail_and_delivery_databases_is_loade
         make_pictures(node, world.folder / "pictures")
         assert node.part(Grants).holders(Reason.MEMBER) == {ann.key.public, ben.key.public}
         assert [mail.owner for mail in node.mailbox_server.room.all()] == [ann.key.public] * 2
+    mail = (world.folder / "Holder/mail/mail.db", "messages")
+    later_fields = {"copy_of": "", "is_received": False}
+    stored[mail] = {
+        key: msgspec.msgpack.encode(msgspec.msgpack.decode(row) | later_fields)
+        for key, row in stored[mail].items()
+    }
     assert loaded == stored
 
 
