@@ -159,15 +159,20 @@ def _is_close(field: str, old: Any, new: Any) -> bool:
     return new == pytest.approx(old, rel=0, abs=_TOLERANCES[field])
 
 
+def _may_differ(path: str, old: Any, new: Any) -> bool:
+    """Allow a reworded description of a setting, and a limit that has grown with the machine."""
+    if path.endswith(".meaning"):
+        return isinstance(new, str) and bool(new)
+    return path.startswith("./v1/street.most.") and new >= old
+
+
 def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
     """Describe each value in `old` that `new` has lost or changed. New object keys are allowed."""
     if estimate := _ESTIMATE.fullmatch(path):
         if not _is_close(estimate[2], old, new):
             yield f"{path} was {old!r}, is {new!r}"
-    elif path.endswith(".meaning") and isinstance(new, str) and new:
-        return  # a setting's description is a message for people, which may be reworded
-    elif path.startswith("./v1/street.most.") and new >= old:
-        return  # these limits are not stored, and grow with the machine
+    elif _may_differ(path, old, new):
+        return
     elif isinstance(old, dict) and isinstance(new, dict):
         for key, value in old.items():
             if key in new:
