@@ -22,6 +22,7 @@ UNSEEN = {
         "recalls.json",  # only a list of ids, like queue.json
         "left-communities.json",  # also a list of ids
         "refills.json",  # an empty list
+        "partner-users.json",  # all fields are optional, and renamed ones are ignored
         "ratings.json",  # also empty once its trade has been looked up
         *("facts.json", "names.json", "shared.json", "street-host.json"),  # any text is valid
         *("copied.json", "street.json", "keys/witness.key"),  # any number is valid

@@ -120,6 +120,8 @@ _OTHERS: Final = {
         ]
     ),
     "left-communities.json": '["peer"]',
+    "partners.json": '{"peer":{"entry":{"link":"","at_ms":1,"is_removed":true}}}',
+    "partner-users.json": json.dumps({"peer": {"type": "Users", "members": [_ID]}}),
     "standing.json": '{"scores":[],"bans":[]}',
     "pooled.json": '{"season":1,"homes":{}}',
     "taken.json": '[{"wish":"ab","trade":"' + "A" * 43 + '="}]',
