@@ -16,6 +16,7 @@ from passby.node.market.listing_edit_entries import first_id
 from passby.node.parsing.display_formatting import money_with_sign
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import priced_in, terms_in
+from passby.node.trade import _stranded
 from passby.node.trade._model import agreement as _agreement
 from passby.node.trade._model import steps as _steps
 from passby.node.trade._model import view as _view
@@ -104,6 +105,8 @@ def negotiated_terms(
     view = _known or node.trading.views.of(trade)
     agreement, actions = view.agreement, view.actions.get(party, [])
     replacement = replacement_of(node.chains, trade)
+    if agreement.ledger.is_stranded and not agreement.is_unfinished(party):
+        replacement = _stranded.continuation_of(node.chains, trade, node.clock())
     has_new_price = is_negotiated(node.chains, trade)
     replaced = replaced_by(node.chains, trade) if has_new_price else None
     can_negotiate = _is_negotiable(node, view)

@@ -168,8 +168,8 @@ class NegotiatedTerms(TypedDict):
     """The fields of a trade about its price offers, deposits, issue and collection.
 
     Attributes:
-        replaced_by: The trade that continues this request at another price. If it is set, the
-            state `CANCELLED` does not mean that anybody has backed out.
+        replaced_by: The trade that continues this request at another price or on other devices. If
+            it is set, the state `CANCELLED` does not mean that anybody has backed out.
         replaces: The id of the request that this trade has replaced.
         price_note: A sentence such as "Anna accepted at €40", if the price was negotiated.
         price_offer: The newest price that was offered for an unanswered request.

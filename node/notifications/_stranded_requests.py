@@ -10,6 +10,7 @@ from collections.abc import Callable
 from passby.node.notifications.notice_store import Notice, notice_id, shortened
 from passby.node.participant import Participant
 from passby.node.storage._parties import is_unproven_request, own_party
+from passby.node.trade import _stranded
 from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Trade, TradeState
 
@@ -22,6 +23,8 @@ def notice_for(node: Participant, trade: Trade, title_of: Callable[[bytes], str]
     for leg in trade.legs:
         if leg.reserves or leg.lister is None or leg.lister not in chains.sealed:
             continue
+        if _stranded.is_repetition(chains, trade, node.clock()):
+            return None  # the original trade continues, or has its own notification
         me = own_party(chains, trade)
         if me == trade.taker != leg.lister:
             other = leg.lister

@@ -15,7 +15,7 @@ from passby.node.messages.message_store import is_between_devices
 from passby.node.storage._parties import is_unproven_request, own_party, ratings_by
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import back_by_ms, is_lent, terms_in
-from passby.node.trade import _completeness
+from passby.node.trade import _completeness, _stranded
 from passby.node.trade._availability import availability_of
 from passby.node.trade._model.agreement import Agreement
 from passby.node.trade._model.facts import DeliveryState, LedgerFacts, LegFacts, LocalFacts
@@ -96,6 +96,7 @@ class Agreements:
             frozenset(filter(chains.is_closed, trade.parties() - {chains.author})),
             self._clock(),
             trade.buyer is not None or not chains.private_trades.is_private(trade.propose),
+            _stranded.is_stranded(chains, trade),
         )
 
     def is_unfinished(self, trade: Trade) -> bool:

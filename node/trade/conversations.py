@@ -23,6 +23,7 @@ from passby.node.messages.messenger import Messenger
 from passby.node.storage import _parties
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, speaks_for
+from passby.node.trade import _stranded
 from passby.node.trade.replaced_trades import replacement_of
 from passby.protocol import _trade_events
 from passby.protocol.direct_messages import Message, MessageBody, MessageText, Quote
@@ -137,7 +138,12 @@ class Threads:
 
     def _live_trade(self, trade_id: bytes) -> bytes:
         """Return the id of the trade that has replaced a trade, or else `trade_id` itself."""
-        propose = self._propose_entry(trade_id)
+        chains, propose = self._chains, self._propose_entry(trade_id)
+        indexed = chains.trade_index.get(trade_id) if propose and chains.sealed else None
+        if indexed and any(party in chains.sealed for party in indexed.parties):
+            trade = fold_of(chains, trade_id, chains.now_ms())
+            if continuation := _stranded.continuation_of(chains, trade, chains.now_ms()):
+                return continuation.id
         steps = self._chains.reader.steps(trade_id, propose.author, 2) if propose else ()
         if all(step.entry.body.type != EntryType.CANCEL for step in steps):
             return trade_id  # avoids computing the state of every trade
@@ -198,7 +204,7 @@ class Threads:
         buyer = self._chains.private_trades.buyer_of(propose)
         parties = {buyer, *(lot.entry.author for lot in lots if lot is not None)}
         me = {self._chains.author}
-        return {party for party in parties if not speaks_for(self._chains, party, me)}
+        return {party for party in parties if not _parties.party_of(self._chains, party, me)}
 
     def is_trade(self, subject: bytes) -> bool:
         """Return whether `subject` is the id of a trade whose proposal is in the local ledger."""

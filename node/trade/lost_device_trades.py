@@ -8,6 +8,8 @@ been revoked, and provided that no goods have changed hands, the trade is replac
 - If the lost device was the buyer, the owner's new device proposes the same terms again, even
   though the stock is still reserved for the old trade. The seller's node cancels the old trade and
   accepts the new one.
+- If both were lost, the buyer's new device inherits the quote with the lost one's mail, and
+  proposes at it. Nobody can cancel the old trade (see `_stranded`).
 
 A new device without the lost one's keys cannot read a private sale. It sends its quote once the
 buyer's node has sent it the opening.
@@ -19,6 +21,7 @@ terms. Only trades with a single lot are replaced.
 from __future__ import annotations
 
 import logging
+import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
@@ -27,10 +30,13 @@ import trio
 
 from passby.node.clock import Clock
 from passby.node.home import _private_trades as _private_store
+from passby.node.home.rollback_guard import RestoredError
 from passby.node.market.listing_edit_entries import Successors, first_id, first_of
+from passby.node.messages import _inheritance
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import folded_trades, proposed_since, speaks_for, terms_in
+from passby.node.trade import _stranded
 from passby.node.trade.deposits import agreed_deposit_minor
 from passby.node.trade.fulfilled_requests import FulfilledRequests
 from passby.node.trade.price_negotiation import Quotes
@@ -43,7 +49,9 @@ from passby.protocol.payloads import LotTerms
 from passby.protocol.trade import Trade, TradeState
 
 _ACCEPTED: Final = frozenset({TradeState.RESERVED, TradeState.CONFIRMED})
-_TAKEOVER_NOTE: Final = "I lost my other device. Our trade continues here, on the same terms."
+_TAKEOVER_NOTE: Final = "I've moved my account. Our trade continues here, on the same terms."
+_RETRY_S: Final = 60
+"""Seconds between attempts to take a quote while this device may not sign yet."""
 log = logging.getLogger(__name__)
 
 
@@ -73,6 +81,7 @@ class DeviceTakeover:
         self._buyer_of = chains.private_trades.buyer_of
         self._clock = clock
         self._wakeup = trio.Event()
+        self._retry_s = math.inf
         self._to_cancel: dict[bytes, None] = {}
         """Ids of old trades to cancel in order to free their stock for the replacement trades.
 
@@ -211,7 +220,7 @@ class DeviceTakeover:
     async def run(self) -> None:
         """Propose the quoted replacement trades and cancel the replaced ones, until cancelled."""
         while True:
-            self._wakeup = trio.Event()
+            self._wakeup, self._retry_s = trio.Event(), math.inf
             for step in (self._renew_opened, self._take_quotes, self._cancel_replaced):
                 try:
                     await step()
@@ -220,7 +229,8 @@ class DeviceTakeover:
                 except Exception:  # logged with its traceback
                     # These trades come from peers, and a bad one must not stop the node.
                     log.exception("taking over a lost device's trades failed because of a bug")
-            await self._wakeup.wait()
+            with trio.move_on_after(self._retry_s):
+                await self._wakeup.wait()
 
     async def _take_quotes(self) -> None:
         for quote, old_trade in list(self._takeover_quotes()):
@@ -229,6 +239,8 @@ class DeviceTakeover:
             except RefusedError as error:
                 # One unavailable offer must not block the replacement of other trades.
                 log.info("could not renew trade %s: %s", old_trade.id.hex()[:12], error)
+                if isinstance(error, RestoredError):
+                    self._retry_s = _RETRY_S
 
     async def _take_quote(self, quote: Quote, old_trade: Trade) -> None:
         new_trade = self._find_own_proposal(quote.lot, old_trade.propose.at_ms)
@@ -245,7 +257,10 @@ class DeviceTakeover:
             )
             if (request := self._fulfilled_requests.request_of(old_trade.id)) is not None:
                 self._fulfilled_requests.note(request, new_trade.id, 1)
-        elif TradeState.CONFIRMED is old_trade.state is new_trade.state:
+        elif (
+            old_trade.taker == self._trade_service.me
+            and TradeState.CONFIRMED is old_trade.state is new_trade.state
+        ):
             await self._trade_service.cancel(old_trade.id)
 
     def _takeover_quotes(self) -> Iterator[tuple[Quote, Trade]]:
@@ -265,7 +280,7 @@ class DeviceTakeover:
             terms = _single_lot_terms(self._chains, trade)
             lister = trade.legs[0].lister
             if (
-                trade.taker == self._trade_service.me
+                _inheritance.receives_for(self._chains, self._trade_service.me, trade.taker)
                 and trade.state in _ACCEPTED
                 and terms is not None
                 and lister is not None
@@ -275,6 +290,7 @@ class DeviceTakeover:
                 and (quote.amount, quote.currency) == (terms.amount, terms.currency)
                 and quote.total_minor <= terms.total_minor
                 and self._is_same_listing(terms.lot, quote.lot)
+                and _stranded.continuation_of(self._chains, trade, now_ms) is None
             ):
                 yield quote, trade
 

@@ -22,7 +22,9 @@ from passby.geo.cells import cell_at
 from passby.ledger.open_lots import said_in
 from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only, share_of
+from passby.node.messages import _inheritance
 from passby.node.messages.messenger import Messenger
+from passby.node.storage import _parties
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, offer_of, pending_proposals, terms_in
 from passby.node.trade.limits import ASKED_TOLD_MAX, PROPOSE_SKEW_MAX_S, QUOTE_FOR_S
@@ -362,14 +364,15 @@ class Quotes:
         """Return the total price that we quoted the buyer for each of our offers in a trade.
 
         The result is keyed by offer id. A quote is valid for one trade, but can be used again if
-        that trade's stock was released without the trade being cancelled.
+        that trade's stock was released without the trade being cancelled. A quote to a revoked
+        device passes to its owner's other devices.
         """
         at_ms = trade.propose.at_ms
         amounts = {leg.lot: leg.amount for leg in trade.legs if leg.lister == self._chains.author}
         return {
             body.lot: body.total_minor
             for message in self._messenger.said(MessageKind.QUOTE)
-            if message.to == trade.taker
+            if _inheritance.receives_for(self._chains, trade.taker, message.to)
             and isinstance(body := message.body, Quote)
             and amounts.get(body.lot) == body.amount
             and message.at_ms - PROPOSE_SKEW_MAX_S * 1000 <= at_ms <= body.valid_until_ms
@@ -400,7 +403,7 @@ class Quotes:
             return []
         since_ms -= PROPOSE_SKEW_MAX_S * 1000
         now_ms = self._clock()
-        is_theirs = taker.__eq__
+        is_theirs = {taker, *_parties.devices_of(self._chains, taker)}.__contains__
         return [
             *reservations_of(
                 self._chains, lots, since_ms, now_ms, is_theirs, besides, called_off=True

@@ -36,7 +36,7 @@ from passby.node.storage.trade_queries import (
     parties_of,
     receipts_for,
 )
-from passby.node.trade import _collaborators, _deadlines, _pickup_note, _replacements
+from passby.node.trade import _collaborators, _deadlines, _pickup_note, _replacements, _stranded
 from passby.node.trade._model import turns as _turns
 from passby.node.trade.accept import AvailableStock, ProposalAcceptor
 from passby.node.trade.deposits import lacks_deposit
@@ -256,6 +256,8 @@ class TradeService:
 
     def code_for(self, trade: Trade, leg: Leg) -> str | None:
         """Return the handover code for one offer's goods (`leg`), or None if not receivable."""
+        if _stranded.is_stranded(self._chains, trade):
+            return None
         return self._handovers_for_codes(trade).code_for(trade, leg)
 
     def return_code(self, trade: Trade, *, also_kept: bool = False) -> str | None:

@@ -471,8 +471,15 @@ class Reputations:
         return [
             mark._replace(is_put_right=mark.is_put_right or self._have_met(mark, proposed_ms))
             for mark in marks
-            if mark.is_so(now_ms)
+            if mark.is_so(now_ms) and not self._is_excused(mark)
         ]
+
+    def _is_excused(self, mark: Mark) -> bool:
+        """Return whether a pickup was missed because all its devices had been revoked by then."""
+        revoked_ms = (_parties.revoked_at_ms(self._chains, party) for party in mark.parties)
+        return mark.kind is MarkKind.NOBODY_CAME and all(
+            at_ms is not None and not mark.is_so(at_ms) for at_ms in revoked_ms
+        )
 
     def _have_met(self, mark: Mark, proposed_ms: int) -> bool:
         """Return whether the parties to a no-show have since fulfilled a later trade together."""

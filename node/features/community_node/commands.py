@@ -216,7 +216,9 @@ def _street_remove_node(session: Session, *, words: tuple[str, ...], is_self: bo
         raise UsageError(
             _("Specify one node by its name or peer ID."), session.line("community nodes")
         )
-    _print_nodes(session, session.call(_partner_api.PartnersFeature.remove, matches[0]))
+    remaining = session.call(_partner_api.PartnersFeature.remove, matches[0])
+    session.note(_("Removed the node from the community."))
+    _print_nodes(session, remaining)
 
 
 def _print_nodes(session: Session, response: _partner_api.PartnerNodes) -> None:

@@ -255,6 +255,7 @@ def _status_lines(session: Session, state: dict[str, Any]) -> list[str]:
     link = state["link"] or _(
         "{address} (only from browsers on this computer)", address=f"http://{state['address']}"
     )
+    all_safe = [_("All guests have a backup on another node.")] if state["up"] else []
     return [
         headline,
         *formatting.facts(
@@ -282,7 +283,7 @@ def _status_lines(session: Session, state: dict[str, Any]) -> list[str]:
             ]
         ),
         *(_https_lines(state["https"]) if state["https"] else ()),
-        *_risk_lines(session, len(state["at_risk"])),
+        *(_risk_lines(session, len(state["at_risk"])) or all_safe),
     ]
 
 

@@ -43,6 +43,7 @@ class LedgerFacts(NamedTuple):
         steps: the entries that the parties may write, except a gift's automatic receipts.
         revoked: the parties whose device in this trade has been revoked or frozen.
         is_buyer_known: False for a private purchase that this device cannot open yet.
+        is_stranded: whether the trade cannot go ahead, because devices have been revoked.
     """
 
     trade: Trade
@@ -52,6 +53,7 @@ class LedgerFacts(NamedTuple):
     revoked: frozenset[bytes]
     now_ms: int
     is_buyer_known: bool = True
+    is_stranded: bool = False
 
 
 class LocalFacts(NamedTuple):

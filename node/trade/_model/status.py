@@ -19,6 +19,8 @@ def status_of(agreement: Agreement, availability: Availability) -> TradeStatus:
     trade = agreement.trade
     if agreement.collection is not None:
         return "collected"
+    if agreement.ledger.is_stranded:
+        return "withdrawn" if trade.state is TradeState.PROPOSED else "cancelled"
     match status := STATUS_OF_STATE[trade.state]:
         case "requested" if availability != "available":
             return "unavailable"

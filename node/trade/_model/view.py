@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import Final
 
 from passby.node._trade_status import STATUSES, Stage, TradeStatus
 from passby.node.trade._model.agreement import Agreement
@@ -14,6 +15,8 @@ from passby.node.trade._model.steps import STEPS
 from passby.node.trade._model.turns import Turn, turns_of
 from passby.protocol._trade_events import TradeEvent
 from passby.protocol.entry_types import EntryType
+
+_STEPS_WHEN_STRANDED: Final = frozenset({"say", "refund", "deposit-returned"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,4 +86,10 @@ def view_of(ledger: LedgerFacts, events: Iterable[TradeEvent], local: LocalFacts
     if local.is_buyer_blocked:
         actions[local.me] = [step for step in actions.get(local.me, ()) if step == "cancel"]
         return View(agreement, local, status, [], actions)
+    if ledger.is_stranded and status != "collected":
+        actions = {
+            party: [step for step in steps if step in _STEPS_WHEN_STRANDED]
+            for party, steps in actions.items()
+        }
+        return View(agreement, local._replace(delivery=None), status, [], actions)
     return View(agreement, local, status, turns_of(agreement), actions)

@@ -107,6 +107,8 @@ def explanation_of(view: View) -> str:
         )
     if local.is_buyer_blocked:
         return _("You have blocked this person.")
+    if agreement.ledger.is_stranded and view.stage == "ended":
+        return _("This has ended because one of you moved to another device or server.")
     text = STATUSES[view.status].explanation
     sentences = (
         [_(text)]

@@ -40,7 +40,8 @@ async def leave(visit: RequestContext) -> Response:
     """
     device = visit.query.get("device") or None
     (last,) = visit.node.ledger.log(author=device, limit=1)["entries"]
-    response = await visit.page("leave", last=last, is_old=device is not None)
+    links = visit.node.participant.part(_community.Hosted).recovery_links()
+    response = await visit.page("leave", last=last, is_old=device is not None, recovery_links=links)
     response.headers["Cache-Control"] = "no-store"
     return response
 

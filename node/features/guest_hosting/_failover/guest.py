@@ -16,6 +16,7 @@ from passby.node.home.data_directory import Home
 from passby.node.home.rollback_guard import RestoredError
 from passby.node.network.backoff import Backoff
 from passby.node.network.dial_race import peer_of
+from passby.node.notifications.notice_store import Notice, notice_id
 from passby.protocol._community_messages import KeepReceived, MaySign, Request
 from passby.protocol.direct_messages import Message
 from passby.protocol.errors import LocalError, RefusedError, RemoteError
@@ -53,6 +54,7 @@ class Guest:
         service.tasks["change detection"] = self._changes.run
         service.tasks["postponed steps"] = self._resume
         service.health.checks["second copy"] = self._check
+        service.lost_device.on_listed_again.append(self._notify_of_move)
 
     def record(self) -> GuestRecord:
         return self._files.guest(self._node.chains.author)
@@ -64,6 +66,11 @@ class Guest:
         if self.record().is_safe and not self._service.daily_backup.fault:
             return True, _("another server has your backup"), ""
         return False, _("no other server has a current backup"), ""
+
+    async def _notify_of_move(self, _relisted: object) -> None:
+        key = notice_id("moved", self._node.chains.author)
+        text = _("Your account is now on this server. Use this address from now on.")
+        self._service.notices.add(Notice(key, "reminder", text, self._node.clock(), link="/node"))
 
     def _on_visit(self, method: str) -> None:
         self._visited_ms = self._node.clock()

@@ -350,6 +350,88 @@ async def test_both_parties_are_told_to_repeat_a_request_that_was_not_accepted(t
         assert sum("request it again" in each.text for each in party.service.notices.latest()) == 1
 
 
+async def moved_during_a_trade(town, movers, *, is_accepted):
+    """Return the remaining host, the seller Anna, the buyer Bo, and their original trade."""
+    elm, oak = await town.community("Elm", "Oak")
+    guests = {
+        name: await town.guest(name, elm if name in movers else oak) for name in ("Anna", "Bo")
+    }
+    lot = await publish(guests["Anna"].node)
+    await trio.sleep(5)
+    trade = await guests["Bo"].node.trading.trade_service.propose(lot, 100)
+    await trio.sleep(5)
+    if is_accepted:
+        await guests["Anna"].node.trading.trade_service.accept(trade.id)
+    await trio.sleep(70)
+    for machine in (elm, *map(guests.get, movers)):
+        await machine.crash()
+    for name in guests.keys() - movers:  # a host that is cut off signs only after a visit
+        for callback in guests[name].node.part(Hosted).on_visit:
+            callback("GET")
+    for name in movers:
+        guests[name] = await town.guest(name, oak, replaces=guests[name])
+        assert notified(guests[name], "now on this server") == 1
+    return oak, guests["Anna"], guests["Bo"], trade
+
+
+def notified(guest, text):
+    return sum(text in notice.text for notice in guest.service.notices.latest())
+
+
+def open_trades(guest):
+    return [trade.id for trade in guest.node.trading.own_trades.open()]
+
+
+MOVERS = [("Anna", "Bo"), ("Bo", "Anna"), ("Anna",), ("Bo",)]
+
+
+@pytest.mark.parametrize("movers", MOVERS, ids="-".join)
+@story
+async def test_an_agreed_trade_continues_once_whoever_moves(town, movers):
+    oak, anna, bo, old = await moved_during_a_trade(town, movers, is_accepted=True)
+    (new,) = open_trades(bo)
+    for guest in (anna, bo):
+        assert open_trades(guest) == [new]
+        assert not notified(guest, "request it again")
+        shown = await guest.api.get(f"/v1/trades/{old.id.hex()}")
+        assert (shown["view"]["stage"], shown["code"]) == ("ended", None)
+        if len(movers) == 2:
+            assert shown["replaced_by"]["id"] == new.hex()
+        assert len((await guest.api.get("/v1/threads", requests=True))["threads"]) == 1
+        overdue_ms = old.legs[0].handover_until_ms + 30 * 24 * 3_600_000
+        with patch.object(guest.node.reputations, "_clock", return_value=overdue_ms):
+            assert not guest.node.reputations.marks_in(
+                guest.node.trading.trade_service.trade(old.id)
+            )
+    seller, buyer = anna.node.trading.trade_service, bo.node.trading.trade_service
+    await seller.handover(new, buyer.code(buyer.trade(new)), None)
+    await trio.sleep(5)
+    await buyer.receive(new, None)
+    await seller.paid(new, None)
+    await trio.sleep(70)
+    if movers == ("Anna", "Bo"):  # the seller's quote is in his backup
+        await bo.crash()
+        bo = await town.guest("Bo again", oak, replaces=bo)
+    assert open_trades(anna) == open_trades(bo) == []
+
+
+@pytest.mark.parametrize("movers", MOVERS, ids="-".join)
+@story
+async def test_an_unanswered_request_ends_and_can_be_repeated_whoever_moves(town, movers):
+    _oak, anna, bo, old = await moved_during_a_trade(town, movers, is_accepted=False)
+    for guest in (anna, bo):
+        assert (await guest.api.get(f"/v1/trades/{old.id.hex()}"))["view"]["stage"] == "ended"
+        assert notified(guest, "request it again") == ("Anna" in movers)
+    if "Anna" in movers:
+        assert open_trades(anna) == open_trades(bo) == []
+        await bo.api.post("/v1/trades", {"lot": old.legs[0].lot.hex(), "amount": 100})
+        await trio.sleep(5)
+    (new,) = open_trades(anna)
+    await anna.node.trading.trade_service.accept(new)
+    await trio.sleep(5)
+    assert (await bo.api.get(f"/v1/trades/{new.hex()}"))["code"]
+
+
 @story
 async def test_a_full_node_runs_one_recovery_per_guest_and_can_resume_it(town, monkeypatch):
     elm, oak = await town.community("Elm", "Oak")
