@@ -12,13 +12,13 @@ from passby.node.participant import Participant
 from passby.node.storage._parties import is_unproven_request, own_party
 from passby.node.trade import _stranded
 from passby.protocol.i18n import gettext as _
-from passby.protocol.trade import Trade, TradeState
+from passby.protocol.trade import Trade
 
 
 def notice_for(node: Participant, trade: Trade, title_of: Callable[[bytes], str]) -> Notice | None:
     """Return the notification about a request that can no longer be accepted, or None."""
     chains = node.chains
-    if trade.state is not TradeState.PROPOSED or chains.author in chains.sealed:
+    if not _stranded.is_stranded(chains, trade) or chains.author in chains.sealed:
         return None
     for leg in trade.legs:
         if leg.reserves or leg.lister is None or leg.lister not in chains.sealed:

@@ -397,7 +397,7 @@ async def test_an_agreed_trade_continues_once_whoever_moves(town, movers):
         assert (shown["view"]["stage"], shown["code"]) == ("ended", None)
         if len(movers) == 2:
             assert shown["replaced_by"]["id"] == new.hex()
-        assert len((await guest.api.get("/v1/threads", requests=True))["threads"]) == 1
+        assert len(guest.service.threads.all(requests=True)["threads"]) == 1
         overdue_ms = old.legs[0].handover_until_ms + 30 * 24 * 3_600_000
         with patch.object(guest.node.reputations, "_clock", return_value=overdue_ms):
             assert not guest.node.reputations.marks_in(
