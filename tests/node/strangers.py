@@ -23,7 +23,10 @@ HOUR_MS = HOUR_S * 1000
 
 
 def story(test):
-    """Run `test(world, ann, ben, ...)` on virtual time. A `setup` argument selects the world."""
+    """Decorate `test(world, ann, ben, ...)` to run on a simulated network with virtual time.
+
+    The test's optional `setup` argument selects the kind of always-on node, if any.
+    """
 
     def run(**arguments):
         async def play(rng):

@@ -1,4 +1,4 @@
-"""Runs several nodes in one process, with real node code on either network and store."""
+"""Runs several real nodes in one process, in memory or with libp2p and ledgers on disk."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ class Household:
         self.wide = False
 
     async def start(self) -> None:
-        """Start a participant on the existing store."""
+        """Start this node on its existing ledger."""
         maker = self.street.maker
         self.network = maker.again(self.address) if self.address else maker.node(self.name)
         self.scope, self.gone = trio.CancelScope(), trio.Event()
@@ -140,18 +140,18 @@ class Household:
                 await self.participant.run(task_status=task_status)
 
     async def stop(self) -> None:
-        """Stop the participant. The store keeps what was committed."""
+        """Stop this node. Its ledger retains all committed entries."""
         self.scope.cancel()
         await self.gone.wait()
 
     async def restart(self, *neighbours: Household) -> None:
-        """Restart with a new participant on the same store, and connect to `neighbours`."""
+        """Restart this node on the same ledger, and connect to `neighbours`."""
         await self.stop()
         await self.start()
         await self.join(*neighbours)
 
     async def join(self, *others: Household) -> None:
-        """Connect to others."""
+        """Connect this node to each of `others`, without an invite or a vouch."""
         for other in others:
             await self.network.connect(other.network.addresses()[0])
 
@@ -181,7 +181,7 @@ class Household:
         return lot in self.participant.market.offers
 
     def remaining(self, lot: bytes) -> int | None:
-        """Return the remaining amount in the order book, checking it against the ledger."""
+        """Return an offer's stock, or None if unlisted. Assert that book and ledger agree."""
         found = self.participant.market.offers.get(lot)
         stock = self.participant.chains.reader.lot(lot)
         if found is None or stock is None:
@@ -196,7 +196,7 @@ class Household:
             return None
 
     async def sees(self, trade: bytes, state: TradeState) -> Trade:
-        """Wait until this household sees the trade in `state`."""
+        """Wait until the trade is in `state` on this node, and return the trade."""
 
         def look() -> bool:
             found = self.trade(trade)
@@ -227,7 +227,7 @@ class Street:
         self.clock = TurnedClock()
 
     async def settle(self, *names: str, home: int = HOME) -> list[Household]:
-        """Start households that are all connected to each other."""
+        """Start a node for each name, connect them all, and wait until they have synced."""
         found = [await self.open(name, home=home) for name in names]
         for at, household in enumerate(found):
             await household.join(*found[:at])
@@ -245,7 +245,7 @@ class Street:
         of: Household | None = None,
         trip: bool = False,
     ) -> Household:
-        """Start an unconnected household, or another device of the user `of`."""
+        """Start an unconnected node for a new user, or for another device of the user `of`."""
         household = Household(self, name, home, network_id)
         household.trip = trip
         if of is not None:
@@ -254,7 +254,7 @@ class Street:
         return household
 
     def pass_time(self, ms: int, *households: Household) -> None:
-        """Advance the clock, and have the households accept the jump and check deadlines."""
+        """Advance the clock, and have the given nodes accept the jump and check deadlines."""
         for household in households:
             household.participant.chains.clock_guard.accept()
         self.clock.ahead_ms += ms
@@ -264,7 +264,7 @@ class Street:
 
 @asynccontextmanager
 async def street(maker: Maker, folder: Path | None = None) -> AsyncIterator[Street]:
-    """Yield a `Street` whose households stop when the block ends."""
+    """Yield an empty test network, whose nodes are stopped when the block ends."""
     async with trio.open_nursery() as nursery:
         yield Street(maker, folder, nursery)
         nursery.cancel_scope.cancel()

@@ -32,9 +32,7 @@ def write(folder, files):
 @pytest.mark.parametrize(
     ("groups", "files"), [("0::/a/b", V2), ("4:memory:/a/b\n2:cpu,cpuacct:/a/b", V1)]
 )
-def test_the_limits_of_enclosing_control_groups_count_only_for_their_processes(
-    tmp_path, groups, files
-):
+def test_a_parent_cgroups_limits_apply_only_to_processes_inside_it(tmp_path, groups, files):
     write(tmp_path / "proc", {"7/cgroup": groups, "meminfo": "MemAvailable:  100 kB"})
     write(tmp_path / "sys/fs/cgroup", files)
     assert _machine.memory_bytes(tmp_path, 7) == 9000

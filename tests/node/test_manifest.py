@@ -61,7 +61,7 @@ def test_backup_files_are_known_files_of_the_data_directory(manifest):
     assert set(manifest.backup_files) <= set(re.findall(r"(?m)^([\w.]+):", described))
 
 
-def test_a_feature_is_disabled_with_the_features_that_it_requires(monkeypatch):
+def test_disabling_a_feature_also_disables_the_features_that_require_it(monkeypatch):
     monkeypatch.setattr(features, "ENABLED", [name for name in features.ENABLED if name != "rides"])
     remaining = {manifest.package.rpartition(".")[2] for manifest in manifests.__wrapped__()}
     assert remaining == {*features.ENABLED, "lab"} - {

@@ -59,7 +59,7 @@ class Terminal:
         return outputs[0]
 
     def paste(self, output: str, command: str) -> str:
-        """Run the first hint in `output` that starts with `passby COMMAND`."""
+        """Run the first `passby COMMAND ...` line that `output` suggests, and return its output."""
         hint = re.search(f"passby ({command} .*)", output)
         assert hint, output
         return self(hint[1])
@@ -115,7 +115,7 @@ def _list_half_of_the_bottle(sam: Terminal) -> None:
 
 
 def _notify_the_driver_once(dana: Terminal) -> str:
-    """Return the output of `passby notifications` that has the notification."""
+    """Assert that the driver is notified of the offer only once, and return the CLI output."""
     news = dana.until("news", "On your way")
     offer = "“DOT 5.1 brake fluid.*”, €6"
     assert re.search(rf"{offer}, estimated \d min detour, .* at about \d", news)

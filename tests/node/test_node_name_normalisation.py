@@ -62,7 +62,9 @@ def test_two_spellings_of_a_name_match_everywhere(one: str, other: str) -> None:
 
 
 @pytest.mark.parametrize(("one", "other"), [("ガス", "カス"), ("ข้าว", "ขาว"), ("कम", "काम")])
-def test_marks_that_distinguish_words_are_kept(one: str, other: str) -> None:
+def test_name_folding_preserves_diacritics_that_distinguish_japanese_thai_or_hindi_words(
+    one: str, other: str
+) -> None:
     assert folded(one) != folded(other)
 
 

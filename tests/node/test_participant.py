@@ -1,4 +1,4 @@
-"""Participants from listing to receipt, over both networks and both stores."""
+"""Listings, trades and sync between in-process nodes, in memory or with libp2p and SQLite."""
 
 from __future__ import annotations
 
@@ -513,7 +513,7 @@ async def test_proposals_for_own_unknown_or_ended_listings_are_refused(lane: Str
 
 
 @pytest.mark.slow
-async def test_a_restart_before_each_step_loses_nothing(tmp_path: Path) -> None:
+async def test_a_trade_completes_despite_a_node_restart_before_each_step(tmp_path: Path) -> None:
     async with street(MemoryMaker(), tmp_path) as here:
         ann, ben = await here.settle("ann", "ben")
         lot = await ann.list()
@@ -635,7 +635,7 @@ async def test_an_entry_is_not_gossiped_if_all_peers_follow_its_author(lane: Str
 
 
 @pytest.mark.slow
-async def test_a_topic_over_its_gossip_budget_relies_on_sync_alone(lane: Street) -> None:
+async def test_a_node_stops_gossiping_on_a_topic_that_exceeds_its_rate_limit(lane: Street) -> None:
     ann = await lane.open("ann")
     gossip = ann.participant.gossip
     ben = await lane.open("ben", network_id=b"another" + bytes(25))

@@ -1,4 +1,4 @@
-"""What the API and the web app tell a buyer, and what they show to a bystander."""
+"""Privacy notices for buyers in the API, web app and CLI, and what non-parties see of a trade."""
 
 from __future__ import annotations
 

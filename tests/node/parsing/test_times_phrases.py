@@ -170,7 +170,9 @@ def test_colloquial_time_ranges_are_parsed(text: str, expected: str) -> None:
         ("Next Friday", ("25 December 2026", "1 January 2027")),
     ],
 )
-def test_an_ambiguous_date_raises_a_question(text: str, readings: tuple[str, str]) -> None:
+def test_an_ambiguous_date_raises_an_error_that_offers_both_interpretations(
+    text: str, readings: tuple[str, str]
+) -> None:
     with pytest.raises(AmbiguousInput) as asked:
         parse_until(f"until {text} 18:00", NOW, TZ)
     assert asked.value.readings == readings

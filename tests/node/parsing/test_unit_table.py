@@ -1,4 +1,4 @@
-"""Sentences, flags and the tagger's slots read the same units, and display them as typed."""
+"""Parsing and displaying units. The tagger is the model that labels the words of a sentence."""
 
 from __future__ import annotations
 
@@ -52,7 +52,9 @@ def test_the_amount_option_accepts_abbreviated_units(text: str, value: int, unit
         ("16 oz hammer", None), ("shelf, 80 cm", None), ("3 scones", 3), ("2 stone planters", 2),
     ],
 )  # fmt: skip
-def test_a_size_or_a_noun_is_not_a_measured_amount(text: str, count: int | None) -> None:
+def test_a_product_size_or_a_word_that_resembles_a_unit_is_not_parsed_as_the_quantity(
+    text: str, count: int | None
+) -> None:
     assert take_amount(text, "us", None).amount == (count and (count, Unit.PIECE))
 
 

@@ -135,7 +135,7 @@ async def test_photos_of_inventory_items_are_kept_as_long_as_the_items(tmp_path:
     assert await store.read(lamp, SMALL)
 
 
-async def test_a_photo_comes_from_any_peer_that_has_it_and_a_false_one_is_penalised(
+async def test_a_photo_is_fetched_from_any_peer_and_a_peer_that_sends_wrong_data_is_penalised(
     tmp_path: Path,
 ) -> None:
     small, large = jpeg(7), jpeg(7, 400)

@@ -37,7 +37,7 @@ def shorten_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class DamagedStreet:
-    """Ann's ledger stays healthy. Ben's is the one to damage, and `reset` restores it."""
+    """Two test nodes: Ann's ledger stays healthy, and Ben's is damaged until `reset` is called."""
 
     def __init__(self, lane: Street, ann: Household, ben: Household) -> None:
         assert lane.folder is not None
@@ -73,11 +73,12 @@ class DamagedStreet:
         Path(shutil.copy(self.healthy, self.path.with_suffix(".new"))).rename(self.path)
 
     def sql(self, statement: str, *parameters: object) -> None:
-        """Change Ben's ledger. The statement must affect a row."""
+        """Run an SQL statement on Ben's ledger, and assert that it affects a row."""
         with connect(self.path) as db:
             assert db.execute(statement, parameters).rowcount > 0
 
     def place(self, entry_id: bytes) -> int:
+        """Return an entry's row key in the `entries` table."""
         with closing(SqliteReader.open(self.healthy)) as reader:
             record = reader.record(entry_id)
             assert record is not None

@@ -130,7 +130,7 @@ async def test_a_frame_that_hits_a_full_disk_does_not_fail_the_rest_of_its_batch
     assert chains.head_seq(author) == 1
 
 
-async def test_cached_chain_heads_update_after_bulk_ingest_and_after_a_missed_notification(
+async def test_cached_chain_heads_update_after_bulk_ingest_and_when_a_stored_entry_arrives_again(
     storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     heard: list[set[bytes]] = []

@@ -120,14 +120,14 @@ def test_a_killed_helper_is_detected_and_a_new_one_continues(
 class Dying(BulkProcess):
     """A helper that commits and is killed before it responds."""
 
-    def take(self, frames):  # type: ignore[no-untyped-def]  # as BulkHelper.take
+    def take(self, frames):  # type: ignore[no-untyped-def]  # as BulkProcess.take
         super().take(frames)
         self.kill()
         raise BulkWriterGoneError("killed")
 
 
 @pytest.mark.slow
-def test_entries_committed_by_a_dying_helper_count_as_duplicates(
+def test_entries_committed_just_before_the_helper_dies_count_as_duplicates_on_retry(
     path: Path, records: list[Record]
 ) -> None:
     helper = Dying(path)
@@ -143,7 +143,7 @@ def test_entries_committed_by_a_dying_helper_count_as_duplicates(
     store.close()
 
 
-def test_frames_after_a_refused_one_in_the_same_session_are_skipped(
+def test_frames_after_a_refused_one_in_the_same_sync_session_are_skipped(
     path: Path, records: list[Record]
 ) -> None:
     frames = frames_of(records[:500])
@@ -214,7 +214,7 @@ async def test_an_idle_helper_exits(
         monkeypatch.setattr("passby.node.storage.writer_thread.BULK_IDLE_S", 0.05)
         await take(storage, frames_of(records[:2]))
         with trio.fail_after(60):
-            while storage._helper.is_running:  # noqa: ASYNC110  # a thread's, which tells nobody
+            while storage._helper.is_running:  # noqa: ASYNC110  # no event to wait for
                 await trio.sleep(0.01)
         assert (await take(storage, frames_of(records[:2]))).outcome().repeated == 2
 

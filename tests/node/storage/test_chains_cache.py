@@ -73,7 +73,7 @@ async def test_an_erased_payload_is_not_served(chains: Chains) -> None:
     assert packed == encode_record(Record(last))
 
 
-async def test_an_erased_payload_that_arrives_after_its_entry_is_not_emitted(
+async def test_an_erased_payload_that_a_peer_sends_again_is_neither_emitted_nor_served(
     chains: Chains,
 ) -> None:
     records = chain("ada", 1)

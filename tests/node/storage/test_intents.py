@@ -9,7 +9,7 @@ from passby.protocol.errors import Exit, LocalError, RefusedError
 
 
 class Recorder:
-    """A runner with one action, which raises `error` if that is set."""
+    """An `Intents` runner whose only action records its argument, or raises `error` if set."""
 
     def __init__(self, home):
         self.intents, self.done, self.error = Intents(home), [], None

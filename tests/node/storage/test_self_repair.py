@@ -243,7 +243,9 @@ async def test_appends_are_refused_while_the_own_chain_head_is_corrupt_and_resum
     await ben.list(name="axe")
 
 
-async def test_a_task_is_restarted_after_damage_but_not_for_ever(nodes: DamagedStreet) -> None:
+async def test_a_task_that_keeps_hitting_ledger_damage_fails_after_three_attempts(
+    nodes: DamagedStreet,
+) -> None:
     await nodes.ben.start()
     runs: list[None] = []
 

@@ -30,7 +30,10 @@ def findings(path: Path) -> list[Finding]:
 
 
 def detector(nodes: DamagedStreet, healthy_findings: list[Finding]) -> str | None:
-    """Return what detects the damage to Ben's ledger, or None."""
+    """Return which check detects the damage to Ben's ledger: "audit", "comparison" or None.
+
+    Also asserts that the audit and the ledger scan agree.
+    """
     found = findings(nodes.path)
     with closing(SqliteReader.open(nodes.path)) as ours:
         # The scan is what `doctor` and `health` report.

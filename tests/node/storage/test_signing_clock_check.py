@@ -82,7 +82,9 @@ async def test_a_week_of_elapsed_time_is_not_a_jump(mock_clock: MockClock) -> No
     guard.check(None)
 
 
-async def test_accepting_the_clock_allows_signing_again(mock_clock: MockClock) -> None:
+async def test_signing_resumes_once_the_user_confirms_that_the_clock_is_correct(
+    mock_clock: MockClock,
+) -> None:
     hands = Hands()
     guard = ClockGuard(hands)
     guard.heard("peer", hands() + DAY_MS)

@@ -46,7 +46,7 @@ async def test_trades_are_found_by_party_and_by_listing(lane: Street) -> None:
     assert not any(pending_proposals(chains, lot, chains.now_ms()))
 
 
-async def test_totals_and_reputation_follow_new_trades_without_reading_old_ones(
+async def test_sales_totals_include_a_new_trade_without_rereading_old_ones(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")

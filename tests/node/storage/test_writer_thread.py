@@ -153,7 +153,9 @@ async def test_reserving_more_than_the_stock_raises_in_the_caller_and_appends_no
         assert storage.reader.counts().entries == 2
 
 
-async def test_a_failing_caller_does_not_stop_the_thread(path: Path) -> None:
+async def test_an_exception_in_a_submitted_function_does_not_stop_the_writer_thread(
+    path: Path,
+) -> None:
     async with open_storage(path, OWN) as storage:
 
         def broken(_: object) -> list[Record]:
@@ -255,7 +257,7 @@ async def test_opening_a_damaged_ledger_raises(garbage: Path) -> None:
             pass
 
 
-async def test_inline_storage_supports_the_same_operations() -> None:
+async def test_storage_without_a_writer_thread_stores_both_own_and_peers_entries() -> None:
     storage = InlineStorage(MemoryStore(), OWN)
     await say(storage, GENESIS, WISH)
     ada = Author("ada")
@@ -264,7 +266,7 @@ async def test_inline_storage_supports_the_same_operations() -> None:
     assert storage.reader.counts().entries == 3
 
 
-# --- the head guard -------------------------------------------------------------------------
+# --- the rollback guard ---------------------------------------------------------------------
 async def append(
     path: Path, count: int = 1, machine: str = "m", system: str | None = None
 ) -> RefusedError | None:
@@ -333,7 +335,7 @@ async def test_a_data_directory_on_another_machine_refuses_to_append(home: Path)
     assert "another machine" in refusal.message
 
 
-async def test_a_recreated_container_can_append_under_its_new_name(home: Path) -> None:
+async def test_a_recreated_container_can_append_despite_its_new_machine_id(home: Path) -> None:
     for name in ("first", "second", "third"):
         assert await append(home, machine=name) is None
     # A copy is still detected, regardless of the machine's name.
@@ -361,7 +363,7 @@ async def test_a_clone_in_use_is_detected_by_the_entries_that_it_signs(home: Pat
     assert "is missing" in str(await append(home))
 
 
-def test_setting_the_clock_after_startup_is_not_mistaken_for_a_copy(
+def test_correcting_the_clock_after_startup_is_not_mistaken_for_a_cloned_data_directory(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A machine without a clock battery starts with the time at which it was last on."""
@@ -374,7 +376,9 @@ def test_setting_the_clock_after_startup_is_not_mistaken_for_a_copy(
         guard.came(Head(6, named("signed elsewhere"), NOW_MS + 600_000))
 
 
-async def test_keys_without_a_guard_and_a_ledger_do_not_start_a_second_chain(home: Path) -> None:
+async def test_a_node_that_lost_both_its_ledger_and_its_rollback_guard_refuses_to_append(
+    home: Path,
+) -> None:
     (home.parent / "head.guard").unlink()
     for _ in range(2):
         refusal = await append(home)

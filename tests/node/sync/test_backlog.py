@@ -196,7 +196,7 @@ async def test_an_invalid_frame_raises_and_leaves_nothing_queued(
 
 
 async def publish(shop: Household, slow: Household) -> int:
-    """Overload `slow` until it has the shop's entries. Return its largest backlog in bytes."""
+    """Flood the node `slow` with entries until it syncs. Return its peak backlog in bytes."""
     await slow.vouch(shop)
     await trio.sleep(5)
     await shop.participant.append_drafts([NOTE] * 16)  # ends the subscription to a stranger

@@ -154,7 +154,9 @@ async def test_a_buyers_latest_proposals_stay_stored_when_newer_entries_exceed_t
     await ben.sees(trades[-1], TradeState.CONFIRMED)
 
 
-async def test_a_tail_is_passed_on_while_its_author_is_away(here: Street) -> None:
+async def test_a_peer_serves_its_partial_copy_of_a_chain_while_the_author_is_offline(
+    here: Street,
+) -> None:
     ann, ben = await long_chain_beside_newcomer(here)
     await ann.stop()
     cyd = await here.open("cyd")
@@ -205,7 +207,7 @@ async def test_listings_are_hidden_while_newer_entries_are_known_but_unavailable
         assert not cyd.participant.chains.partial
 
 
-async def test_listings_are_hidden_if_their_author_leaves_before_delivering(
+async def test_listings_are_hidden_if_their_author_disconnects_before_sending_announced_entries(
     here: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben = await long_chain_beside_newcomer(here)

@@ -21,7 +21,7 @@ FAR = cell_at(48.858, 2.294)
 
 
 async def settle(lane: Street, **homes: int) -> list[Household]:
-    """Start households that are not connected to anybody yet."""
+    """Start an unconnected node for each name, in the map cell given for that name."""
     return [await lane.open(name, home=home) for name, home in homes.items()]
 
 
@@ -30,7 +30,7 @@ def holds(household: Household, other: Household) -> bool:
 
 
 async def news_of(relay: Household, *others: Household) -> None:
-    """Wait until the others have a new entry from the relay, and so all of its earlier ones."""
+    """Publish a marker listing on `relay`, and wait until `others` have synced up to it."""
     marker = await relay.list(name="Said last")
     readers = [other.participant.chains.reader for other in others]
     await eventually(lambda: all(reader.record(marker) is not None for reader in readers))
@@ -77,7 +77,9 @@ async def test_two_users_complete_a_trade_through_a_peer_in_a_distant_cell() -> 
 
 
 @pytest.mark.usefixtures("public_trades")
-async def test_the_parties_of_one_trade_see_each_other_though_their_cells_differ() -> None:
+async def test_a_distant_follower_of_a_buyer_sees_a_public_trade_without_following_the_seller() -> (
+    None
+):
     async with street(MemoryMaker()) as lane:
         ann, relay, cyd, taker = await settle(lane, ann=HOME, relay=HOME, cyd=AWAY, taker=HOME)
         await relay.join(ann)
@@ -143,7 +145,9 @@ async def test_an_author_that_moves_into_a_cell_is_replicated_there_with_its_who
         assert here.participant.followed_chains.takes_in(mover.author)
 
 
-async def test_a_peer_that_lies_about_an_authors_cells_does_not_get_it_followed() -> None:
+async def test_an_author_is_not_followed_just_because_a_peer_falsely_claims_they_are_nearby() -> (
+    None
+):
     async with street(MemoryMaker()) as lane:
         here, liar, there = await settle(lane, here=HOME, liar=FAR, there=AWAY)
         # The liar claims that every author is active in every cell that its peers subscribe to.

@@ -1,4 +1,4 @@
-"""A trusted author's chain is followed at the peer with the fewest hops to that author."""
+"""A trusted author's chain is synced from the peer with the fewest hops to that author."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ async def list_many(household: Household, count: int, text: str = "") -> None:
 
 
 def held(at: Household, of: Household) -> int:
-    """Return the number of entries stored of a chain."""
+    """Return how many entries of the chain of `of` the node `at` stores."""
     return len(at.participant.chains.reader.log(of.author, None, SEQ_MAX))
 
 
@@ -78,7 +78,9 @@ async def test_a_newly_vouched_author_is_fetched_completely_at_once(here: Street
     await eventually(lambda: ben.has_lot(lot))
 
 
-async def test_withdrawing_a_vouch_stops_following_the_chain(here: Street) -> None:
+async def test_a_chain_over_the_stranger_quota_stops_syncing_while_its_vouch_is_withdrawn(
+    here: Street,
+) -> None:
     ann, ben = await here.settle("ann", "ben")
     await ben.vouch(ann)
     await list_many(ann, 100)
@@ -173,7 +175,7 @@ async def test_entries_over_the_quota_are_fetched_as_it_grows_each_day(
     await eventually(lambda: held(ben, ann) == 101)
 
 
-async def test_a_weak_vouch_never_gives_less_quota_than_none(
+async def test_a_friend_of_a_friend_never_gets_less_storage_quota_than_a_stranger(
     here: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(reputation, "VOUCHED_ENTRIES", 200)

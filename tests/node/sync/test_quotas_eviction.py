@@ -41,7 +41,7 @@ def test_a_flood_of_new_keys_evicts_new_keys_in_order_of_arrival() -> None:
     assert all(author in crowd for author in known)
 
 
-def test_known_authors_leave_half_of_the_pool_to_newcomers() -> None:
+def test_long_known_authors_who_fill_the_storage_pool_are_evicted_for_newcomers() -> None:
     crowd = StrangerPools([CELL])
     known = come(crowd, "known", 16, 0)
     new = come(crowd, "new", 3, NOW_MS)

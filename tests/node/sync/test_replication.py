@@ -110,7 +110,7 @@ async def test_a_peer_that_does_not_support_chain_subscriptions_is_notified_by_g
         assert len(gossiped) == 1
 
 
-async def test_idle_strangers_give_up_their_request_slots_to_others(
+async def test_subscriptions_to_idle_strangers_do_not_block_syncing_new_authors(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module in ("fetch", "serve"):

@@ -17,7 +17,7 @@ from passby.node.storage.limits import SYNC_STALL_S
 
 
 @pytest.mark.slow
-async def test_a_chain_is_followed_at_the_peer_that_delivers_it_soonest() -> None:
+async def test_a_node_switches_to_syncing_a_chain_from_the_peer_that_delivers_it_soonest() -> None:
     maker = MemoryMaker()
     maker.world.air.weather = NetworkFaults(delay_s=(0.4, 0.4), loss=1)
     async with street(maker) as here:
@@ -62,7 +62,7 @@ async def test_a_peer_that_trickles_a_chain_is_replaced_as_its_source(
 
 
 class Trickle:
-    """Makes a household forward entries slowly, one at a time."""
+    """Makes a node forward entries slowly, one at a time."""
 
     EVERY_S = 0.6
 

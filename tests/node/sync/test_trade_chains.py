@@ -104,7 +104,7 @@ async def test_a_purchase_reaches_a_later_follower_of_the_seller_but_not_of_the_
     await cyd.sees(trade.id, TradeState.PROPOSED)
 
 
-async def test_a_relay_outside_the_offers_cell_carries_the_purchase(lane):
+async def test_a_private_purchase_completes_through_a_peer_outside_the_offers_cell(lane):
     ann, ben = await lane.open("ann"), await lane.open("ben")
     relay = await lane.open("relay", home=FAR)
     await relay.join(ann, ben)

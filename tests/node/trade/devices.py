@@ -26,7 +26,7 @@ CHAIR = {
 
 
 def trades_api(device):
-    """Return the trade routes of a device's running node."""
+    """Return the `TradesApi` of a device's running node."""
     node = device.node
     if getattr(device, "api", (None,))[0] is not node:
         device.api = node, TradesApi(node, MessagesApi(node), WitnessesApi(node))
@@ -42,7 +42,7 @@ async def step(device, trade, name, **fields):
 
 
 def booked(device, trade):
-    """Return the date and sum of each payment and refund in the device's books."""
+    """Return (time in ms, amount) for each payment and refund that a device has for a trade."""
     deals = TotalsApi(device.node).deals_of(trade.hex())
     return [(deal["at_ms"], deal["minor"]) for deal in deals if deal["minor"]]
 
@@ -62,7 +62,7 @@ async def linked_device(world, first):
 
 
 def back_up(device):
-    """Return the private files and the box keys, as a real backup contains them."""
+    """Return a simulated backup of a device: its private files and its encryption key seeds."""
     files = (device._folder / collection.file_name for collection in user_data())
     contents = {path.name: path.read_bytes() for path in files if path.exists()}
     return contents, (derived_box_seed(device.code_key), *device.former_box_seeds)
@@ -89,7 +89,7 @@ async def revoke(lost, by):
 
 
 async def in_turns(*devices, rounds=2):
-    """Put each device online alone, several times."""
+    """Bring the devices online one at a time, `rounds` times each, so that they sync."""
     for device in devices * rounds:
         async with visit(device):
             pass

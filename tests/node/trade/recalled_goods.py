@@ -37,7 +37,7 @@ def plain_offer(seller: LocalNode, buyer: LocalNode, name: str, **fields: Any) -
 
 
 def offer_goods(seller: LocalNode, buyer: LocalNode, name: str, **fields: Any) -> Goods:
-    """Let `seller` make an item and offer it with its history."""
+    """Register an item with `seller` as its manufacturer, and offer it with its history."""
     batch = f"B{next(_BATCHES)}"
     product = {"name": name, "batch": batch}
     mint = seller.post("/v1/mints", {"product": product, "serials": [batch]})["id"]

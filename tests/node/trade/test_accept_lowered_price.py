@@ -28,7 +28,7 @@ async def lane() -> AsyncIterator[Street]:
 
 
 async def asked(ann: Household, ben: Household, **changes: Any) -> tuple[bytes, bytes]:
-    """Have Ben request curtains at 15 euro and Ann edit them. Return the offer and trade."""
+    """Have Ben request Ann's €15 offer, then edit it. Return the new offer's and trade's ids."""
     lot = await ann.list(name="Curtains", unit="H87", amount=1, price=PRICE)
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 1)
@@ -82,7 +82,9 @@ async def test_accepting_again_from_a_stale_page_changes_nothing(lane: Street) -
     assert (after["id"] != before.hex(), after["state"]) == (True, "CONFIRMED")
 
 
-async def test_accepting_a_withdrawn_request_does_not_accept_a_later_one(lane: Street) -> None:
+async def test_accepting_a_withdrawn_request_fails_even_if_the_buyer_has_another_accepted_one(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list(name="Curtains", unit="H87", amount=1, price=PRICE)
     await eventually(lambda: ben.has_lot(lot))

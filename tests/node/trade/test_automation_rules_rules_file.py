@@ -67,7 +67,7 @@ def test_a_file_that_cannot_be_edited_safely_is_left_unchanged(path: Path, text:
     assert path.read_text() == text
 
 
-def test_a_sentence_without_a_rule_is_rejected(path: Path) -> None:
+def test_adding_a_sentence_that_cannot_be_parsed_as_a_rule_fails(path: Path) -> None:
     with pytest.raises(UsageError):
         add_when(path, "do something nice", "EUR")
     assert not path.exists()

@@ -59,7 +59,9 @@ async def test_a_deposit_is_tracked_from_the_request_until_it_is_paid_back(pair:
     assert anna.open_trades() == ben.open_trades() == []
 
 
-async def test_a_deposit_is_owed_once_a_rescheduled_pickup_is_missed(pair: Pair) -> None:
+async def test_a_paid_deposit_is_due_for_refund_once_a_rescheduled_pickup_is_missed(
+    pair: Pair,
+) -> None:
     anna, ben, lane = pair
     day_ms, totals = 86_400_000, TotalsApi(anna.node)
     lot = await pair.listed(0, lent_s=86_400, deposit_minor=2000)
@@ -139,7 +141,9 @@ async def test_a_deposit_payment_reported_by_only_one_party_stays_unconfirmed(pa
     assert (ben.open_trades(), ben.trades.trade(trade)["needs_reply"]) == ([trade], True)
 
 
-async def test_a_deposit_is_not_paid_back_during_the_loan(pair: Pair) -> None:
+async def test_a_lenders_claim_to_have_refunded_the_deposit_is_ignored_during_the_loan(
+    pair: Pair,
+) -> None:
     anna, ben, __ = pair
     lot = await pair.listed(0, lent_s=86_400, deposit_minor=2000)
     trade = await pair.hand_over(await pair.agreed(lot, seen=[{"deposit_minor": 2000}]))

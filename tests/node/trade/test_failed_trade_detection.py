@@ -35,7 +35,7 @@ async def lane() -> AsyncIterator[Street]:
 
 
 class Listener:
-    """A subscriber to a household's events."""
+    """Collects a node's events about failed trades."""
 
     def __init__(self, household: Household) -> None:
         self._events = household.participant.events.listen()

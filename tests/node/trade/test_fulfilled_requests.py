@@ -1,4 +1,4 @@
-"""Trades linked to a request listing, which closes once the goods have been received."""
+"""Trades linked to a wanted listing, which closes once the goods have been received."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ async def handed_over(
 
 
 @pytest.mark.slow
-async def test_a_request_is_closed_once_the_goods_are_received(lane: Street) -> None:
+async def test_a_wanted_listing_is_closed_once_the_goods_are_received(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
@@ -66,7 +66,7 @@ async def test_a_request_is_closed_once_the_goods_are_received(lane: Street) -> 
 
 
 @pytest.mark.slow
-async def test_a_request_stays_open_until_the_full_amount_is_received(lane: Street) -> None:
+async def test_a_wanted_listing_stays_open_until_the_full_amount_is_received(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
@@ -92,7 +92,9 @@ async def test_a_match_is_capped_at_the_offers_per_person_limit(
 
 
 @pytest.mark.slow
-async def test_the_undelivered_part_of_a_trade_stays_requested(lane: Street) -> None:
+async def test_a_wanted_listing_stays_open_for_the_remainder_after_a_partial_handover(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
@@ -106,7 +108,9 @@ async def test_the_undelivered_part_of_a_trade_stays_requested(lane: Street) -> 
     await eventually(lambda: not asks(ben, request))
 
 
-async def test_a_quote_for_a_different_product_does_not_fulfil_the_request(lane: Street) -> None:
+async def test_accepting_a_quote_for_a_different_product_does_not_fulfil_the_wanted_listing(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED | {"name": "Ladder"})
     lot = await ann.list()
@@ -122,7 +126,9 @@ async def test_a_quote_for_a_different_product_does_not_fulfil_the_request(lane:
     assert (await desk_of(ben).propose(ProposeBody(quote=message.id.hex())))["request"] is None
 
 
-async def test_a_thousand_requests_by_others_do_not_hide_the_users_own(lane: Street) -> None:
+async def test_a_purchase_is_linked_to_the_users_wanted_listing_among_a_thousand_by_others(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
@@ -138,7 +144,9 @@ async def test_a_thousand_requests_by_others_do_not_hide_the_users_own(lane: Str
     assert proposed["request"] == request.hex()
 
 
-async def test_a_zero_amount_is_refused_even_if_a_request_gives_the_amount(lane: Street) -> None:
+async def test_proposing_a_zero_amount_is_refused_even_if_a_wanted_listing_has_an_amount(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
@@ -170,7 +178,7 @@ async def test_a_purchase_is_not_linked_to_a_wanted_listing_if_ambiguous_or_the_
 
 
 @pytest.mark.slow
-async def test_a_request_is_closed_even_if_the_node_stopped_right_after_the_receipt(
+async def test_a_wanted_listing_is_closed_even_if_the_node_stopped_right_after_the_receipt(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")

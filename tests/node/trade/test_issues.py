@@ -1,4 +1,4 @@
-"""An issue leads to a discount, a return or a dispute, and the amounts due follow."""
+"""A buyer's complaint (an issue) leads to a discount, return or dispute, and adjusts the debt."""
 
 from __future__ import annotations
 
@@ -89,7 +89,9 @@ async def test_a_short_delivery_is_signed_and_priced_pro_rata(pair: Pair) -> Non
     assert (leg["handed_amount"], leg["received_amount"], leg["paid_minor"]) == (6, 4, 200)
 
 
-async def test_an_accepted_return_refunds_the_payment(pair: Pair) -> None:
+async def test_the_seller_owes_a_refund_once_paid_goods_are_returned_by_agreement(
+    pair: Pair,
+) -> None:
     anna, ben, __ = pair
     trade = await _delivered(pair)
     await anna.step(trade, "paid")

@@ -116,7 +116,7 @@ async def test_a_bid_is_answered_with_a_quote_and_an_unsolicited_quote_is_refuse
 # --- attacks -----------------------------------------------------------------------------
 
 
-async def test_a_price_below_the_quote_is_not_accepted(lane: Street) -> None:
+async def test_a_seller_cannot_accept_a_proposal_below_the_quoted_price(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     message = await quoted(ann, ben, 150)
     trade = await take(ben, message, 149)
@@ -238,7 +238,9 @@ async def bid(ben: Household, ann: Household, lot: bytes, minor: int) -> None:
     )
 
 
-async def test_a_bid_that_reaches_the_minimum_price_is_accepted_automatically(lane: Street) -> None:
+async def test_a_trusted_buyers_bid_above_the_minimum_price_gets_an_automatic_quote(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await ann.vouch(ben)
     lot = await ann.list()
@@ -271,7 +273,7 @@ async def test_a_stranger_cannot_probe_the_minimum_price_by_bidding(lane: Street
     assert shown[ben.author.hex()]["reaches_lowest"] is True
 
 
-async def test_sybils_vouched_for_by_a_neighbour_learn_nothing_about_the_minimum_price(
+async def test_a_bid_from_a_friend_of_a_friend_gets_no_automatic_quote_revealing_the_minimum(
     lane: Street,
 ) -> None:
     ann, ben, eve = await lane.settle("ann", "ben", "eve")
@@ -324,7 +326,7 @@ async def test_quoted_goods_can_be_delivered_by_a_carrier(lane: Street) -> None:
     assert [leg.lister for leg in done.legs] == [ann.author, cyd.author]
 
 
-async def test_a_quote_for_a_removed_listing_cannot_be_accepted(lane: Street) -> None:
+async def test_a_quote_is_no_longer_open_once_its_listing_is_removed(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     message = await quoted(ann, ben, 150)
     assert ben.participant.trading.quotes.open() == [message]

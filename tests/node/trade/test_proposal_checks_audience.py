@@ -41,7 +41,9 @@ async def test_trusted_people_can_buy_first_and_everyone_else_later(lane: Street
     await cem.sees(trade.id, TradeState.CONFIRMED)
 
 
-async def test_an_early_request_from_an_untrusted_node_waits_for_the_seller(lane: Street) -> None:
+async def test_a_seller_can_manually_accept_a_strangers_request_in_the_trusted_only_period(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list(trusted_until_ms=ann.clock() + 60 * MINUTE_MS)
     ann.participant.trading.trade_service.on_asked(lambda _trade: True)

@@ -1,4 +1,4 @@
-"""A recall reaches the user before the commitment, on every way into a trade.
+"""However a user enters a trade, they are warned of a product recall before they sign.
 
 To cover a new way, write a function that takes a `Scene` and add it to `WAYS`.
 """
@@ -47,7 +47,7 @@ class Scene:
 
     goods: Goods
     earlier_trades: tuple[str, ...] = ()
-    """Trades that only set the scene, and that `signed` ignores."""
+    """Trades made during test setup, which `signed` ignores."""
 
     def __init__(self, both: tuple[Browser, Browser], capsys: pytest.CaptureFixture[str]) -> None:
         self.seller, self.buyer = (browser.home for browser in both)
@@ -75,7 +75,7 @@ class Scene:
         return output
 
     def command(self, user: LocalNode, line: str, binding: str = "propose") -> Attempt:
-        """Run a command that must stop, and that must succeed with `--anyway`."""
+        """Assert that a CLI command is refused. Return an attempt that can add `--anyway`."""
         shown = self.cli(user, line, 2)
         assert "--anyway" in shown
         return Attempt(user, shown, lambda: self.cli(user, f"{line} --anyway"), binding)
@@ -83,7 +83,7 @@ class Scene:
     def form(
         self, app: Browser, page: str, action: str, binding: str = "propose", **fields: str
     ) -> Attempt:
-        """Submit a form below a recall warning. The app must then ask for confirmation."""
+        """Assert that a page shows the recall above a form, then submit the form."""
         above, button, _ = app.get(page).page.partition(f'action="{action}"')
         assert button
         assert RECALL in above
@@ -266,7 +266,7 @@ def _accept_page(scene: Scene) -> Attempt:
 
 
 def _on_the_way(scene: Scene, name: str, **fields: Any) -> str:
-    """Give the buyer a route and a saved search that match a recalled offer. Return its id."""
+    """Give the buyer a route and saved search, and return the id of a matching recalled offer."""
     scene.cli(scene.buyer, "route add --from 52.375,4.86 --to 52.375,4.92 --days daily --at 7:30")
     scene.cli(scene.buyer, f"wish save {name}")
     return scene.recalled_offer(name, **fields)

@@ -100,7 +100,9 @@ async def test_a_restore_restarts_the_30_day_retention_of_address_and_bank_detai
 
 
 @story
-async def test_a_deleted_chat_stays_deleted_and_can_be_answered(world, ann, ben):
+async def test_a_deleted_chat_ignores_redelivered_messages_but_reopens_for_a_new_one(
+    world, ann, ben
+):
     lot = await answered(ann, ben)
     (duplicate,) = held_for(world.hub, ben)
     async with visit(ben):
@@ -177,7 +179,7 @@ async def test_a_quote_can_still_be_accepted_after_both_parties_delete_the_chat(
 
 
 @story
-async def test_a_declined_bid_is_hidden_at_once_and_erased_later(world, ann, ben):
+async def test_deleting_a_chat_hides_its_declined_bid_at_once_and_erases_it_later(world, ann, ben):
     lot = await listed(ann, **CHAIR)
     async with visit(ann) as seller, visit(ben) as buyer:
         bid = await MessagesApi(buyer).bid(BidBody(lot.hex(), 2000))
@@ -229,7 +231,9 @@ async def test_deleting_a_chat_deletes_the_notifications_of_its_trade(world, ann
 
 
 @story
-async def test_an_unanswered_request_keeps_its_notification(world, ann, ben):
+async def test_deleting_a_chat_keeps_the_notification_of_an_unanswered_trade_request(
+    world, ann, ben
+):
     await requested(ann, ben, **CHAIR)
     async with visit(ann), visit(ben):
         await delete_chat(ann, ben)

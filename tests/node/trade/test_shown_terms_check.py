@@ -160,7 +160,9 @@ async def test_accepting_again_succeeds_only_for_the_agreed_terms(lane: Street) 
             await trades.step(trade.hex(), "accept", StepBody(seen=[other]))
 
 
-async def test_each_item_and_the_carrier_are_compared_separately(lane: Street) -> None:
+async def test_the_shown_price_of_a_bundle_with_delivery_is_checked_per_item_or_as_a_total(
+    lane: Street,
+) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     goods = await ann.list()
     more = await ann.list(name="Funnel", unit="MLT", amount=500)
@@ -243,11 +245,11 @@ async def test_a_waitlisted_buyer_gets_the_requested_terms_or_nothing(
 
 
 class Haste:
-    """Ben views and requests offers while Ann edits them.
+    """A randomised race: the buyer Ben requests offers while the seller Ann edits them.
 
     Attributes:
-        shown: the terms that Ben last saw and agreed to.
-        owed: for each agreed trade, the amount Ben owes and the amount he was shown.
+        refused: the number of requests refused because the terms had changed.
+        agreed: the number of accepted trades that were checked.
     """
 
     def __init__(self, ann: Household, ben: Household, seed: int) -> None:
@@ -330,7 +332,7 @@ class Haste:
         return found[0] == found[1]
 
     def hold(self, shown: DisplayedTerms, now_minor: int) -> None:
-        """Check the amount owed against the price Ben saw and the current price."""
+        """Assert that the buyer owes no more than the price he saw or the current price."""
         node = self.ann.participant
         for trade in node.trading.trade_service.trades():
             (leg,) = trade.legs
@@ -358,7 +360,7 @@ async def test_a_buyer_never_owes_more_than_was_shown_despite_random_edits(
     assert haste.agreed
 
 
-def test_a_changed_time_is_described_in_words() -> None:
+def test_the_changed_terms_error_shows_a_new_pickup_time_as_a_readable_date() -> None:
     noon_ms = round(datetime(2027, 3, 2, 12, tzinfo=local_zone()).timestamp() * 1000)
     now = DisplayedTerms(until_ms=noon_ms, window=ListingWindow(noon_ms, noon_ms + 3_600_000))
     with pytest.raises(ChangedError) as error:

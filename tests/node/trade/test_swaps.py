@@ -164,7 +164,7 @@ async def test_all_stock_is_released_when_one_of_several_sellers_declines(lane: 
 
 
 @pytest.mark.slow
-async def test_each_of_two_sellers_has_its_own_code_and_either_can_go_first(
+async def test_a_buyer_has_a_pickup_code_for_each_of_two_sellers_and_can_collect_in_any_order(
     lane: Street, capsys: pytest.CaptureFixture[str]
 ) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
@@ -209,7 +209,7 @@ async def test_several_items_can_share_one_carrier(lane: Street) -> None:
         await lister.participant.trading.trade_service.accept(trade.id)
     await all_see(trade.id, TradeState.CONFIRMED, ann, ben, cyd)
     await ann.participant.trading.trade_service.handover(trade.id, cyd.code(trade.id), None)
-    await eventually(lambda: sum(c.holder == 3 for c in custody_of(cyd.trade(trade.id))) == 2)  # type: ignore[arg-type]  # it is held
+    await eventually(lambda: sum(c.holder == 3 for c in custody_of(cyd.trade(trade.id))) == 2)  # type: ignore[arg-type]  # the trade exists
     await cyd.participant.trading.trade_service.handover(trade.id, ben.code(trade.id), None)
     last = await ben.sees(trade.id, TradeState.IN_CUSTODY)
     await eventually(

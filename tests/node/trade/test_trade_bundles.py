@@ -58,7 +58,7 @@ async def test_removing_the_second_item_declines_the_request_and_names_that_item
         ]
 
 
-def test_long_names_are_shortened_but_no_item_or_quantity_is_left_out():
+def test_a_bundle_title_shortens_long_names_but_omits_no_item_or_quantity():
     items = [bundle.Item(letter * 120, 12, "H87", 100, "EUR") for letter in "ABCDE"]
     title = bundle.title_of([*items, bundle.Item("Flour", 500, "GRM", 0, "GBP")])
     assert title.count("12 × ") == 5

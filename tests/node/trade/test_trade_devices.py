@@ -101,7 +101,9 @@ async def test_a_refund_still_reaches_the_buyer_after_its_original_message_has_e
 
 @pytest.mark.parametrize("has_new_keys", [False, True])
 @story
-async def test_the_other_party_resends_a_refund_that_a_backup_lacks(world, ann, ben, has_new_keys):
+async def test_a_refund_record_missing_from_a_restored_backup_is_recovered_from_the_buyer(
+    world, ann, ben, has_new_keys
+):
     trade = await handed_over(ann, ben, is_paid=True)
     backup = back_up(ann)
     async with visit(ann):
@@ -114,7 +116,7 @@ async def test_the_other_party_resends_a_refund_that_a_backup_lacks(world, ann, 
 
 
 @story
-async def test_a_replacement_device_reviews_a_trade_once(world, ann, ben):
+async def test_a_replacement_device_can_rate_an_earlier_trade_but_only_once(world, ann, ben):
     trade, new = await handed_over(ann, ben, is_paid=True), another_device(world, ann)
     async with visit(new):
         await revoke(ann, new)

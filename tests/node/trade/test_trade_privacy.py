@@ -198,7 +198,9 @@ async def test_per_buyer_limits_apply_across_separate_private_purchases(
         await service(ann).accept(second)
 
 
-async def test_a_blocked_buyer_is_neither_shown_nor_served(autojump_clock, lane):
+async def test_a_blocked_buyers_private_request_is_hidden_and_cannot_be_accepted(
+    autojump_clock, lane
+):
     ann, ben, cleo = await lane.open("ann"), await lane.open(BUYER), await lane.open("cleo")
     ann.participant.blocked_authors.blocked.add(Block("person", ben.root.public.hex(), 1))
     await cleo.join(ann, ben)
@@ -209,7 +211,7 @@ async def test_a_blocked_buyer_is_neither_shown_nor_served(autojump_clock, lane)
         await service(ann).accept(trade)
 
 
-async def test_a_revoked_buyer_is_refused(autojump_clock, lane):
+async def test_a_private_purchase_from_a_revoked_device_is_refused(autojump_clock, lane):
     ann, ben = await lane.settle("ann", BUYER)
     lot, head = await offered(ann, ben), ben.participant.chains.heads[ben.author]
     revocation = Revocation.issue(ben.root, ben.author, head.seq, head.id, lane.clock())
@@ -287,7 +289,9 @@ def buyer_and_price(device, trade):
 
 
 @story
-async def test_strangers_who_are_never_online_together_continue_after_a_restore(world, ann, ben):
+async def test_a_private_purchase_completes_and_stays_private_after_the_buyer_restores_a_backup(
+    world, ann, ben
+):
     trade = await accepted(ann, ben, **CHAIR)
     await in_turns(ben, ann, rounds=1)
     restored = another_device(world, ben)
@@ -329,7 +333,7 @@ async def test_a_device_added_after_a_private_request_learns_its_buyer_and_price
 
 
 @story
-async def test_a_bystander_makes_no_claim_about_a_loans_deposit(world, ann, ben):
+async def test_a_bystanders_node_shows_no_deposit_for_a_private_loan(world, ann, ben):
     trade, cleo = await accepted(ann, ben, lent_s=3600, deposit_minor=3000), world.add("Cleo")
     async with visit(cleo):
         assert shown(cleo, trade)["deposits"] == []
@@ -350,7 +354,7 @@ async def test_a_bystander_is_told_that_the_price_is_private(world, ann, ben):
 
 
 async def recovered(world, lost):
-    """Return a device that has only the recovery phrase of `lost`, and has revoked it."""
+    """Return a new device of the same user, without a backup, that has revoked `lost`."""
     device = another_device(world, lost)
     async with visit(lost):
         pass
@@ -360,7 +364,7 @@ async def recovered(world, lost):
 
 
 @story
-async def test_only_the_sellers_node_excuses_cancelling_on_a_private_buyer_with_a_revoked_device(
+async def test_cancelling_on_a_revoked_private_buyer_counts_against_the_seller_only_for_others(
     world, ann, ben
 ):
     trade, cleo = await accepted(ann, ben, **CHAIR), world.add("Cleo")

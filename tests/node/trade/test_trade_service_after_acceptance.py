@@ -152,7 +152,9 @@ async def test_an_overdue_loan_is_shown_to_both_and_resolved_by_the_return(
     assert audited(ben) == ["trade incident, no rule broken: the loan was returned 72 h late"]
 
 
-async def test_a_loan_from_friday_to_monday_is_due_on_monday(lane: Street) -> None:
+async def test_a_loan_for_fixed_dates_is_due_on_its_end_date_even_if_picked_up_early(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     friday_ms = ann.clock() + 3 * DAY_MS
     monday_ms = friday_ms + 4 * DAY_MS

@@ -1,4 +1,4 @@
-"""Both parties reach the same final state, and no suggested command is then refused."""
+"""In unusual trades, all parties reach the same state and the suggested CLI commands work."""
 
 from __future__ import annotations
 
@@ -136,7 +136,9 @@ async def test_an_item_lent_in_a_swap_is_returned(lane: Street) -> None:
 
 
 @pytest.mark.slow
-async def test_a_swap_ends_once_its_other_item_is_reserved_for_someone_else(lane: Street) -> None:
+async def test_a_swap_is_cancelled_once_the_item_offered_in_exchange_is_reserved_in_another_trade(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lamp, book = await ann.list(**ONE, name="Lamp"), await ben.list(**ONE, name="Book")
     await eventually(lambda: ann.has_lot(book))
@@ -251,7 +253,9 @@ async def test_an_item_returned_after_its_offer_expired_is_relisted(lane: Street
 
 
 @pytest.mark.slow
-async def test_a_strangers_second_request_is_put_on_the_waitlist(lane: Street) -> None:
+async def test_a_strangers_second_request_can_be_waitlisted_until_their_first_trade_ends(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     can, pump = await ann.list(**ONE, name="Can"), await ann.list(**ONE, name="Pump")
     first, second = [await proposed(ben, ann, lot) for lot in (can, pump)]

@@ -142,7 +142,9 @@ async def test_a_carrier_no_show_releases_the_stock_and_the_capacity(
 
 
 @pytest.mark.slow
-async def test_uncollected_goods_are_returned_and_available_again(lane: Street) -> None:
+async def test_a_carrier_can_return_undelivered_goods_and_the_seller_can_restock_them(
+    lane: Street,
+) -> None:
     delivery = await Delivery.under_way(lane)
     ann, ben, cyd = delivery.all
     code = ann.participant.trading.trade_service.return_code(delivery.trade())

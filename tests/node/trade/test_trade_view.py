@@ -150,7 +150,7 @@ async def test_the_seller_is_prompted_to_refund_a_payment_sent_concurrently_with
     assert anna.debts(trade) == []
 
 
-def test_refunds_add_up_whatever_the_clocks_say():
+def test_the_refund_total_ignores_duplicate_events_and_their_order():
     for order in permutations([Refund(1000, 1000), Refund(1500, 500), Refund(1500, 500)]):
         events = [TradeEvent(at_ms, b"", b"seller", body) for at_ms, body in enumerate(order)]
         assert refund_totals(refunds_in(events)) == {b"seller": 1500}

@@ -34,7 +34,7 @@ async def ask(
     amount: int = 946,
     by_ms: int | None = None,
 ) -> bytes:
-    """Have the buyer propose, as a backup if necessary, and wait until the seller has it."""
+    """Request an offer, even if it is fully reserved. Return the trade's id once it has synced."""
     await eventually(lambda: taker.has_lot(lot) or taker.participant.chains.reader.lot(lot))
     trade = await taker.participant.trading.trade_service.propose(
         lot, amount, respond_within_s=LONG_S, handover_until_ms=by_ms, backup=True
@@ -179,7 +179,7 @@ async def test_a_rule_gives_expiring_goods_to_the_first_followed_buyer(
 
 
 @pytest.mark.slow
-async def test_strangers_cannot_tie_up_stock_meant_for_vouched_buyers(
+async def test_an_auto_accept_rule_for_vouched_buyers_leaves_strangers_requests_pending(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, eve, mal = await lane.settle("ann", "eve", "mal")
@@ -213,7 +213,7 @@ async def test_strangers_cannot_tie_up_stock_meant_for_vouched_buyers(
         "[[accept",
     ],
 )
-def test_invalid_rules_are_rejected(text: str) -> None:
+def test_an_invalid_automation_rules_file_is_rejected(text: str) -> None:
     with pytest.raises(ConfigError):
         parse_rules(text, "rules.toml")
 
@@ -235,7 +235,7 @@ def test_an_error_in_the_rules_names_its_line(text: str, line: int) -> None:
         parse_rules(text, "rules.toml")
 
 
-async def test_rules_that_break_at_run_time_are_disabled_until_they_are_fixed(
+async def test_automation_rules_are_disabled_while_the_rules_file_is_invalid(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")

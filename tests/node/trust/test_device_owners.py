@@ -14,7 +14,7 @@ async def node():
         yield (await lane.open("ann")).participant
 
 
-async def test_a_name_lookup_reads_no_certificates_after_preloading(node, monkeypatch):
+async def test_grouping_devices_by_owner_reads_no_certificates_after_preloading(node, monkeypatch):
     bob = Person("bob")
     devices = [bob.device("phone"), bob.device("laptop"), Person("cem").device("phone")]
     for device in devices:

@@ -1,4 +1,4 @@
-"""A person with several devices has one reputation, and one name for all of them."""
+"""Reputation across a person's devices, and when trust scores are recomputed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Peers that witness each other, and buyers who require a quorum, on both networks.
+"""Peers that witness each other, and buyers who confirm a trade only with a witness quorum.
 
 A witness is a peer that cosigns a checkpoint, which is a signed Merkle root of a chain.
 """
@@ -38,7 +38,7 @@ async def lane() -> AsyncIterator[Street]:
 
 
 def policy(k: int, *witnesses: Household) -> Policy:
-    """Return a policy that requires `k` of the witnesses, each under its household's name."""
+    """Return a policy that requires `k` of the witnesses, each listed under its user's name."""
     keys = {one.participant.own_witness.verifier: one.name for one in witnesses}
     asked = k_of(k, list(keys))
     named = {keys[key]: key for key in asked.witnesses.values()}
@@ -145,7 +145,7 @@ async def test_a_peer_supplies_the_checkpoint_of_an_offline_seller(lane: Street)
 
 
 @pytest.mark.slow
-async def test_witnesses_not_needed_for_one_quorum_are_still_asked_for_the_next(
+async def test_raising_the_quorum_from_one_witness_to_three_gets_all_three_cosignatures(
     lane: Street,
 ) -> None:
     ann, ida, ben, *witnesses = await lane.settle("ann", "ida", "ben", "carl", "dora", "emil")
@@ -158,7 +158,7 @@ async def test_witnesses_not_needed_for_one_quorum_are_still_asked_for_the_next(
     assert len(cover(ben, trade).cosigned) == 3
 
 
-async def test_an_unreadable_policy_blocks_confirmation(lane: Street) -> None:
+async def test_an_unreadable_witness_policy_blocks_trade_confirmation(lane: Street) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
 
     def broken() -> Policy:
@@ -222,7 +222,9 @@ async def test_a_buyer_can_check_the_witness_quorum_of_a_confirmed_trade_with_th
     assert (await WitnessesApi(ben.participant).check(trade)).state is TradeState.CONFIRMED
 
 
-async def test_no_advance_payment_is_due_before_the_seller_commits(lane: Street) -> None:
+async def test_the_witness_check_for_advance_payment_needs_a_policy_and_a_confirmed_trade(
+    lane: Street,
+) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
     with pytest.raises(RefusedError, match="has no witness policy"):
         await WitnessesApi(ben.participant).check(bytes(32))

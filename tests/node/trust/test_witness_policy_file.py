@@ -19,7 +19,9 @@ TEXT = f"# whom we ask\nwitness anna {WITNESS}\nquorum anna\n"
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
-def test_a_policy_is_the_same_however_it_was_saved(encoding: str, end: str, tmp_path: Path) -> None:
+def test_a_policy_file_reads_the_same_in_any_encoding_and_line_ending(
+    encoding: str, end: str, tmp_path: Path
+) -> None:
     path = tmp_path / "policy.txt"
     path.write_bytes(TEXT.replace("\n", end).encode(encoding))
     assert read_policy(path) == TEXT.encode()

@@ -34,9 +34,9 @@ from passby.protocol.root_statements import Revocation, parse_statement
 
 VECTORS: Final = Path(__file__).parents[2] / "vectors"
 ENGLISH: Final = re.compile(r"\b(?:the|you|your|and|with|this|there|nothing|are|have|of|what)\b")
-"""Words that no German text has, and nobody's things are called."""
+"""English words that occur neither in German text nor in the names of test items."""
 NOTED: Final = frozenset({"There is nothing left."})
-"""Why a rule asks is written down when it does, in the language of its node."""
+"""Reasons for an automation rule's suggestions, which are stored in the node's language."""
 STORED: Final = re.compile(r"Someone passing through your area on |\w+ left you a review: ")
 """Starts of notifications that are stored in the node's language, whatever the browser's is."""
 COMMAND: Final = re.compile(r"`|(?:^|: )passby |(?:^| )--[a-z]")
@@ -44,9 +44,9 @@ LEFT_OUT: Final = re.compile(
     r"(?<![0-9a-f/])[0-9a-f]{32}|\bNone\b|\bundefined\b|\{\w*\}|\bMISSING\b"
 )
 OPENED_MAX: Final = 3
-"""Pages of one kind that are opened, for each form of a kind that is sent."""
+"""The maximum number of pages to open for each route and first query parameter."""
 STATES_MAX: Final = 32
-"""Trades and things that are opened: each stands somewhere else."""
+"""The higher limit for trade and listing pages, because each shows a different state."""
 LATER: Final = frozenset(
     {
         "/at-home/{id}/forget",
@@ -62,11 +62,11 @@ LATER: Final = frozenset(
         "/things/{id}/forget",
     }
 )
-"""Forms that take away what others are about."""
+"""Destructive forms. They are submitted last, because other forms need the data they remove."""
 BAD: Final = "≠ §§"
 
 Knows = Callable[[LocalNode, Form, Field], str | None]
-"""What somebody types at a home whom no example helps; None for nothing of this kind."""
+"""Returns a valid value for a form field on a node, or None to use the field's example."""
 
 
 def is_english(text: str) -> bool:
@@ -98,12 +98,12 @@ class Visitor:
         self._origin, self._cookie = entered(home.post("/v1/page", {"scope": scope})["link"])
         self.faults: list[str] = []
         self.pages: set[tuple[str, ...]] = set()
-        """What was opened, by its route and state."""
+        """The route and state of each page that was opened."""
         self.tried = set() if tried is None else tried
         self.reached: set[tuple[str, str]] = set()
         self.sent = 0
         self._found_on: dict[str, str] = {}
-        """Each address, and the page that led there."""
+        """Maps each URL to the page that links to it."""
         self._opened: Counter[tuple[str, str]] = Counter()
         self._may_send = scope == "whole"
 
@@ -184,7 +184,7 @@ class Visitor:
         return page
 
     def _is_led_to(self, address: str) -> bool:
-        """Return whether the referring page still links here after earlier submissions."""
+        """Return whether the referring page still links to `address` after earlier submissions."""
         found_on = self._found_on.get(address)
         if found_on is None:
             return False
@@ -209,7 +209,7 @@ class Visitor:
         self.faults.append(f"{re.sub('[0-9a-f]{16,}', '…', where)}: {what}")
 
     def _read(self, page: Page, where: str) -> None:
-        """Check a page for text that users should never see."""
+        """Record problems in a page's text: placeholders, untranslated text and CLI commands."""
         said = [one for one in page.said if one]
         for one in said:
             if LEFT_OUT.search(one):
@@ -294,7 +294,7 @@ class Visitor:
         return same_on(Page(form.page, self._ask(form.page).page), form)
 
     def _send(self, form: Form, typed: dict[str, str]) -> Answer:
-        """Submit a form, and check the invariants that apply to every response."""
+        """Submit a form, and record any server error, lost input or unexplained rejection."""
         fields: dict[str, str] = {}
         for one in form.fields:
             if one.kind in {"checkbox", "radio"}:

@@ -49,7 +49,7 @@ STORIES: Final = (
     Story("Besen", "cancel"),
     Story("Eimer", "<cancel"),
 )
-"""The states of a trade. User's own words are German nouns, so that English ones are ours."""
+"""Trades in every state. Item names are German, so any English on a page comes from the app."""
 
 
 def lot(name: str, **more: Any) -> dict[str, Any]:
@@ -69,7 +69,7 @@ def _seen(story: Story) -> list[dict[str, Any]]:
 
 
 def trade(giver: LocalNode, taker: LocalNode) -> list[str]:
-    """Run every story between two nodes."""
+    """Create a trade between two nodes for each scenario in `STORIES`, and return their ids."""
     lots = listed(giver, *(lot(one.name, **one.lot) for one in STORIES))
     for one in lots:
         taker.wait_for_offer(one)
@@ -88,7 +88,7 @@ def trade(giver: LocalNode, taker: LocalNode) -> list[str]:
 
 
 def do(giver: LocalNode, taker: LocalNode, trade: str, step: str) -> None:
-    """Take a step, retrying until the other party's previous step has arrived."""
+    """Take a trade step, retrying until the other party's previous step has arrived."""
     actor, other = (taker, giver) if step.startswith("<") else (giver, taker)
     step = step.removeprefix("<")
 

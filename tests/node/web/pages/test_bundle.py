@@ -14,7 +14,7 @@ PRICE = {"minor": 500, "per_amount": 1, "currency": "EUR"}
 
 
 def review(author, buyer, *lots):
-    """Return the review page for these listings."""
+    """Return the page on which the buyer checks a bundle of listings before requesting it."""
     for lot in lots:
         buyer.home.wait_for_offer(lot)
     return buyer.get(f"/bundle/{author}/review", **{f"item-{lot}": "on" for lot in lots})
@@ -90,7 +90,7 @@ def test_cli_output_for_a_bundle_shows_every_item_and_the_total_price(both, caps
     assert "10.00 EUR for “Kettle + Toaster”" in lines(anna, "trade", "remind", trade)[0]
 
 
-def test_after_the_pickup_the_buyer_can_raise_an_issue_and_review_every_item(both):
+def test_after_a_bundles_pickup_the_buyer_sees_the_issue_link_and_one_review_covers_all_items(both):
     anna, bo = both
     lots = [listed(anna, name=name) for name in ("Vase", "Rug")]
     path = submit(bo, review(key_of(anna), bo, *lots)).goes_to

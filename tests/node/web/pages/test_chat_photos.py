@@ -40,7 +40,7 @@ def is_stored(home, photo):
     return any(home.pictures_path.rglob(f"{photo}.*"))
 
 
-def test_a_photo_is_stripped_delivered_and_deleted(both):
+def test_a_chat_photo_is_delivered_without_exif_data_and_deleted_with_its_chat(both):
     anna, bo = both
     thread = ask(anna, bo, "Banjo", "Is this the same model?")
     path = f"/messages/{chats(bo)['Banjo']}"
@@ -74,7 +74,7 @@ def test_an_unreadable_file_is_refused_and_sends_nothing(both):
     assert len(anna.home.get(f"/v1/threads/{thread}")["messages"]) == 1
 
 
-def test_the_command_sends_a_photo_with_or_without_a_caption(both, tmp_path, capsys):
+def test_message_send_attaches_a_photo_with_or_without_a_caption(both, tmp_path, capsys):
     anna, bo = both
     thread = ask(anna, bo, "Tuba", "Any dents?")
     Image.new("RGB", (8, 8)).save(tmp_path / "dent.png")
@@ -119,7 +119,7 @@ def test_a_photo_sent_in_a_reply_can_be_saved_and_exported_by_the_recipient(both
     assert (tables / photos["Photo: the back"]).read_bytes() == saved[-1].read_bytes()
 
 
-def test_only_the_buyer_gets_a_request_button_until_there_is_a_trade(both):
+def test_a_chat_shows_the_request_button_only_to_the_buyer_and_only_before_a_trade(both):
     anna, bo = both
     thread = ask(anna, bo, "Oboe", "Is it still there?")
     path, lot = f"/messages/{chats(bo)['Oboe']}", anna.home.get(f"/v1/threads/{thread}")["lot"]

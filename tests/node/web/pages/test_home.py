@@ -45,7 +45,9 @@ def test_extending_a_listing_is_offered_only_if_the_goods_are_not_about_to_spoil
         assert (f"{lot}/longer" in page) is can_extend, path
 
 
-def test_a_message_notification_has_the_corrected_title(both: tuple[Browser, Browser]) -> None:
+def test_a_message_notification_uses_the_listings_new_title_after_an_edit(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     lot = listed(anna, name="Bicylce")
     chat = bo.post(f"{seen(bo, lot)}/question", question="Which size?").goes_to.partition("#")[0]

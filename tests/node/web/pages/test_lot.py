@@ -107,7 +107,7 @@ def test_a_neighbours_text_is_html_escaped(both: tuple[Browser, Browser]) -> Non
     assert "<img src=x" not in bo.post("/look", what=MARKUP, until=MARKUP).page
 
 
-def test_a_later_pickup_is_requested_at_the_price_at_that_time(
+def test_a_request_for_an_offer_with_a_falling_price_uses_the_price_at_pickup_time(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both
@@ -176,7 +176,7 @@ def test_the_my_listings_page_opens_even_if_a_closed_offer_is_still_recorded_as_
     assert "Garden hose Deleted by you" in words(anna.get("/things"))
 
 
-def test_an_alert_stays_private_and_a_wanted_listing_is_answered(
+def test_a_search_alert_stays_private_but_a_neighbour_can_answer_a_wanted_listing(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both

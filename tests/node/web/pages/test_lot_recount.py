@@ -39,7 +39,7 @@ def _repair(browser: Browser) -> Browser:
 
 
 def _say_900(ledger: sqlite3.Connection) -> None:
-    """Change the cached total."""
+    """Falsify the listing's cached stock to 900 ml, leaving its signed entries intact."""
     assert ledger.execute("UPDATE lots SET remaining = 900 WHERE remaining = 746").rowcount == 1
 
 

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.e2e
 
 
 def _fork(holder: LocalNode, of: LocalNode) -> None:
-    """Store an entry on a stopped node that forks another node's chain."""
+    """Fork the chain of `of` by signing an entry with its key in the stopped `holder`'s ledger."""
     wish = Draft(EntryType.REQUEST, facts=(topic_cell(cell_at(52.375, 4.884)), AT_MS_MAX))
     store = SqliteStore(holder.home.database_path)
     key = of.home.ledger_key()

@@ -67,7 +67,7 @@ def test_cli_search_also_corrects_typos_filters_and_sorts(
     assert re.findall(r"(?:Duck |Quail )eggs|Eggs", output.out) == ["Quail eggs", "Duck eggs"]
 
 
-def test_price_limits_are_in_the_users_currency_unless_they_name_one(
+def test_search_price_filters_use_the_users_currency_unless_another_is_given(
     both: tuple[Browser, Browser], capsys: pytest.CaptureFixture[str]
 ) -> None:
     anna, bo = both

@@ -163,7 +163,7 @@ def test_a_form_filled_from_a_sentence_publishes_the_same_listing_as_the_sentenc
         ({"place": "Xqzzyville"}, "We couldn’t find this place."),
     ],
 )
-def test_an_invalid_field_is_explained_and_kept(
+def test_an_invalid_field_shows_an_error_and_keeps_the_typed_value(
     both: tuple[Browser, Browser], typed: dict[str, str], message: str
 ) -> None:
     answer = submit(both[0], **{"name": "Lamp", "price": "4"} | typed)
@@ -184,7 +184,9 @@ def test_a_street_address_is_saved_privately(both: tuple[Browser, Browser]) -> N
     assert lot_of(anna, anna.post("/offer", what="Vase", place="Dam 1"))["cell"] == home
 
 
-def test_a_wanted_listing_ignores_the_hidden_fields(both: tuple[Browser, Browser]) -> None:
+def test_a_wanted_listing_ignores_form_fields_that_apply_only_to_offers(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, _ = both
     lot = lot_of(anna, submit(anna, name="Tent", way="wanted", price="30", deposit="5", share="x"))
     assert (lot["side"], lot["total_minor"], lot["deposit_minor"]) == ("request", 3000, None)
@@ -271,7 +273,9 @@ def test_a_resold_item_shows_the_earlier_sale(both: tuple[Browser, Browser]) -> 
     assert "Received from a neighbour" in history
 
 
-def test_the_quick_fill_example_is_understood(both: tuple[Browser, Browser]) -> None:
+def test_the_placeholder_sentence_of_the_quick_fill_box_fills_the_form_correctly(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, _ = both
     (example,) = re.findall(r'id="what"[^>]* placeholder="([^"]+)"', anna.get("/offer").page)
     assert example == "12 eggs, €0.30 each"
@@ -279,7 +283,9 @@ def test_the_quick_fill_example_is_understood(both: tuple[Browser, Browser]) -> 
     assert (fields["quantity"], fields["price"], fields["per"]) == ("12", "0.30", "unit")
 
 
-def test_editing_the_condition_replaces_the_grade(both: tuple[Browser, Browser]) -> None:
+def test_editing_an_items_condition_updates_both_its_new_or_used_flag_and_its_grade(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, _ = both
     lot = lot_of(anna, submit(anna, name="Desk", price="9", condition="good"))
     edit = f"/thing/{lot['id']}/edit"
@@ -316,7 +322,7 @@ def test_editing_a_listing_updates_its_minimum_order(
     assert lot_of(anna, submit(anna, f"/thing/{lot['id']}/edit", **edit))["minimum"] == minimum
 
 
-def test_an_hourly_rate_offers_several_hours_which_are_booked_in_hours(
+def test_a_service_priced_per_hour_defaults_to_several_hours_and_is_ordered_in_hours(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both

@@ -1,4 +1,4 @@
-"""Problems in the web UI: the most severe in the status bar, and each finding with its fix."""
+"""How the web UI shows node health: the worst problem in the status bar, and a list of fixes."""
 
 from __future__ import annotations
 

@@ -78,7 +78,9 @@ def test_counter_offers_preserve_the_quantity_pickup_time_note_and_chosen_addres
     assert "Jam Street" not in bo.read(trade)
 
 
-def test_clearing_the_address_on_acceptance_shares_none(both: tuple[Browser, Browser]) -> None:
+def test_no_pickup_address_is_shared_if_the_seller_clears_the_field_when_accepting(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     anna.home.post("/v1/settings", {"key": "place", "value": "Jam Street 1"})
     assert "for all your listings" in anna.read("/offer")
