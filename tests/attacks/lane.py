@@ -113,7 +113,7 @@ class Lane:
         await eventually(lambda: self.score < 0)
 
     async def lives_on(self) -> None:
-        """Check that new listings still propagate both ways between the two honest nodes."""
+        """Assert that new listings still propagate both ways between the two honest nodes."""
         for one, other in ((self.ann, self.ben), (self.ben, self.ann)):
             lot = await one.list()
             await eventually(lambda lot=lot, other=other: other.has_lot(lot))

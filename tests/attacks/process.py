@@ -160,7 +160,7 @@ def pair(folder: Path) -> Iterator[Pair]:
 
 
 def stranger(name: str, victim: PeerId | None = None) -> Libp2pNetwork:
-    """Create a peer. If `victim` is given, its id is lower, so that it may open sync streams."""
+    """Create a peer. Its id is lower than `victim`, if given, so that it may open sync streams."""
     for number in range(1000):
         network = Libp2pNetwork(
             sha256(f"{name} {number}".encode()).digest(), ["/ip4/127.0.0.1/tcp/0"]

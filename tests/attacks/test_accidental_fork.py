@@ -112,7 +112,7 @@ class ByHand:
         return frame(FrameKind.ENTRIES, b"".join(map(encode_record, records)))
 
     async def wants(self) -> Wants:
-        """Return the next request message."""
+        """Return the node's next request for entries, skipping other sync messages."""
         with trio.fail_after(60):
             return await self._wants()
 
@@ -181,7 +181,7 @@ async def test_a_fork_resolution_that_arrives_with_a_conflicting_head_applies_at
 
 
 async def forked(lane: Street, *names: str) -> tuple[Household, list[Household], bytes]:
-    """Fork Anna's chain visibly to all. Return her, the others, and the id of the kept entry."""
+    """Fork Anna's chain on all nodes. Return her node, the others and her own branch's head id."""
     anna, *others = await lane.settle("anna", *names)
     first = await anna.list(name="Before the mishap")
     await eventually(lambda: all(other.has_lot(first) for other in others))
@@ -249,7 +249,7 @@ async def test_fork_resolutions_by_another_user_do_not_block_the_owners_resoluti
         assert bo.participant.replication.heals.known() == [heal.raw]
 
 
-async def test_a_fork_resolution_is_forwarded_only_once_its_chain_has_arrived() -> None:
+async def test_a_fork_resolution_is_not_ready_to_forward_until_the_forked_chain_is_stored() -> None:
     anna = Person("anna")
     phone, laptop = anna.device("phone"), anna.device("laptop")
     phone.note()

@@ -19,7 +19,7 @@ async def lane() -> AsyncIterator[Street]:
 
 
 async def promised(phone: Household, bo: Household) -> bytes:
-    """Have the phone's owner commit goods to Bo, and return the trade."""
+    """Have `phone` list an item and accept Bo's request. Return the confirmed trade's id."""
     lot = await phone.list()
     await eventually(lambda: bo.has_lot(lot))
     trade = await bo.participant.trading.trade_service.propose(lot, 473)

@@ -104,7 +104,7 @@ async def test_a_blocked_peer_is_disconnected_and_cannot_be_dialled(lane: Street
     assert ann.network.gate.blocked.all()[0].peers == (bea.network.peer_id,)
 
 
-async def test_a_confirmed_trade_with_a_blocked_party_can_be_completed(
+async def test_a_seller_can_still_hand_over_a_confirmed_trade_after_blocking_the_buyer(
     lane: Street,
 ) -> None:
     ann, bea = await lane.settle("ann", "bea")
@@ -158,7 +158,7 @@ async def test_many_bans_in_one_subnet_ban_the_subnet_but_never_loopback() -> No
         await eventually(lambda: here.attacker.peer_id not in here.victim.peers())
 
 
-async def test_unblocking_an_author_with_a_long_chain_announces_their_listings(
+async def test_unblocking_an_author_with_a_long_chain_emits_an_event_for_each_of_their_listings(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("passby.node.market.market.LOAD_SLICE", 1)

@@ -19,7 +19,7 @@ from passby.protocol.trade import TradeState
 
 
 def other_second_entry(house: Household) -> Record:
-    """Return a conflicting second entry signed by the household's key."""
+    """Return a conflicting second entry signed by the test node's device key."""
     first = house.participant.chains.reader.record_at(house.author, 1)
     assert first is not None
     body = Body(house.author, 2, first.entry.id, first.entry.at_ms, 200)
@@ -52,7 +52,7 @@ def after_fork(house: Household, trade: bytes) -> list[str]:
 
 @asynccontextmanager
 async def agreed() -> AsyncIterator[tuple[Household, Household, Household, bytes]]:
-    """Yield a confirmed trade in which Anna gives to Bo, with Cleo as a bystander."""
+    """Yield a confirmed trade of Anna (seller) and Bo (buyer), with Cleo as a bystander."""
     async with street(MemoryMaker()) as lane:
         anna, bo, cleo = await lane.settle("anna", "bo", "cleo")
         lot = await anna.list()
@@ -125,7 +125,9 @@ async def test_a_private_purchase_is_finished_after_the_buyers_device_forks() ->
             assert not (await house.sees(trade, TradeState.SETTLED)).faults
 
 
-async def test_both_parties_can_back_out_of_a_trade_after_a_fork() -> None:
+async def test_a_seller_whose_chain_forked_can_still_release_the_stock_of_an_expired_trade() -> (
+    None
+):
     async with agreed() as (anna, bo, cleo, trade):
         await caught(anna, anna, bo, cleo)
         anna.street.pass_time(15 * 24 * 3600 * 1000)

@@ -77,7 +77,7 @@ def test_the_same_entry_twice_is_not_a_fork() -> None:
     refused(fork((entry,), (entry,)))
 
 
-def test_one_entry_with_two_valid_signatures_is_not_a_fork() -> None:
+def test_one_entry_authenticated_by_two_different_signatures_is_not_a_fork() -> None:
     # A key holder can produce many signatures for one message, so the id excludes the signature.
     entries = chain()
     entry = entries[3]
@@ -166,7 +166,7 @@ def test_a_malformed_entry_is_not_evidence() -> None:
     refused(fork((author.records[3].entry,), (wrong,)))
 
 
-def test_a_resolved_fork_accuses_nobody() -> None:
+def test_a_fork_proof_no_longer_counts_once_the_fork_is_resolved_to_either_branch() -> None:
     one, other = anna(), anna().fork(4)
     other.note(b"\x81\xa1a\x01")
     proof = fork((one.records[3].entry,), (other.records[3].entry,))

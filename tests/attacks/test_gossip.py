@@ -26,7 +26,10 @@ FORGER = SigningKey(b"forger" + bytes(26))
 
 
 async def until_heard(here: Lane, data: bytes, holds: str) -> None:
-    """Publish until the victim has reacted, because the gossip mesh takes a moment to form."""
+    """Gossip `data` until the victim penalises the sender or stores the entry, as `holds` says.
+
+    One attempt is not enough, because the gossip mesh takes a moment to form.
+    """
     with trio.fail_after(60):
         while True:
             # Bypass our own network's limits, as an attacker would.

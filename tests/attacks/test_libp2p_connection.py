@@ -51,7 +51,7 @@ async def until_closed(stream: trio.SocketStream) -> None:
 
 
 @pytest.mark.parametrize("protocol", ["/plaintext/2.0.0", "/secio/1.0.0", "/tls/1.0.0"])
-async def test_a_dial_without_noise_is_refused(protocol: str) -> None:
+async def test_an_inbound_connection_without_noise_encryption_is_refused(protocol: str) -> None:
     async with village() as here:
         stream = await trio.open_tcp_stream("127.0.0.1", here.port)
         async with stream:

@@ -159,7 +159,7 @@ async def test_a_corrupt_signed_peer_record_does_not_crash_the_node() -> None:
         await here.lives_on()
 
 
-async def test_messages_during_a_peers_shutdown_do_not_affect_other_peers() -> None:
+async def test_gossiping_while_one_peer_shuts_down_keeps_the_other_peer_connected() -> None:
     sender, leaver, stayer = (new_network(name) for name in ("sender", "leaver", "stayer"))
     async with sender.run(), stayer.run():
         for network in (sender, stayer):

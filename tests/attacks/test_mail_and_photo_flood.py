@@ -51,7 +51,7 @@ def mail_bytes(folder):
 
 
 async def flood(world, number, victim):
-    """Have a new identity offer a photo, and write to the victim and to itself."""
+    """Have a new identity list an offer with a photo, and leave mail for `victim` and itself."""
     hub, author = world.hub.node, Author(f"identity {number}")
     small, large = (jpeg(number, size) for size in PictureSize)
     price, pictures = Price(1, 1, "EUR"), (picture_hash(small, large) + bytes(12),)
@@ -106,7 +106,7 @@ async def test_storage_stays_bounded_and_mail_for_an_open_trade_arrives(world, a
 
 
 @pytest.mark.slow
-async def test_a_completely_full_store_is_within_the_documented_footprint(tmp_path):
+async def test_a_full_mailbox_store_stays_within_the_documented_disk_and_memory_limit(tmp_path):
     full = MailboxStore(tmp_path / "mail", lambda: 0)
     for number in range(MAIL_TOLD_MAX):
         key = number.to_bytes(32)

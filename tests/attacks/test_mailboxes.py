@@ -118,7 +118,9 @@ async def test_nobody_can_fetch_another_users_mail(maker: type[Maker]) -> None:
         await eventually(lambda: hal.network.peer_id in mallory.network.peers())
 
 
-async def test_a_mailbox_cannot_replay_an_owners_proof_at_another_mailbox(lane: Street) -> None:
+async def test_a_mailbox_cannot_reuse_a_users_signature_to_fetch_mail_from_another_mailbox(
+    lane: Street,
+) -> None:
     ann, hal, mallory = await box(lane)
     await says(mallory, hal, encode_put(ann.author, junk(1)))
     # Mallory is also Ann's mailbox. She poses as Ann to Hal, and has Ann sign Hal's nonce.
@@ -285,7 +287,7 @@ async def test_a_mailbox_address_must_match_its_peer_id_and_is_not_redialled_rig
     assert dialled == [victim]
 
 
-async def test_mailbox_changes_per_author_are_limited(
+async def test_an_author_can_switch_to_another_mailbox_only_a_limited_number_of_times(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("passby.node.features.mailbox._session.MAIL_MOVES_MAX", 3)

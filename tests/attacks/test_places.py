@@ -37,13 +37,13 @@ async def lane(tap: Tap) -> AsyncIterator[Street]:
 
 
 def known(who: Household) -> set[str]:
-    """Return the addresses that a household has received."""
+    """Return the street addresses that a test node has received in private messages."""
     bodies = (message.body for message in who.participant.messenger.heard(MessageKind.PLACE))
     return {body.text for body in bodies if isinstance(body, MessageText)}
 
 
 def told(who: Household) -> set[bytes]:
-    """Return the authors to whom a household has sent or queued its address."""
+    """Return the authors to whom a test node has sent or queued its user's street address."""
     return {message.to for message in who.participant.messenger.said(MessageKind.PLACE)}
 
 

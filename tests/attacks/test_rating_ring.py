@@ -105,7 +105,9 @@ def test_a_badly_rated_partner_loses_trust_and_passes_none_on() -> None:
 
 
 @pytest.mark.slow
-async def test_a_settled_trade_creates_trust_and_a_confirmed_one_does_not() -> None:
+async def test_a_trade_creates_trust_only_once_it_is_settled_and_a_rating_adjusts_that_trust() -> (
+    None
+):
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")
         lot = await ann.list()

@@ -76,7 +76,7 @@ def test_a_name_cannot_smuggle_markup_into_the_report(name: str) -> None:
 
 
 @given(st.text(min_size=1, max_size=40))
-def test_no_text_becomes_markup(text: str) -> None:
+def test_arbitrary_text_adds_no_html_tags_to_the_audit_report(text: str) -> None:
     outlines = []
     for name in (text, "harmless"):
         findings = (Finding(Severity.PROVEN, name),)

@@ -137,7 +137,9 @@ async def test_a_crafted_backup_cannot_write_unexpected_files(tmp_path: Path) ->
     assert len(again.ledger_seed) == 32
 
 
-async def test_a_backup_contains_no_keys_and_no_rollback_guard(tmp_path: Path) -> None:
+async def test_a_backup_omits_the_ledger_key_the_transport_key_and_the_rollback_guard(
+    tmp_path: Path,
+) -> None:
     home, words = made(tmp_path / "home")
     await say(home)
     data = Backup.of(home, [], NOW_MS).seal()
@@ -354,7 +356,7 @@ class Namer:
         self._network = network
 
     async def name(self, *frames: bytes) -> Stream:
-        """Start a new session once the previous one has ended."""
+        """Announce the false head in a new sync session, once the previous session has ended."""
         anna, peer = self._anna, self._network.peer_id
         links = anna.participant.replication._links
         await eventually(lambda: peer not in links)
@@ -433,7 +435,7 @@ async def test_successive_sybils_block_appends_no_longer_than_a_single_one(
         assert held_up_s <= OWN_HEAD_GIVEN_WITHIN_S + OWN_HEAD_WAIT_S + 1
 
 
-async def test_silent_strangers_block_appends_for_at_most_a_minute_per_hour(
+async def test_sixty_silent_peers_in_succession_delay_appends_by_about_a_minute_at_most(
     autojump_clock: MockClock,
 ) -> None:
     async with street(MemoryMaker()) as lane:

@@ -24,7 +24,7 @@ ELSEWHERE = ((LATITUDE, LONGITUDE - 0.06), (LATITUDE, LONGITUDE - 0.045))
 def overheard(
     places: tuple[tuple[float, float], ...], patch: pytest.MonkeyPatch
 ) -> tuple[list[bytes], int]:
-    """Return everything that the traveller sent, and the number of stops that it found."""
+    """Simulate a route. Return the traveller's outgoing traffic and how many offers it matched."""
     sent: list[bytes] = []
     send_all, publish = MemoryStream.send_all, MemoryNetwork.publish
 

@@ -88,7 +88,7 @@ async def test_only_the_traveller_who_asked_can_read_a_listings_exact_location(
         assert eve.participant.messenger._accept_message(quote) is Status.REFUSED
 
 
-async def test_an_unrequested_location_is_refused() -> None:
+async def test_a_buyers_node_refuses_an_unsolicited_quote_with_a_pickup_location() -> None:
     async with street(MemoryMaker()) as here:
         ann, ben = await here.settle("ann", "ben")
         lot = await ann.list()
@@ -105,7 +105,7 @@ async def test_an_unrequested_location_is_refused() -> None:
         assert ben.participant.trading.quotes.places() == {}
 
 
-async def test_a_quote_with_invalid_coordinates_is_refused() -> None:
+async def test_a_seller_cannot_send_a_quote_with_invalid_coordinates() -> None:
     async with street(MemoryMaker()) as here:
         ann, ben = await here.settle("ann", "ben")
         lot = await ann.list()

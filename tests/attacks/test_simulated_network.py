@@ -1,4 +1,4 @@
-"""The attacks numbered in README.md, on a large in-memory network that must keep trading."""
+"""The attacks numbered in README.md, on ten in-memory nodes that must keep trading."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class Town:
         self.folk = folk
 
     async def trade(self, lister: int, taker: int) -> None:
-        """Run a trade between two households, from the offer to the payment."""
+        """Run a trade between two nodes, given by index, from the offer to the payment."""
         ann, ben = self.folk[lister], self.folk[taker]
         lot = await ann.list()
         await eventually(lambda: ben.has_lot(lot))
@@ -98,7 +98,7 @@ async def town() -> AsyncIterator[Town]:
 
 
 async def publish(through: Household, data: bytes) -> None:
-    """Publish arbitrary bytes by gossip through a household's network."""
+    """Publish arbitrary bytes by gossip from the test node `through`."""
     await through.network.publish(TOPIC, data)
 
 

@@ -163,7 +163,7 @@ def test_a_stock_rule_violation_seen_by_one_node_is_proven_to_all_nodes(
     in_a_row(story)
 
 
-def test_offline_nodes_get_the_proof_when_they_return_and_unconcerned_nodes_do_not() -> None:
+def test_offline_nodes_and_new_nodes_get_the_fork_proof_when_they_connect() -> None:
     mallory = Author("mallory")
     mallory.genesis()
     mallory.note()
@@ -198,7 +198,9 @@ def test_offline_nodes_get_the_proof_when_they_return_and_unconcerned_nodes_do_n
     in_a_row(story)
 
 
-def test_an_earlier_fork_replaces_a_later_one_on_all_nodes() -> None:
+def test_proof_of_an_earlier_fork_makes_all_nodes_freeze_the_chain_from_that_earlier_entry() -> (
+    None
+):
     mallory = Author("mallory")
     mallory.genesis()
     for _ in range(6):

@@ -72,7 +72,7 @@ async def test_keeping_a_stolen_device_offline_does_not_evade_its_revocation(lan
     assert bo.participant.chains.head_seq(phone.author) == 2
 
 
-async def test_a_stolen_anonymous_device_is_revoked_with_its_owners_recovery_phrase(
+async def test_revoking_a_stolen_anonymous_device_removes_its_listing_and_reveals_its_owner(
     lane: Street,
 ) -> None:
     laptop, bo = await lane.settle("laptop", "bo")

@@ -43,7 +43,7 @@ async def lane() -> AsyncIterator[Street]:
 
 @pytest.fixture(params=["memory", "libp2p"])
 async def both(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Street]:
-    """Yield an in-memory network, and one over real TCP with on-disk ledgers."""
+    """Run a test twice: on an in-memory network, and over real TCP with on-disk ledgers."""
     maker, folder = (
         (MemoryMaker(), None) if request.param == "memory" else (Libp2pMaker(), tmp_path)
     )
@@ -290,7 +290,9 @@ async def test_a_buyer_gets_only_one_reservation_at_a_time_until_the_seller_vouc
     await ben.sees(trades[1], TradeState.CONFIRMED)
 
 
-async def test_a_stranger_whose_trade_has_ended_may_reserve_another_listing(lane: Street) -> None:
+async def test_an_unvouched_buyer_may_reserve_a_second_listing_once_the_first_is_handed_over(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lots = [await ann.list(), await ann.list()]
     await eventually(lambda: all(ben.has_lot(lot) for lot in lots))
@@ -351,7 +353,9 @@ async def test_an_id_prefix_shared_by_thousands_of_keys_gives_a_short_error_mess
     assert ann.participant.names.find(ann.author.hex()[:12], [*ground, ann.author]) == ann.author
 
 
-async def test_a_name_shared_by_many_authors_is_ambiguous(lane: Street) -> None:
+async def test_looking_up_a_name_shared_by_many_authors_fails_with_a_short_list_of_candidates(
+    lane: Street,
+) -> None:
     ann = await lane.open("ann")
     names, chains = ann.participant.names, ann.participant.chains
     assert names.find("Ann", chains.heads) == ann.author

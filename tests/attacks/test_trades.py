@@ -197,7 +197,9 @@ async def test_proposals_by_fake_keys_do_not_change_the_sync_scope(
     assert ann.participant.followed_chains.scope().authors == told.authors | {ben.author}
 
 
-async def test_a_frame_of_entries_about_one_trade_triggers_one_evaluation(lane: Street) -> None:
+async def test_a_batch_of_entries_about_one_trade_makes_the_node_check_that_trade_only_once(
+    lane: Street,
+) -> None:
     ann = await lane.open("ann")
     lot = await ann.list()
     taker = stranger()

@@ -48,7 +48,7 @@ def marks(who: Household) -> Iterator[bytes]:
 async def test_an_anonymous_devices_traffic_contains_nothing_that_identifies_its_owner(
     maker: type[Maker],
 ) -> None:
-    """Inspect an anonymous device's traffic as it syncs, trades, chats and handles invites."""
+    """Inspect an anonymous device's traffic as it syncs, trades and chats."""
     tap = Tap()
     async with street(TappedMaker(maker(), tap)) as here:
         ann, ben = await here.settle("ann", "ben")

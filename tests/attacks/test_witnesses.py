@@ -60,7 +60,7 @@ async def twin(lane: Street, liar: Household) -> Household:
     return other
 
 
-# --- a lister with two histories ---------------------------------------------------------
+# --- a seller with a forked chain --------------------------------------------------------
 
 
 async def test_a_seller_who_forks_in_a_partition_cannot_sell_twice_to_buyers_who_need_a_quorum(
@@ -298,7 +298,7 @@ async def test_a_buyer_with_only_malicious_peers_gets_no_quorum_and_does_not_con
 
 
 @pytest.mark.parametrize("is_true", [True, False])
-async def test_a_buyer_believes_a_refusal_only_if_its_fork_proof_is_valid(
+async def test_a_witness_refusal_freezes_the_sellers_chain_only_if_its_fork_proof_is_valid(
     lane: Street, is_true: bool
 ) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
@@ -465,7 +465,7 @@ async def test_an_oversized_request_is_not_read(lane: Street) -> None:
 async def asked(
     asker: Household, carl: Household, request: AddCheckpoint
 ) -> Cosigned | Conflict | Refuse:
-    """Send a request over a stream and return the reply."""
+    """Ask the witness `carl` to cosign a checkpoint, and return its parsed reply."""
     data = encode_request(request)
     peer = carl.network.peer_id
     return parse_reply(await ask(asker.network, peer, WITNESS_PROTOCOL, data, WITNESS_REPLY_MAX))

@@ -40,7 +40,7 @@ class Village:
         return self.victim._standing.score(peer, trio.current_time())
 
     async def lives_on(self) -> None:
-        """Check that gossip and streams still work on the honest peers' original connection."""
+        """Assert that gossip and streams still work between the victim and the honest peer."""
         assert self.honest.peer_id in self.victim.peers()
         self.news += 1
         data = b"news %d" % self.news

@@ -19,18 +19,18 @@ from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 WIDTHS = (390, 820, 1440)
 FULL: Final = 6
-"""Things, trades and conversations of a full home that are looked at: one of each kind."""
+"""The limit on item, trade and chat pages to check on the heavily used node, per page type."""
 OVER = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
-"""By how much a page is wider than the screen."""
+"""JavaScript that returns the page's horizontal overflow in pixels."""
 TOO_WIDE = """() => [...document.querySelectorAll("main *, header *")]
   .filter((one) => one.clientWidth && one.scrollWidth > one.clientWidth + 1)
   .filter((one) => getComputedStyle(one).overflowX === "visible" && !one.closest("svg, .hidden"))
   .map((one) => one.outerHTML.slice(0, 200))"""
-"""Elements whose words do not fit in them."""
+"""JavaScript that returns the elements whose content overflows horizontally."""
 CUT_OFF = """() => [...document.querySelectorAll(".paper > *, .strips li")]
   .filter((one) => one.scrollHeight > one.clientHeight + 1)
   .map((one) => one.outerHTML.slice(0, 200))"""
-"""Parts of the sheet for the stairwell that would lack their end on paper."""
+"""JavaScript that returns the parts of the poster that would be clipped in print."""
 
 
 @pytest.fixture(scope="module", autouse=True)

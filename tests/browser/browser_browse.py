@@ -1,4 +1,4 @@
-"""The tabs, Home, Search and the views of /things on a phone.
+"""The tabs, Home, Search and the pages for own listings, items and alerts, on a phone.
 
 With PICTURES=FOLDER, the screens are saved there.
 """

@@ -68,7 +68,7 @@ def test_both_parties_see_every_item_and_the_total_until_the_trade_is_complete(p
         expect(person.page.locator(".title")).to_contain_text("Completed")
 
 
-def test_the_buyer_is_told_which_item_is_gone_and_requests_the_rest(people):
+def test_a_buyer_of_several_items_sees_which_one_went_to_someone_else_and_requests_the_rest(people):
     cleo, bo, anna = people
     lots = [_listed(cleo, bo, name, 500, amount=1) for name in ("Vase", "Mirror", "Rug")]
     bo.open(f"/person/{cleo.node.get('/v1/id')['author']}")

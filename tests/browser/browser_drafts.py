@@ -135,7 +135,7 @@ def test_wanted_form_keeps_its_draft(browser: Browser, street: list[LocalNode]) 
         assert page.evaluate(STORED) == []
 
 
-def test_draft_of_an_edit_does_not_undo_later_changes(
+def test_saving_a_restored_draft_of_a_listing_edit_keeps_a_quantity_changed_in_the_meantime(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     lot = offer(street[0], "Jam jars", amount=5)
@@ -233,7 +233,7 @@ def test_photos_are_added_one_by_one_reordered_and_removed(
         assert colours_of(own_listing(street[0], "Vase")) == ["blue", "lime", "red"]
 
 
-def test_condition_filter_and_order_survive_opening_a_result(
+def test_condition_filter_and_sort_order_are_kept_after_returning_from_a_search_result(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     offer(street[1], "Red lamp", 100, grade="like_new")

@@ -46,7 +46,7 @@ STORED: Final = """async () => {
     }
     return kept.join(" ");
 }"""
-"""All that scripts can read of what a browser has stored, but for copies, which are sealed."""
+"""JavaScript that dumps the browser's readable storage, except for the encrypted backups."""
 THINGS: Final = {
     "Wim": "Wooden ladder",
     "Cem": "Garden chair",
@@ -214,7 +214,7 @@ def test_a_guest_trades_in_the_browser_with_a_neighbour_on_another_node(
         assert_unsent(words, sent)
 
 
-def test_a_guests_browser_stores_the_phrase_encrypted_and_keeps_unsent_messages(
+def test_a_guests_browser_encrypts_the_recovery_phrase_and_keeps_an_unsent_listing_draft(
     browser: Browser, hosts: tuple[Operator, Operator]
 ) -> None:
     with phone(browser) as (page, _):
@@ -224,7 +224,7 @@ def test_a_guests_browser_stores_the_phrase_encrypted_and_keeps_unsent_messages(
         stored = page.evaluate(STORED)
         assert "a key to read" not in stored
         assert len({*words} & {*re.findall("[a-z]+", stored)}) < 3
-        # Store them in an earlier version's format.
+        # Store the recovery phrase in an earlier version's format.
         device = page.locator("body").get_attribute("data-device")
         page.evaluate(
             "([key, words]) => { localStorage[key] = words }",
@@ -385,7 +385,7 @@ def test_every_guest_continues_an_open_trade_on_a_new_host_when_the_old_one_is_g
 
 
 def is_held(home: LocalNode, device: str, entry: str) -> bool:
-    """Return whether a node stores a chain up to the given entry."""
+    """Return whether `entry` is the latest entry that a node stores of a device's chain."""
     return entry in str(home.get("/v1/ledger/log", author=device, limit=1))
 
 
@@ -459,7 +459,7 @@ def test_a_revocation_that_the_host_withholds_takes_effect_through_another_neigh
         assert_unsent(words, sent)
 
 
-def test_a_guest_sees_an_inexact_area_before_the_account_is_created(
+def test_a_guest_is_warned_of_an_imprecise_postcode_before_the_account_is_created(
     browser: Browser, hosts: tuple[Operator, Operator]
 ) -> None:
     with phone(browser) as (page, sent):

@@ -79,7 +79,7 @@ def test_listings_appear_after_joining_a_neighbour(browser: Browser, tmp_path: P
             expect(page.get_by_role("heading", name="Welcome to passby")).to_have_count(0)
 
 
-def test_a_page_is_fetched_once_for_all_its_regions(
+def test_a_live_update_refreshes_all_sections_of_a_page_with_one_request(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     with browsing(browser, street[1]) as page:
@@ -124,7 +124,7 @@ def test_typed_text_survives_live_updates(
         expect(field).to_be_focused()
 
 
-def test_a_listing_that_closes_while_it_is_open_stays_readable(
+def test_a_listing_page_keeps_its_content_when_the_seller_closes_the_listing(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street

@@ -154,7 +154,7 @@ def collect_offline(
 
 
 def assert_revocation_wipes(page: Page, revoke: Callable[[str], Any]) -> None:
-    """Revoke the session of a browser that has a saved trade and an unsent message."""
+    """Revoke the browser's session, and assert that its cached trades and outbox are erased."""
     assert saved(page)
     expect(page.get_by_text(WAITING)).to_be_visible()
     revoke(session_of(page))
@@ -165,7 +165,7 @@ def assert_revocation_wipes(page: Page, revoke: Callable[[str], Any]) -> None:
     assert page.evaluate("localStorage.length") == 0
 
 
-def test_an_owner_collects_an_item_offline(
+def test_a_buyer_with_their_own_node_collects_an_item_while_their_phone_is_offline(
     browser: Browser, street: list[LocalNode], tmp_path: Path
 ) -> None:
     anna, bo = street
@@ -413,7 +413,7 @@ def test_signing_out_drops_the_saved_trades_but_a_link_from_another_site_does_no
         assert session not in str(bo.get("/v1/passes")["passes"])
 
 
-def test_the_invitation_to_install_appears_when_offered_until_it_is_dismissed(
+def test_the_install_app_button_appears_if_the_browser_supports_it_until_the_user_declines(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     # Browsers offer no installation in private windows, so the test fires the browser's event.

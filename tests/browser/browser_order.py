@@ -63,7 +63,9 @@ def test_a_price_typed_over_a_suggested_total_is_a_total_until_per_kg_is_selecte
     people[0].check_page()
 
 
-def test_a_return_date_is_agreed_with_the_request(people: tuple[Person, Person]) -> None:  # noqa: F811
+def test_a_borrower_proposes_a_return_date_in_the_request_and_later_agrees_an_extension(
+    people: tuple[Person, Person],  # noqa: F811
+) -> None:
     anna, bo = people
     anna.open("/offer?what=lend pressure washer for 5 euro&place=Dam 1")
     bo.open(f"/thing/{anna.publish(bo)}")

@@ -1,4 +1,4 @@
-"""Creating an offer from a photo, with the real model downloaded from the hub."""
+"""Creating an offer from a photo, with the real model downloaded from Hugging Face."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from passby.node.lab.demo.local_cluster import LocalNode
 
 PHOTOS = Path(demo.__file__).parent / "photos"
 NAMED_WITHIN_MS = (LOOK_WITHIN_S + 30) * 1000
-"""Longer than the node itself waits for a look."""
+"""Longer than the node's own timeout for recognising a photo."""
 
 
 def wait_for_model(home: LocalNode) -> None:
@@ -87,7 +87,7 @@ def test_an_item_is_recognised_even_if_the_browser_cannot_downscale_the_photo(
             )
 
 
-def test_a_failed_download_is_reported_and_the_form_stays_usable(
+def test_a_failed_model_download_is_reported_and_the_listing_form_stays_usable(
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("HF_HUB_OFFLINE")

@@ -125,7 +125,7 @@ def test_an_unrecognised_route_destination_can_be_corrected_without_javascript(
     assert destination(bo)[1] == pin
 
 
-def test_settings_show_the_area_and_move_it_by_keyboard(
+def test_the_home_location_in_settings_can_be_moved_with_the_keyboard(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     bo = street[1]

@@ -1,4 +1,4 @@
-"""Recall warnings on a phone: above the button, with a second confirmation, and before pickup."""
+"""Product recall warnings on a phone: on the listing, on confirming a purchase and at pickup."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ PHONE: Final = {"width": 390, "height": 760}
 
 
 def _assert_warning_above(page: Page, target: Locator) -> None:
-    """Check that the recall appears once, on the first screen and above `target`."""
+    """Assert that one recall warning is visible without scrolling, above `target`."""
     warning = page.get_by_role("alert").filter(has_text=RECALL)
     expect(warning).to_be_in_viewport(ratio=1)
     upper, lower = warning.bounding_box(), target.bounding_box()

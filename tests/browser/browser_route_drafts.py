@@ -1,4 +1,4 @@
-"""The route forms keep what the user has entered, including the pins."""
+"""The route forms keep what the user has entered, including the map pins."""
 
 from __future__ import annotations
 

@@ -228,7 +228,7 @@ def test_a_refused_form_shows_an_error_on_screen(browser: Browser, bo: LocalNode
             expect(page.locator(".wrong").first).to_be_in_viewport()
 
 
-def test_the_map_shows_the_users_location_and_accepts_saved_places(
+def test_the_map_shows_the_users_location_and_the_places_that_they_save(
     browser: Browser, bo: LocalNode
 ) -> None:
     with browsing(browser, bo, **PHONE) as page:

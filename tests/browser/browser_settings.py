@@ -211,7 +211,7 @@ def test_a_backup_restores_a_lost_node_on_a_new_computer(browser: Browser, tmp_p
         wait_for("both", lambda: len(now := offers_at(bo)) == 2 and lost not in now.values())
 
 
-def test_a_backup_replaces_a_data_directory_that_is_in_use(
+def test_restoring_a_backup_in_settings_replaces_a_running_nodes_data_and_keeps_the_old_ledger(
     browser: Browser, tmp_path: Path
 ) -> None:
     with two(tmp_path) as ((anna, words), bo), browsing(browser, anna, **PHONE) as page:

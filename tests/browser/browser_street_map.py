@@ -132,7 +132,7 @@ def test_the_map_keeps_its_zoom_on_a_live_update_and_clicking_an_area_opens_its_
 
 
 @pytest.mark.usefixtures("tiles")
-def test_a_route_and_a_listing_show_on_the_same_map(
+def test_the_routes_page_and_the_listing_page_each_show_a_street_map(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna = street[0]

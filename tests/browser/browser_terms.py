@@ -1,4 +1,4 @@
-"""Offers, deposits, issues and doorstep gifts between two nodes, on a phone."""
+"""Price negotiation, deposits, complaints and gifts collected without a code, on phones."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def _traded(anna: Person, bo: Person, listing: str, *steps: str) -> str:
     return trade
 
 
-def test_an_offer_is_countered_and_signed_at_the_agreed_price(
+def test_accepting_the_sellers_counter_offer_sets_the_trade_price_but_not_the_listing_price(
     people: tuple[Person, Person],
 ) -> None:
     anna, bo = people
@@ -159,7 +159,7 @@ def test_a_deposit_is_shown_agreed_paid_and_paid_back(people: tuple[Person, Pers
     anna.sees("Bo got the €20 deposit back.")
 
 
-def test_an_issue_is_declined_disputed_and_settled_with_a_discount(
+def test_a_buyers_complaint_is_declined_then_disputed_and_settled_with_a_discount(
     people: tuple[Person, Person],
 ) -> None:
     anna, bo = people

@@ -129,7 +129,7 @@ def _asked(giver: Phone, taker: Phone) -> str:
 
 
 def _words(shower: Phone) -> str:
-    """Return the start of each word of the code that a page shows."""
+    """Return the first four letters of each word of the handover code that a phone shows."""
     words = shower.page.locator("#slip").inner_text()
     return " ".join(word[:4] for word in words.split())
 
@@ -232,7 +232,9 @@ def test_a_question_about_a_listing_is_asked_and_answered(both: list[Phone]) -> 
     bo.is_faultless()
 
 
-def test_a_limit_of_one_kilo_per_person_applies(both: list[Phone]) -> None:
+def test_a_seller_cannot_accept_a_request_from_a_buyer_who_has_reached_the_per_person_limit(
+    both: list[Phone],
+) -> None:
     anna, bo = both
     lot = _offered(anna, "5 kg tomatoes, free, a kilo a person")
     _found(bo, lot)
@@ -285,7 +287,9 @@ def test_a_request_shows_the_buyers_message_and_trade_record(both: list[Phone]) 
     )
 
 
-def test_a_typo_in_a_title_is_corrected(both: list[Phone]) -> None:
+def test_editing_a_listings_title_updates_its_category_and_keeps_its_price(
+    both: list[Phone],
+) -> None:
     anna, bo = both
     lot = _offered(anna, "Tbale for 20 euro")
     anna.tap("Edit listing")
@@ -299,7 +303,9 @@ def test_a_typo_in_a_title_is_corrected(both: list[Phone]) -> None:
     assert now["category"].startswith("furniture")
 
 
-def test_listings_are_paused_for_a_ten_day_absence(both: list[Phone]) -> None:
+def test_holiday_mode_hides_listings_from_neighbours_until_it_is_turned_off(
+    both: list[Phone],
+) -> None:
     anna, bo = both
     lots = {_offered(anna, words) for words in ("Tent for 40 euro", "Sledge for 5 euro")}
 

@@ -36,10 +36,10 @@ NAMES: Final = (
     "كتب",
     "Garden hose",
 )
-"""What neighbours call their things: up to some 80 characters."""
+"""Listing titles of up to about 80 characters."""
 MINUTE_MS: Final = 60_000
 NOBODYS_PHOTO: Final = "5a" * 32 + "c98f4be3b9789a6b3f6f8e57"
-"""Names a photo that no node has, and four colours."""
+"""A reference to a photo that no node has: its hash and four placeholder colours."""
 
 
 def offer(home: LocalNode, lot: dict[str, Any]) -> str:
@@ -77,7 +77,7 @@ def full_home(folder: Path) -> Iterator[LocalNode]:
 
 
 def _fill(anna: LocalNode, bo: LocalNode, max_: LocalNode) -> None:
-    """Create trades in every state, many messages, and offers that end soon."""
+    """Create trades in various states, many messages, and offers that end soon."""
     now_ms = time.time_ns() // 1_000_000
     offer_with_photos([bo, max_], offer)
     offer(bo, {"name": NAMES[0], "pictures": [NOBODYS_PHOTO]})

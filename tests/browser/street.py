@@ -24,7 +24,7 @@ from passby.node.home.config import with_value
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
 PATIENCE_MS: Final = 60_000
-"""Nothing here is timed; a busy machine is waited for."""
+"""A generous timeout for a busy machine. No browser test measures time."""
 PLACES: Final = {"Anna": (52.375, 4.884), "Bo": (52.3761, 4.8862), "Cleo": (52.3755, 4.885)}
 
 
@@ -69,7 +69,10 @@ def neighbours(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
 
 @contextmanager
 def browsing(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page]:
-    """Open a node's web UI, as `passby node open` does. Fails on any non-local request."""
+    """Open a node's web UI, as `passby node open` does.
+
+    On exit, assert that the page had no script errors and made no non-local requests.
+    """
     context: BrowserContext = browser.new_context(**{"locale": "en-GB", **options})
     context.set_default_timeout(PATIENCE_MS)
     asked: list[str] = []

@@ -122,7 +122,7 @@ def _differences(old: Outcome, new: Outcome) -> list[str]:
 def _report_coverage(
     inventory: dict[str, Any], results: list[tuple[_Step, Outcome, Outcome]]
 ) -> int:
-    """Print what was compared. Return the number of commands and routes without a step."""
+    """Print what was compared. Return how many commands and API routes the scenario omits."""
     required = {
         "commands": {entry["name"] for entry in inventory["commands"] if not entry["is_group"]},
         "routes": set(inventory["routes"]),

@@ -1,4 +1,4 @@
-"""Build the image step by step, and run two neighbours and a guest on it: `make image`."""
+"""Build the container image, and test trading, guest hosting and upgrades: `make image`."""
 
 from __future__ import annotations
 

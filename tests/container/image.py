@@ -56,7 +56,7 @@ class Image:
         return words
 
     def run(self, line: str) -> None:
-        """Run a shell command in the image as its current user, which is root during a build."""
+        """Run a shell command as root inside the image, like a Dockerfile's RUN step."""
         passed = {name: value for name, value in ORIGINAL.items() if name.endswith("_proxy")}
         if "PIP_INDEX_URL" in ORIGINAL:
             passed["PIP_INDEX_URL"] = ORIGINAL["PIP_INDEX_URL"]

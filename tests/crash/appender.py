@@ -58,7 +58,7 @@ def compose_next(view: View) -> list[Record]:
 
 
 async def others(storage: SqliteStorage) -> None:
-    """Store frames from new authors forever."""
+    """Keep generating and storing the chains of new authors."""
     for number in itertools.count():
         author = Author(f"{os.getpid()} {number}")
         author.genesis()
@@ -77,7 +77,7 @@ async def sync(chains: Chains, descriptor: int) -> None:
 
 
 async def main(path: Path, descriptor: int | None) -> None:
-    """Append and acknowledge until killed."""
+    """Append ledger entries, and print the seq and id of each once it is stored, until killed."""
     if not await trio.Path(path).exists():
         begin(path.parent / NAME)
     async with open_storage(path, KEY.public) as storage, trio.open_nursery() as nursery:

@@ -42,7 +42,7 @@ async def make_news(chains: Chains) -> None:
 
 
 async def main(path: Path, descriptor: int) -> None:
-    """Feed until killed."""
+    """Generate new chains and sync them to the peer on the socket, until killed."""
     if not await trio.Path(path).exists():
         begin(path.parent / NAME)
     async with open_storage(path, KEY.public) as storage, trio.open_nursery() as nursery:

@@ -77,7 +77,10 @@ def check(case: Case, seed: int) -> tuple[str, str, int]:
 
 
 def _unseen(case: Case, path: Path) -> str:
-    """Compare a ledger that passed the audit with what was originally written."""
+    """Assert that a damaged ledger that passed the audit is intact or a valid earlier state.
+
+    Return "harmless" or "older", respectively.
+    """
     node = Healing(path, case.own)
     try:
         held = contents(node.store)
@@ -97,7 +100,7 @@ def _unseen(case: Case, path: Path) -> str:
 
 
 def main(count: int) -> None:
-    """Run `count` cases and print each result."""
+    """Damage and repair `count` copies of a ledger, and print each result."""
     with tempfile.TemporaryDirectory() as folder:
         case = Case(Path(folder))
         seen: Counter[str] = Counter()

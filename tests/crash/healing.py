@@ -33,7 +33,7 @@ MACHINE = "here"
 OWN = "own"
 STRANGER = SigningKey(named("nobody in these chains"))
 LONG = 3000
-"""Bytes of a payload that does not fit on one page of the database."""
+"""A payload size in bytes that is too large for one database page."""
 
 
 def chains() -> list[Author]:

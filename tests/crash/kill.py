@@ -5,7 +5,7 @@ its chain and acknowledges each entry on stdout. The other sends it other author
 receives its entries. Both get SIGKILL at a random moment.
 
 After each round, the appender must still have every acknowledged entry, and every own entry that
-the other process received. At the end, neither may have seen a fork, and both must converge.
+the other process received. Neither may have seen a fork, and their chains must not conflict.
 """
 
 from __future__ import annotations
@@ -97,7 +97,10 @@ class Victim:
         self.feeder = self.folder / "feeder" / "ledger.db"
 
     def round(self) -> tuple[int, int]:
-        """Run one round. Return the numbers of entries acknowledged and stored so far."""
+        """Start and kill both processes, and assert that no acknowledged entry is lost.
+
+        Return the numbers of entries acknowledged and stored so far.
+        """
         said = run_until_killed(self.path, self.dice.randint(1, 120), self.feeder)
         assert not said.keys() & self.said.keys(), "a number was used twice"
         self.said |= said
@@ -130,7 +133,7 @@ class Victim:
 
 
 def main(rounds: int) -> None:
-    """Run the given number of rounds and print the results."""
+    """Kill and restart the node `rounds` times, check its ledger and print the results."""
     with tempfile.TemporaryDirectory() as folder:
         victim = Victim(Path(folder), random.Random())
         for number in range(1, rounds + 1):

@@ -181,7 +181,10 @@ async def act(home, requests, fatal=None):
 
 
 async def user_data(home, expected):
-    """Return the data once it is among `expected`, or else once it has stopped changing."""
+    """Restart the node and return a snapshot of the user's data.
+
+    Wait up to 20 s until it matches one of `expected` or, if there are none, stops changing.
+    """
     async with running(home) as (api, node):
         history = [await snapshot(home, api, node)]
         with trio.move_on_after(20):

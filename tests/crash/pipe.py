@@ -19,25 +19,25 @@ class PipeStream:
         self._end = end
 
     async def receive_some(self, max_bytes: int = 65_536) -> bytes:
-        """As `Stream.receive_some`."""
+        """Read from the socket. Raise RemoteError if the connection is broken."""
         try:
             return bytes(await self._end.receive_some(max_bytes))
         except (trio.BrokenResourceError, trio.ClosedResourceError):
             raise RemoteError(Code.GONE, "the other process is gone", 0) from None
 
     async def send_all(self, data: bytes) -> None:
-        """As `Stream.send_all`."""
+        """Write to the socket. Raise RemoteError if the connection is broken."""
         try:
             await self._end.send_all(data)
         except (trio.BrokenResourceError, trio.ClosedResourceError):
             raise RemoteError(Code.GONE, "the other process is gone", 0) from None
 
     async def close(self) -> None:
-        """As `Stream.close`."""
+        """Close the socket in both directions, like `reset`."""
         await self.reset()
 
     async def reset(self) -> None:
-        """As `Stream.reset`."""
+        """Close the socket immediately."""
         await trio.aclose_forcefully(self._end)
 
 
@@ -51,11 +51,11 @@ class PipeNetwork:
         self._handler: StreamHandler | None = None
 
     def handle(self, protocol: str, handler: StreamHandler) -> None:
-        """As `Network.handle`, for one protocol."""
+        """Register the handler for the inbound stream, replacing any earlier handler."""
         self._protocol, self._handler = protocol, handler
 
     async def open_stream(self, peer: PeerId, protocol: str) -> PipeStream:
-        """As `Network.open_stream`; a second one would need a second socket."""
+        """Return a stream over the socket, which can carry only one."""
         return PipeStream(peer, protocol, trio.SocketStream(self._socket))
 
     async def serve(self) -> None:

@@ -34,7 +34,7 @@ def test_repairing_a_healthy_ledger_changes_nothing(case: Case) -> None:
     healed.close()
 
 
-def test_the_damaged_file_is_kept_unchanged(case: Case) -> None:
+def test_a_repair_keeps_an_unchanged_copy_of_the_damaged_database(case: Case) -> None:
     path = case.killed("kept")
     damaged = path.read_bytes()[:5000]
     path.write_bytes(damaged)

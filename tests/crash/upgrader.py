@@ -43,7 +43,7 @@ def _killed_at(number: int, work: Callable[[], object]) -> bool:
 
 
 def main(home: Path, *, back: bool) -> None:
-    """Leave the killed attempts behind as HOME.1, HOME.2 and so on."""
+    """Kill an upgrade (a rollback if `back`) at each step, in copies named HOME.1, HOME.2, etc."""
     for collection in COLLECTIONS.values():
         collection.value_type()  # import once, instead of in every child
     number = 1

@@ -268,7 +268,7 @@ def live_alone(home: Path) -> None:
 
 
 def live_on(home: Path) -> None:
-    """Make every component write again, using a node on a copy of the data directory."""
+    """Run more CLI commands against the node at `home`, so that each component writes again."""
     _type(home, _LATER, home.parent)
 
 

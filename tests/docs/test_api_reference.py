@@ -17,7 +17,7 @@ def test_the_generated_reference_is_up_to_date() -> None:
     assert [page.name for page in stale] == [], "Run `python scripts/api_reference.py`."
 
 
-def test_the_conventions_list_every_error_status() -> None:
+def test_the_api_overview_lists_every_http_error_status() -> None:
     errors = dict(sections(read_page("README.md"), 2))["Errors"]
     assert set(map(int, re.findall(r"(?m)^\| (\d{3}) \|", errors))) == ERROR_STATUSES.keys()
 

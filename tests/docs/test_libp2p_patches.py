@@ -109,7 +109,7 @@ def test_every_documented_libp2p_patch_names_a_test_that_exists() -> None:
         assert named <= existing
 
 
-def test_the_patched_version_is_pinned_exactly() -> None:
+def test_the_libp2p_dependency_is_pinned_to_the_version_that_passby_patches() -> None:
     pin = f"libp2p=={VERSION}"
     project = tomllib.loads((_ROOT / "pyproject.toml").read_text())["project"]
     assert pin in [line.partition(";")[0] for line in project["dependencies"]]

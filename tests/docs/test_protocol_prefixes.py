@@ -88,7 +88,9 @@ def test_every_signature_prefix_is_specified(prefixes_in_code: dict[str, set[str
     assert first_column("Signature prefixes") == prefixes_in_code["signature"]
 
 
-def test_every_text_label_is_specified(prefixes_in_code: dict[str, set[str]]) -> None:
+def test_the_specification_lists_every_textual_domain_separation_label(
+    prefixes_in_code: dict[str, set[str]],
+) -> None:
     specified = {label.strip('"') for label in first_column("Text labels")}
     assert specified == prefixes_in_code["label"] - LOCAL_LABELS
 

@@ -43,7 +43,9 @@ def run_example(source: str, node: Neighbour) -> subprocess.CompletedProcess[str
     )
 
 
-def test_the_client_examples_work_or_fail_if_the_node_is_down(node: Neighbour) -> None:
+def test_the_client_examples_work_on_a_running_node_and_a_stopped_node_gives_an_error(
+    node: Neighbour,
+) -> None:
     result = run_example(PUBLISH_EXAMPLE, node)
     assert (result.returncode, result.stdout) == (0, "Jam 3 750\n"), result.stderr
     result = run_example(CLIENT_EXAMPLE, node)

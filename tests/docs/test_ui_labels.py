@@ -74,7 +74,7 @@ def messages() -> frozenset[str]:
 
 
 def is_shown(label: str) -> bool:
-    """Return whether `label` is a message, with one word in place of each placeholder."""
+    """Return whether `label` is in the message catalogue. A placeholder matches one word."""
     return label in messages() or any(
         re.fullmatch(r"\S+".join(map(re.escape, parts)), label)
         for parts in map(PLACEHOLDER.split, messages())

@@ -34,7 +34,7 @@ _WORDS: Final = (
 )
 
 
-class Finding(Exception):  # noqa: N818  # what was found, and by what
+class Finding(Exception):  # noqa: N818  # the usual fuzzing term
     """An input for which a parser raised an unexpected exception."""
 
     def __init__(self, target: str, data: bytes, cause: BaseException) -> None:
@@ -172,7 +172,7 @@ def _repacked(case: bytes, at: int, dice: random.Random) -> bytes:
     try:
         tree = msgpack.unpackb(case[at:], strict_map_key=False, raw=False)
         return case[:at] + encode(_swapped(tree, dice))
-    except Exception:  # noqa: BLE001  # no msgpack by now, or nothing that can be encoded
+    except Exception:  # noqa: BLE001  # invalid msgpack, or a value that cannot be encoded
         return case + bytes([dice.randrange(256)])
 
 

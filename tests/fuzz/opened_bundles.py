@@ -1,4 +1,4 @@
-"""Proof bundles that reveal a private trade."""
+"""Fuzz targets for proof bundles that reveal a private trade."""
 
 from __future__ import annotations
 
