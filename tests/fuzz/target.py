@@ -34,7 +34,10 @@ class Target(NamedTuple):
 
 
 def attempt(target: Target, data: bytes) -> tuple[object, str]:
-    """Return the parsed value and the refusal message. Any other exception is a finding."""
+    """Return the parsed value and the refusal message, asserting that the value round-trips.
+
+    Any exception other than the target's declared refusal is a finding.
+    """
     try:
         value = target.read(data)
     except target.refusal as error:

@@ -112,7 +112,7 @@ def test_random_bytes_are_refused_or_parsed(target: Target, data: bytes) -> None
 
 
 @given(st.integers(0, 255), st.binary(max_size=300))
-def test_any_frame_of_any_kind_is_refused_or_parsed(kind: int, body: bytes) -> None:
+def test_a_sync_frame_of_any_kind_is_refused_or_parsed(kind: int, body: bytes) -> None:
     with contextlib.suppress(RemoteError):
         decode_message(kind, body)
 
@@ -143,7 +143,9 @@ def test_any_frame_of_any_kind_is_refused_or_parsed(kind: int, body: bytes) -> N
     ],
     ids=lambda data: data[:8].hex() or "empty",
 )
-def test_known_msgpack_attacks_are_refused_by_every_decoder(data: bytes) -> None:
+def test_known_msgpack_attacks_are_refused_in_values_entries_payloads_and_certificates(
+    data: bytes,
+) -> None:
     """Try deep nesting, false lengths, extensions, floats, non-canonical forms and bad strings."""
     with pytest.raises(RemoteError):
         decode(data, PAYLOAD_MAX)
@@ -184,13 +186,15 @@ PLAUSIBLE = st.builds(
 
 
 @given(st.one_of(BODIES, PLAUSIBLE))
-def test_the_shape_check_accepts_or_refuses_any_body(body: Body) -> None:
+def test_validating_the_fields_of_an_arbitrary_ledger_entry_raises_only_remote_error(
+    body: Body,
+) -> None:
     with contextlib.suppress(RemoteError):
         check_shape(body)
 
 
 @given(st.one_of(BODIES, PLAUSIBLE))
-def test_any_accepted_body_reencodes_identically(body: Body) -> None:
+def test_a_parsed_ledger_entry_keeps_its_original_bytes(body: Body) -> None:
     raw = sign(KEY, body).raw
     with contextlib.suppress(RemoteError):
         assert parse_entry(raw).raw == raw
@@ -210,6 +214,7 @@ def test_a_damaged_stream_gives_the_same_result_however_it_is_split(
 
 
 def spoken(pieces: list[bytes]) -> list[Frame | str]:
+    """Decode a chunked sync stream. Return its frames, followed by the error message if any."""
     reader = FrameReader()
     found: list[Frame | str] = []
     for piece in pieces:

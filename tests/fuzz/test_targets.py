@@ -95,7 +95,7 @@ def test_the_fuzzer_finds_a_bug_in_a_fragile_parser() -> None:
         fuzz(target, 1, up_to(5000))
 
 
-def test_the_same_seed_tries_the_same_input() -> None:
+def test_the_fuzzer_generates_the_same_mutations_for_the_same_seed() -> None:
     import random
 
     (target,) = [one for one in everything() if one.name == "payload-offer"]
@@ -110,7 +110,7 @@ def test_the_same_seed_tries_the_same_input() -> None:
 
 
 @pytest.mark.parametrize("text", ["name = " + "1" * 5000, "name = " + "[" * 5000])
-def test_huge_numbers_and_deep_nesting_in_a_file_give_a_readable_error(text: str) -> None:
+def test_huge_numbers_and_deep_nesting_in_a_toml_file_raise_config_error(text: str) -> None:
     with pytest.raises(ConfigError):
         parse(text)
     with pytest.raises(ConfigError):

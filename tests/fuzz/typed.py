@@ -1,4 +1,4 @@
-"""Fuzz targets for typed input and user-supplied files, each with valid examples.
+"""Fuzz targets for text and files that the user supplies, each with valid examples.
 
 These parsers may raise only a LocalError that tells the user what to do.
 """
@@ -182,7 +182,7 @@ def _json(data: bytes) -> Any:
 
 
 def _utf8(data: bytes) -> str:
-    """Decode a file's text as its readers do."""
+    """Decode the content of a configuration file, and raise UsageError if it is not UTF-8."""
     try:
         return data.decode()
     except UnicodeDecodeError:

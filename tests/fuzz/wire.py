@@ -243,7 +243,7 @@ def records() -> list[Record]:
 
 
 def read_frames(data: bytes) -> list[Frame]:
-    """Read all frames of a stream, as a session does. Leftover bytes are an error."""
+    """Decode the complete frames of a sync stream, ignoring an incomplete one at the end."""
     reader = FrameReader()
     reader.feed(data)
     found = []
@@ -275,7 +275,7 @@ def bundles() -> list[bytes]:
 
 
 def judged(data: bytes) -> object:
-    """Validate a gossip message. The validator returns a verdict and never raises."""
+    """Return the verdict on a gossip message, or raise its error if the message is rejected."""
     match validate_gossip(data, topic_for(CELL), 1_700_000_000_000):
         case Reject(error=error):
             raise error
@@ -288,7 +288,7 @@ def encoded_entry(value: Any) -> bytes:
 
 
 def proofs() -> tuple[bytes, ...]:
-    """Return proofs of every kind from the test vectors."""
+    """Return encoded fraud proofs of every kind from the test vectors."""
     found = read("proofs") + read("checkpoints")["forks"]
     return tuple(bytes.fromhex(case["proof"]) for case in found)
 
@@ -373,7 +373,7 @@ STATEMENTS = (
 
 
 def claims() -> tuple[bytes, ...]:
-    """Return the encoded claims from the checkpoint proofs."""
+    """Return the encoded evidence about signed checkpoints from the sample fraud proofs."""
     return tuple(encode_claim(claim) for proof in proofs() for claim in decode_proof(proof).claims)
 
 
@@ -403,7 +403,7 @@ def re_signed(prefix: bytes, inside: bytes, key: SigningKey = KEY) -> bytes:
 
 
 def attachments() -> tuple[bytes, ...]:
-    """Return valid attachments as a length, a chat message's unsigned array, and the photo."""
+    """Return chat photo inputs: a length prefix, an unsigned message, a hash and a JPEG."""
     cases = []
     for jpeg in photos():
         body = _chat_photos.photo_text(picture_hash(b"", jpeg), "The label", "A photo")
@@ -414,7 +414,7 @@ def attachments() -> tuple[bytes, ...]:
 
 
 def read_attachment(data: bytes) -> object:
-    """Sign the chat message in a case of `attachments`, and decode it as a recipient does."""
+    """Sign the chat message in a fuzzed photo attachment, and decode it as a recipient does."""
     end = 2 + int.from_bytes(data[:2])
     chat = re_signed(direct_messages.TALK_PREFIX, data[2:end])
     body = direct_messages.Attachment(chat, data[end:], bytes(4096))
@@ -452,7 +452,7 @@ CONTEXT = ID
 
 
 def gathered(data: bytes) -> object:
-    """Reassemble the parts of PROOF frames. The first byte gives their number."""
+    """Reassemble a fraud proof from delimited fragments. The first byte gives their number."""
     parts, found = ProofParts(), None
     for piece in data[1:].split(b"\xff\x00\xff")[: data[0] if data else 0]:
         found = parts.take(piece)
@@ -460,7 +460,7 @@ def gathered(data: bytes) -> object:
 
 
 def evidence_rows() -> tuple[bytes, ...]:
-    """Return the store rows of all valid proofs."""
+    """Return the valid sample fraud proofs, encoded as the ledger database stores them."""
     rows = []
     for proof in proofs():
         with contextlib.suppress(RemoteError):
@@ -470,7 +470,7 @@ def evidence_rows() -> tuple[bytes, ...]:
 
 
 def stored_evidence(row: bytes) -> object:
-    """Decode a stored row. For local data, msgspec's own error is an acceptable sign of damage."""
+    """Decode fraud evidence from a database row, and report a decoding error as RemoteError."""
     try:
         return unpack_evidence(KEY.public, 1, EvidenceKind.CHECKPOINT, "roots", row)
     except msgspec.DecodeError as error:

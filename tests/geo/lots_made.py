@@ -26,7 +26,7 @@ def hash_of(text: str) -> bytes:
 
 
 def lot(side: Side, name: str, **given: Any) -> BookLot:
-    """Return a listing with defaults that match each other, overridden by the fields in `given`."""
+    """Return a listing with the `given` fields. By default, an offer and a request match."""
     fields: dict[str, Any] = {
         "id": hash_of(name),
         "author": hash_of(f"author of {name}"),
@@ -52,7 +52,7 @@ def request(name: str = "request", **given: Any) -> BookLot:
 def mostly(
     usual: st.SearchStrategy[T], rare: st.SearchStrategy[T], times_in_ten: int = 8
 ) -> st.SearchStrategy[T]:
-    """Draw mostly from `usual` and sometimes from `rare`, so that most examples pass all rules."""
+    """Return a Hypothesis strategy that draws mostly from `usual` and sometimes from `rare`."""
     return st.integers(0, 9).flatmap(lambda at: usual if at < times_in_ten else rare)
 
 
@@ -72,7 +72,7 @@ prices = st.builds(
 
 
 def places(latitude: float = 52.375, longitude: float = 4.884) -> st.SearchStrategy[int]:
-    """Draw cells of all published resolutions within about 60 km, most of them close by."""
+    """Return a Hypothesis strategy for H3 cells of mixed resolutions within about 60 km."""
 
     def near(reach: float) -> st.SearchStrategy[int]:
         around = st.floats(-reach, reach)
@@ -96,7 +96,7 @@ def places(latitude: float = 52.375, longitude: float = 4.884) -> st.SearchStrat
 def lots(
     side: Side, number: st.SearchStrategy[int], where: st.SearchStrategy[int]
 ) -> st.SearchStrategy[BookLot]:
-    """Draw listings of `side`. Listings with the same number have the same id."""
+    """Return a Hypothesis strategy for offers or requests, with ids derived from `number`."""
     is_offer = side == Side.OFFER
     late = st.integers(NOW_MS + 2 * DAY_MS, NOW_MS + 9 * DAY_MS)
     day = mostly(st.none() | late, times)

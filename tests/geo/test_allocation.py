@@ -144,7 +144,7 @@ some = st.lists(st.integers(1, 3), min_size=1, max_size=2)
 
 
 @given(some, some, st.lists(st.integers(0, 700), min_size=2, max_size=2))
-def test_a_suggestion_is_optimal_and_oversells_nothing(
+def test_a_suggested_allocation_maximises_the_match_score_and_oversells_nothing(
     remaining: list[int], wanted: list[int], prices: list[int]
 ) -> None:
     matches = matches_of(remaining, wanted, prices)
@@ -185,7 +185,7 @@ def test_the_allocation_is_the_same_starting_from_any_offer_or_request() -> None
     assert sum(much for *_, much in told[0]) == 9
 
 
-def test_suggested_amounts_respect_the_offers_step() -> None:
+def test_suggested_amounts_are_multiples_of_the_offers_pack_size() -> None:
     sold_in_threes = offer(remaining=7, minimum=3, step=3)
     match = fit(sold_in_threes, request(remaining=5), NOW_MS)
     assert isinstance(match, Match)

@@ -20,7 +20,7 @@ def test_the_higher_bid_wins_and_the_loser_sees_the_floor_price() -> None:
     assert [bid.who for bid in queue.held] == [BEN]
 
 
-def test_two_small_bids_can_outbid_a_large_one() -> None:
+def test_two_small_bids_together_beat_a_later_bid_for_the_whole_stock() -> None:
     queue = Queue(3, LIMIT)
     queue.bid(ANNA, 3, 50)
     assert queue.bid(BEN, 1, 30) == [BEN]

@@ -28,7 +28,7 @@ def counter(amount: int = 2, takers_max: int = 8) -> Auctioneer:
     )
 
 
-def test_winners_are_invited_only_when_the_auction_closes() -> None:
+def test_winning_bidders_are_invited_to_buy_only_when_the_auction_closes() -> None:
     lot = counter()
     assert lot.bid(ANNA, 2, 50, 0) == [BidStatus(ANNA, held=True, floors={1: 50, 2: 50})]
     assert lot.bid(BEN, 2, 70, 1)[1:] == [BidStatus(ANNA, held=False, floors={1: 70, 2: 70})]

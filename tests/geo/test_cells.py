@@ -72,7 +72,7 @@ def test_an_invalid_cell_raises_only_remote_error(value: object) -> None:
 
 
 @given(latitudes, longitudes, resolutions)
-def test_a_peer_may_send_cells_at_the_topic_resolution_or_finer(
+def test_a_cell_from_a_peer_is_refused_if_coarser_than_the_cells_of_gossip_topics(
     latitude: float, longitude: float, resolution: int
 ) -> None:
     cell = cell_at(latitude, longitude, resolution)
@@ -106,7 +106,7 @@ def test_coordinates_may_have_various_separators(text: str) -> None:
 @pytest.mark.parametrize(
     "text", ["", "52.375", "1,2,3", "here", "nan,0", "inf,0", "91,0", "0,181", "881969516bffff"]
 )
-def test_an_invalid_place_gets_a_hint_about_the_format(text: str) -> None:
+def test_invalid_coordinates_or_cell_ids_raise_a_usage_error_with_a_hint(text: str) -> None:
     with pytest.raises(UsageError) as caught:
         parse_place(text)
     assert caught.value.hint
@@ -128,7 +128,7 @@ def test_distance_is_symmetric_and_agrees_with_the_unit_vectors(
     assert apart_m == pytest.approx(2 * 6_371_007.18 * math.asin(min(chord / 2, 1)), abs=2)
 
 
-def test_the_antimeridian_does_not_separate_neighbours() -> None:
+def test_the_distance_between_nearby_cells_across_the_antimeridian_is_short() -> None:
     assert distance_m(cell_at(-17.0, 179.999), cell_at(-17.0, -179.999)) < 1_500
 
 

@@ -57,7 +57,7 @@ def test_a_cell_that_is_coarse_already_is_not_refined() -> None:
 
 @given(st.lists(st.tuples(st.floats(52.2, 52.5), st.floats(4.7, 5.1), st.integers(0, 20))),
        st.integers(0, 6))  # fmt: skip
-def test_the_result_is_the_finest_parent_with_enough_authors(
+def test_a_location_is_coarsened_to_the_finest_parent_cell_with_enough_authors(
     seen: list[tuple[float, float, int]], k_authors: int
 ) -> None:
     counts = authors_by_cell((cell_at(lat, lon), author(who)) for lat, lon, who in seen)

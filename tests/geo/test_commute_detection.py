@@ -70,7 +70,7 @@ def test_a_start_just_around_the_corner_counts_as_the_same_commute() -> None:
     assert [commute.trips for commute in learn(trips, local)] == [3]
 
 
-def test_the_order_of_the_files_does_not_matter() -> None:
+def test_detected_commutes_do_not_depend_on_the_order_of_the_trips() -> None:
     trips = [trip(day, 480 + day) for day in range(5)] + [trip(6, 700)]
     assert learn(trips, local) == learn(trips[::-1], local)
 

@@ -1,4 +1,4 @@
-"""The straight-line estimate for car trips."""
+"""Estimating the detour and arrival time for a stop on a car trip from straight-line distances."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def test_a_detour_is_the_route_via_the_stop_minus_the_direct_route():
     assert Ellipses([START, END], 0, SPEED_KM_H, 119).meeting_at(ASIDE, None) is None
 
 
-def test_a_cell_at_the_detour_limit_has_a_meeting_likelihood_between_zero_and_one():
+def test_a_cell_at_the_detour_limit_is_reachable_with_a_probability_between_zero_and_one():
     ellipses = Ellipses([START, END], 0, SPEED_KM_H, 120)
     assert ellipses.reach_m() == pytest.approx(3_000, abs=1)
     assert 0 < ellipses.meeting(cell_at(*ASIDE), None).likelihood < 1

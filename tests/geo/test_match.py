@@ -158,7 +158,7 @@ def test_a_different_product_matches_only_if_it_is_an_agreed_substitute() -> Non
         assert [match.by for match in found] == [Fit.SUBSTITUTE]
 
 
-def test_a_price_curve_is_compared_with_the_limit_at_the_query_time() -> None:
+def test_an_offer_with_a_falling_price_matches_once_it_reaches_the_buyers_limit() -> None:
     falling = Price(0, 500, "EUR", ((NOW_MS, 1600), (at(2), 0)))
     offers = Book(Side.OFFER)
     offers.insert(offer(price=falling))
@@ -273,7 +273,7 @@ def test_ties_are_broken_by_id_regardless_of_insertion_order() -> None:
     assert orders[0] == orders[1] == sorted(map(hash_of, names))[:5]
 
 
-def test_trust_is_looked_up_by_author() -> None:
+def test_an_offer_from_a_trusted_author_ranks_above_otherwise_equal_offers() -> None:
     book = Book(Side.OFFER)
     for name in "abc":
         book.insert(offer(name))
@@ -283,7 +283,7 @@ def test_trust_is_looked_up_by_author() -> None:
     assert first.features.trust == 900
 
 
-def test_an_expired_request_or_a_limit_of_zero_gives_no_matches() -> None:
+def test_an_expired_request_or_a_result_limit_of_zero_gives_no_matches() -> None:
     book = Book(Side.OFFER)
     book.insert(offer())
     assert matches_for_request(book, request(until_ms=NOW_MS - 1), NOW_MS, 5) == []
@@ -324,7 +324,9 @@ def test_a_listing_payload_with_an_invalid_cell_or_category_raises_remote_error(
 
 
 @pytest.mark.parametrize("facts", [(-1, 1, 1), (0, 2**64 - 1, 1), (0, 1, 2**60), (0, 1, -1)])
-def test_values_too_large_for_the_columns_raise_remote_error(facts: tuple[int, int, int]) -> None:
+def test_a_listing_with_an_out_of_range_time_or_amount_raises_remote_error(
+    facts: tuple[int, int, int],
+) -> None:
     with pytest.raises(RemoteError):
         to_book_lot(hash_of("a"), hash_of("b"), *facts, OFFER)
 
@@ -346,7 +348,7 @@ def test_user_categories_are_normalised_and_invalid_ones_refused() -> None:
             parse_category(nothing)
 
 
-def test_a_category_includes_others_by_whole_segments_only() -> None:
+def test_a_category_includes_its_subcategories_but_not_other_names_with_its_prefix() -> None:
     assert includes_category("fluids", "fluids/brake-fluid")
     assert not includes_category("fluids", "fluidscales")
     assert not includes_category("fluids/brake-fluid", "fluids")

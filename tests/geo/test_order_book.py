@@ -62,7 +62,7 @@ def naive(lots_open: dict[bytes, BookLot], asker: BookLot, now_ms: int) -> list[
 
 
 class BookAgainstDict(RuleBasedStateMachine):
-    """Applies each operation to both, and compares them after every step."""
+    """A state machine that applies each operation to an order book and a dict, and compares."""
 
     @initialize(side=st.sampled_from(Side), around=st.sampled_from(sorted(AROUND)))
     def start(self, side: Side, around: str) -> None:
@@ -174,7 +174,7 @@ def by_id(lot: BookLot) -> bytes:
     return lot.id
 
 
-def test_all_nearby_listings_can_be_queried_at_once() -> None:
+def test_a_wildcard_query_finds_a_nearby_listing_at_a_small_and_a_huge_radius() -> None:
     for book, lot in ((Book(Side.OFFER), offer()), (Book(Side.REQUEST), request())):
         book.insert(lot)
         for radius_m in (1_000, 10**7):
@@ -267,7 +267,7 @@ def test_a_sold_out_listing_matches_again_when_stock_returns() -> None:
     assert match.amount == 250
 
 
-def test_times_past_2106_are_kept_exactly() -> None:
+def test_listing_timestamps_beyond_the_year_2106_are_stored_exactly() -> None:
     book = Book(Side.OFFER)
     far = 2**48
     lot = offer(until_ms=far, best_before_ms=far, at_ms=far - DAY_MS)

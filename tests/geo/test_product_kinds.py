@@ -27,7 +27,7 @@ def named(side: Side, name: str, category: str = "other", **given_: object) -> B
 
 
 def do_match(offer: BookLot, request: BookLot) -> bool:
-    """Return whether the two match, after checking that both books agree."""
+    """Return whether an offer and a request match, asserting that order book queries agree."""
     found = fit(offer, request, NOW_MS)
     offers, requests = Book(Side.OFFER), Book(Side.REQUEST)
     offers.insert(offer)

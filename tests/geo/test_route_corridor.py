@@ -85,7 +85,7 @@ def test_a_stop_is_reachable_only_within_its_time_window() -> None:
     assert detour_m(5_000, place, Window(passed_ms + HOUR_MS, passed_ms + 2 * HOUR_MS)) == math.inf
 
 
-def test_waiting_for_a_later_time_window_is_not_considered() -> None:
+def test_a_stop_whose_time_window_opens_after_the_trip_is_unreachable() -> None:
     assert (
         detour_m(1_000, east(500), Window(START_MS + HOUR_MS, START_MS + 2 * HOUR_MS)) == math.inf
     )
@@ -144,7 +144,7 @@ def test_an_empty_route_raises_value_error() -> None:
         recorded([])
 
 
-def test_a_single_fix_is_a_valid_route() -> None:
+def test_a_single_gps_position_is_a_valid_route() -> None:
     way = recorded([(*HERE, START_MS)])
     assert meeting(way, cell_at(*HERE), None, 300, 30) is not None
 

@@ -61,7 +61,7 @@ class Author:
         return self.say(EntryType.GENESIS, facts=(named("certificate"),))
 
     def note(self, payload: bytes | None = b"\x80") -> Record:
-        """Append an entry of an unknown type."""
+        """Append a filler entry of an unknown type to the chain."""
         return self.say(200, payload)
 
     def vouch(self, vouched: bytes, *, stands: bool = True) -> Record:

@@ -1,4 +1,4 @@
-"""An on-disk ledger fixture. The in-memory ledger runs the same code, so tests run only once."""
+"""Fixtures that provide an empty SQLite ledger in a temporary directory."""
 
 from __future__ import annotations
 

@@ -89,7 +89,7 @@ def hand_over(giver: Owner, taker: Owner, thing: Entry, amount: int) -> tuple[li
 
 
 def give(giver: Owner, taker: Owner, held: Held, amount: int) -> Held:
-    """Transfer all or part of an item, as two nodes would."""
+    """Sell all or part of an item, update both histories, and return the buyer's item."""
     thing = giver.publish(held)
     history = read_history(giver.shows(held, thing))
     checked = check(history)

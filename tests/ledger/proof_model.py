@@ -2,7 +2,7 @@
 
     python -m tests.ledger.proof_model 60000
 
-Three listers and a taker list, change, reserve, confirm, commit, hand over, release and cancel as
+Three sellers and a buyer list, change, reserve, confirm, commit, hand over, release and cancel as
 the rules allow. In two out of three histories, one of them then cheats once: with stock, with a
 fork, with its clock, or in a trade. Four independent checkers examine the result:
 
@@ -77,7 +77,7 @@ class Lot:
 
 
 class Writer:
-    """A test author's key and chain. Only the last entry of each batch is signed, when sent."""
+    """A test author's key and chain. Entries are appended unsigned, and signed on demand."""
 
     def __init__(self, name: str) -> None:
         self.key = SigningKey(named(name))
@@ -135,7 +135,7 @@ class Leg:
 
 @dataclass
 class Deal:
-    """A proposal and the entries that followed it."""
+    """A simulated trade: its proposal and the ledger entries that followed it."""
 
     propose: Entry
     legs: list[Leg]
@@ -234,7 +234,7 @@ class History:
     def turns(  # noqa: PLR0912  # who may write what, case by case
         self, deal: Deal
     ) -> Iterator[Move]:
-        """Yield the entries that a party may honestly write next in this trade."""
+        """Yield a callable for each step that a party may honestly take next in this trade."""
         confirm = deal.confirm
         for leg in deal.legs:
             if leg.reserve is None:
@@ -335,7 +335,7 @@ class History:
     # --- cheats -------------------------------------------------------------------------
 
     def cheat(self, kind: str) -> bool:
-        """Cheat once, and return whether that was possible."""
+        """Make one author commit the given kind of fraud, and return whether that was possible."""
         match kind:
             case "stock":
                 cheater = self.with_stock()
@@ -616,7 +616,7 @@ class Ledger:
 
 
 def compare(number: int) -> Counter[str]:
-    """Generate one history, assert that the checkers agree, and return statistics."""
+    """Generate a trading history, assert that all fraud checkers agree, and return statistics."""
     history = History(number)
     counts: Counter[str] = Counter(histories=1)
     counts["entries"] += sum(len(writer.chain) for writer in history.writers) + len(history.branch)
@@ -650,7 +650,7 @@ def compare(number: int) -> Counter[str]:
 
 
 def compare_all(numbers: range) -> Counter[str]:
-    """Compare many histories. A disagreement raises AssertionError with the history's number."""
+    """Assert that the fraud checkers agree on the history of each seed, and return statistics."""
     counts: Counter[str] = Counter()
     for number in numbers:
         counts.update(compare(number))

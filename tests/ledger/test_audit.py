@@ -181,7 +181,9 @@ def test_a_ledger_with_both_sides_of_a_completed_trade_passes_the_audit(
 @given(
     st.lists(st.tuples(st.sampled_from(["offer", "change", "close", "trade"]), st.integers(0, 9)))
 )
-def test_an_honest_random_history_is_clean(steps: list[tuple[str, int]]) -> None:
+def test_a_random_history_of_valid_offers_and_trades_passes_the_audit(
+    steps: list[tuple[str, int]],
+) -> None:
     world = World()
     lots: list[Record] = []
     for step, number in steps:
@@ -494,7 +496,7 @@ def test_an_invalid_stored_proof_is_corrupt_and_accuses_nobody() -> None:
         assert not texts(report, Severity.PROVEN)
 
 
-def test_a_breach_of_a_trade_is_proven_against_its_author() -> None:
+def test_the_audit_proves_misbehaviour_by_a_seller_who_reserves_twice_for_one_trade() -> None:
     world = World()
     lot = world.offer(LISTER)
     trade = world.trade(lot)
@@ -593,7 +595,7 @@ def two_people_and_a_liar() -> tuple[World, list[Record]]:
     return world, entries
 
 
-def test_a_scoped_audit_checks_only_its_scope() -> None:
+def test_an_audit_of_one_author_listing_or_trade_ignores_fraud_elsewhere() -> None:
     world, (offer, propose, *_) = two_people_and_a_liar()
     source: SqliteReader = world.store
     assert audit(source, LATER).exit_code is AuditExit.PROVEN
@@ -609,7 +611,7 @@ def test_a_scoped_audit_checks_only_its_scope() -> None:
 @pytest.mark.parametrize(
     "scope", [AuthorScope(b"a" * 32), LotScope(b"l" * 32), TradeScope(b"t" * 32)], ids=repr
 )
-def test_auditing_a_scope_that_is_not_stored_is_incomplete(
+def test_the_audit_of_an_unknown_author_listing_or_trade_is_incomplete(
     scope: AuthorScope | LotScope | TradeScope,
 ) -> None:
     report = audit(World().store, LATER, scope)

@@ -188,7 +188,7 @@ def held(*chains: Sequence[Entry]) -> MemoryStore:
     return store
 
 
-def test_a_handover_with_the_receivers_secret_is_counted() -> None:
+def test_the_audit_counts_a_handover_with_the_correct_pickup_code_as_verified() -> None:
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.handover(1)
     report = audit(held(deal.taker.chain, deal.listers[0].chain), NOW_MS)
@@ -196,7 +196,7 @@ def test_a_handover_with_the_receivers_secret_is_counted() -> None:
     assert report.exit_code is AuditExit.CLEAN
 
 
-def test_a_handover_with_a_wrong_secret_is_noted_and_does_not_count() -> None:
+def test_the_audit_reports_a_handover_with_a_wrong_pickup_code_as_unverified() -> None:
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.handover(1, secret=b"a guess, 16 byte")
     report = audit(held(deal.taker.chain, deal.listers[0].chain), NOW_MS)
@@ -205,7 +205,7 @@ def test_a_handover_with_a_wrong_secret_is_noted_and_does_not_count() -> None:
     assert "does not count" in noted
 
 
-def test_a_trade_with_one_side_missing_is_incomplete() -> None:
+def test_the_audit_is_incomplete_if_the_buyers_confirmation_of_a_trade_is_missing() -> None:
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.handover(1)
     taker = deal.taker.chain[: deal.propose.seq]

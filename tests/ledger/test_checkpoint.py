@@ -55,7 +55,9 @@ COSIGNED = SIGNED.with_lines(
         (public.ARCHE_KEY, public.ARCHE_NOTE),
     ],
 )
-def test_published_notes_verify_and_fail_if_their_text_changes(key: str, note: str) -> None:
+def test_published_c2sp_signed_notes_verify_and_fail_if_their_text_changes(
+    key: str, note: str
+) -> None:
     read = parse_note(note.encode())
     vkey = parse_vkey(key)
     assert str(vkey) == key

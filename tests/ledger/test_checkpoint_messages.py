@@ -81,7 +81,9 @@ def test_a_checkpoint_response_survives_encoding_and_parsing() -> None:
 @pytest.mark.parametrize(
     "asked", [AskNewest(AUTHOR.public, 8), AskNewest(OTHER.public, 7)], ids=["smaller", "another's"]
 )
-def test_a_checkpoint_that_was_not_asked_for_is_refused(asked: AskNewest) -> None:
+def test_a_checkpoint_of_another_author_or_smaller_than_requested_is_refused(
+    asked: AskNewest,
+) -> None:
     with pytest.raises(RemoteError):
         parse_newest_answer(body(encode_answer(SIGNED)), asked)
 
@@ -96,7 +98,7 @@ def test_a_checkpoint_that_its_author_did_not_sign_is_refused() -> None:
         parse_newest_answer(b"\x00\xc8" + forged, AskNewest(AUTHOR.public, 7))
 
 
-def test_a_note_signing_key_is_refused_as_a_witness_key() -> None:
+def test_a_plain_ed25519_key_is_refused_as_a_witness_cosignature_key() -> None:
     key = VerifierKey("ann", KeyKind.ED25519, AUTHOR.public)
     with pytest.raises(RemoteError):
         parse_key_answer(body(encode_answer(key)))

@@ -52,7 +52,9 @@ def test_missing_payloads_are_listed_until_they_arrive(store: SqliteStore) -> No
     assert first.id == ada.records[1].entry.id
 
 
-def test_truncated_entries_are_no_longer_listed_as_incomplete(store: SqliteStore) -> None:
+def test_entries_cut_off_a_chain_are_no_longer_listed_as_missing_their_payload(
+    store: SqliteStore,
+) -> None:
     ada = noted(6)
     take(store, [*map(bare, ada.records[:5]), *ada.records[5:]])
     store.cut(ada.public, 2, "damaged")

@@ -36,7 +36,9 @@ def lot_ids(store: SqliteStore) -> list[bytes]:
 
 
 # --- revocations ----------------------------------------------------------------------------
-def test_nothing_is_appended_after_a_revocation(store: SqliteStore) -> None:
+def test_a_revoked_devices_new_entries_are_refused_and_its_listings_are_hidden(
+    store: SqliteStore,
+) -> None:
     phone, laptop = ANNA.device("phone"), ANNA.device("laptop")
     last = phone.offer(5)
     take(store, phone.records)
@@ -68,7 +70,9 @@ def test_a_revocation_has_the_same_effect_in_any_order_of_arrival(
     assert len(store.statements(phone.public)) == 1
 
 
-def test_a_revocation_takes_effect_without_a_chain_that_carries_it(store: SqliteStore) -> None:
+def test_a_revocation_takes_effect_even_if_it_is_not_recorded_in_any_chain(
+    store: SqliteStore,
+) -> None:
     phone = ANNA.device("phone")
     seal = ANNA.seal(phone.records[0])
     assert store.add_statement(seal)
@@ -326,7 +330,9 @@ def test_two_conflicting_fork_resolutions_leave_the_chain_frozen(store: SqliteSt
     assert store.frozen() == {kept.public: 3}
 
 
-def test_a_branch_with_trade_entries_cannot_be_abandoned(store: SqliteStore) -> None:
+def test_a_chain_stays_frozen_if_its_fork_resolution_abandons_trade_entries(
+    store: SqliteStore,
+) -> None:
     phone = ANNA.device("phone")
     lot = BO.device("phone").offer(5)
     again = phone.fork(2)

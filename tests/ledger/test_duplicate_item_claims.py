@@ -76,7 +76,7 @@ OWN_MINT = Product(name="Bike", serial="WB-123", maker=b"ben")
         (claim(b"ann", BIKE, left=SOLD), claim(b"ben", BIKE, left=frozenset({b"his second key"}))),
     ],
 )
-def test_a_fabricated_claim_cannot_flag_a_claim_with_provenance(
+def test_an_ownership_claim_with_provenance_stays_valid_against_a_fabricated_claim(
     honest: Claim, made_up: Claim
 ) -> None:
     assert are_rivals(honest, made_up)

@@ -408,7 +408,7 @@ def test_omitting_the_entry_that_justifies_a_release_does_not_make_a_valid_proof
                 verify_proof(proof)
 
 
-def test_a_trade_breach_does_not_freeze_the_chain() -> None:
+def test_a_proof_of_a_trade_rule_violation_yields_no_evidence_for_freezing_the_chain() -> None:
     (proof,) = trade_proofs(deals()["released after commit"])
     assert evidence_of(proof) is None
     assert survives(proof, 1, named("kept"))

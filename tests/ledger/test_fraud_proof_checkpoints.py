@@ -94,7 +94,7 @@ def sides(author: Author, seq: int) -> list[Side]:
 
 
 def fork(left: Side, right: Side) -> Proof:
-    """Return the proof in canonical order, whether or not it is valid."""
+    """Build a possibly invalid fork proof from two entries or checkpoints, in canonical order."""
     match left, right:
         case tuple(), tuple():
             ordered = sorted((left, right), key=lambda element: element[0].id)
@@ -223,7 +223,7 @@ def test_an_inclusion_proof_with_a_wrong_position_path_or_checkpoint_is_refused(
             check_claim(claim)
 
 
-def test_a_claim_whose_checkpoint_has_an_extra_signature_line_is_refused() -> None:
+def test_fork_evidence_whose_checkpoint_has_an_extra_signature_line_is_refused() -> None:
     signed = parse_checkpoint(root_claim(HONEST, 9).note)
     more = signed.with_lines((NoteSignature("somebody", b"\x01\x02\x03\x04", bytes(64)),))
     with pytest.raises(RemoteError, match="extends beyond"):
@@ -254,7 +254,9 @@ def test_a_checkpoint_fork_proof_is_void_once_the_fork_is_resolved() -> None:
 
 
 @pytest.mark.parametrize("make", [lambda _: MemoryStore(), SqliteStore], ids=["memory", "sqlite"])
-def test_a_store_keeps_the_proof_and_freezes_its_author(make: Any, tmp_path: Path) -> None:
+def test_storing_a_checkpoint_fork_proof_freezes_the_accused_authors_chain(
+    make: Any, tmp_path: Path
+) -> None:
     store = make(tmp_path / "passby.db")
     for proof in (
         fork(root_claim(HONEST, 9), root_claim(LYING, 9)),

@@ -44,7 +44,9 @@ def test_proofs_match_the_vectors(case: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("case", read("bundles"), ids=lambda case: case["name"])
-def test_bundles_match_the_vectors(case: dict[str, Any]) -> None:
+def test_exported_audit_bundles_decode_and_verify_as_the_test_vectors_specify(
+    case: dict[str, Any],
+) -> None:
     data = bytes.fromhex(case["bundle"])
     bundle = decode_bundle(data)
     assert encode_bundle(bundle) == data

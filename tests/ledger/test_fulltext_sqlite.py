@@ -221,7 +221,7 @@ def test_a_text_matches_if_it_contains_all_the_wanted_words(
     assert contains_words(text, wanted) is speaks
 
 
-def test_an_index_without_character_tokens_is_emptied_for_rebuilding(tmp_path: Path) -> None:
+def test_an_index_with_an_older_format_version_is_emptied_for_rebuilding(tmp_path: Path) -> None:
     path = tmp_path / "words.db"
     with closing(TextIndex(path)) as index:
         index.put([LotText(b"1", 0, 1, "木製の椅子", "", "other", "")])

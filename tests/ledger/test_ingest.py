@@ -90,7 +90,7 @@ def test_a_valid_chain_is_appended_in_one_batch(
 
 
 @pytest.mark.parametrize("check", list(SignatureCheck))
-def test_stored_entries_are_duplicates_and_cause_no_writes(
+def test_entries_received_again_are_reported_as_duplicates_and_not_appended(
     store: MemoryStore, ada: Author, check: SignatureCheck
 ) -> None:
     take(store, ada.records)
@@ -123,7 +123,7 @@ def test_an_unknown_chain_first_seen_midway_is_missing_from_seq_1(
 
 
 @pytest.mark.parametrize("check", list(SignatureCheck))
-def test_two_entries_at_one_seq_are_a_fork_and_both_are_kept(
+def test_two_entries_at_one_seq_freeze_the_chain_and_are_stored_as_evidence_of_a_fork(
     store: MemoryStore, ada: Author, check: SignatureCheck
 ) -> None:
     other = ada.fork(5)
@@ -173,7 +173,7 @@ def test_a_fork_is_detected_when_both_branches_arrive_in_the_same_frame(
     assert store.frozen() == {ada.public: 5}
 
 
-def test_an_entry_with_an_unexpected_predecessor_requests_that_predecessor(
+def test_an_entry_that_links_to_an_unknown_predecessor_reports_it_as_missing(
     store: MemoryStore, ada: Author
 ) -> None:
     other = ada.fork(5)
@@ -199,7 +199,7 @@ def test_an_entry_dated_before_its_predecessor_freezes_the_chain_with_both_as_ev
     assert store.frozen() == {bob.public: 2}
 
 
-def test_equal_timestamps_are_valid(store: MemoryStore) -> None:
+def test_an_entry_may_have_the_same_timestamp_as_its_predecessor(store: MemoryStore) -> None:
     bob = Author("bob")
     first = bob.genesis()
     bob.say(200, at_ms=first.entry.at_ms)
@@ -291,7 +291,7 @@ def test_a_parallel_check_refuses_a_frame_with_one_bad_signature(store: MemorySt
     assert caught.value.code is Code.BAD_SIGNATURE
 
 
-def test_a_run_of_linked_entries_is_accepted_if_only_its_last_signature_is_valid(
+def test_hash_linked_entries_are_accepted_even_if_only_the_last_has_a_valid_signature(
     store: MemoryStore, ada: Author
 ) -> None:
     records = [*map(unsigned, ada.records[:-1]), ada.records[-1]]
@@ -301,7 +301,7 @@ def test_a_run_of_linked_entries_is_accepted_if_only_its_last_signature_is_valid
     assert store.run(ada.public, 1, 3, 10**6)[-1].entry.seq == 12
 
 
-def test_a_whole_frame_is_refused_if_a_run_of_entries_ends_in_an_invalid_signature(
+def test_a_whole_sync_frame_is_refused_if_one_authors_last_entry_has_an_invalid_signature(
     store: MemoryStore, ada: Author
 ) -> None:
     bob = Author("bob")
@@ -323,7 +323,7 @@ def test_only_the_new_entries_of_a_partly_stored_batch_are_appended(
     assert kinds(batch.outcomes) == [Duplicate] * held + [Append] * (12 - held)
 
 
-def test_a_gap_splits_entries_into_two_runs_that_must_each_end_in_a_valid_signature(
+def test_a_gap_splits_entries_into_two_batches_that_must_each_end_in_a_valid_signature(
     store: MemoryStore, ada: Author
 ) -> None:
     records = [*ada.records[:3], *ada.records[4:]]

@@ -84,7 +84,7 @@ def test_random_histories_conserve_amounts_and_never_have_two_owners(
 
 
 def lies_of(owners: list[Owner], few: int) -> Counter[str]:
-    """Count the proven false claims, checking that each needs at most `few` entries."""
+    """Count false ownership claims by rule, asserting that at most `few` entries prove each."""
     entries = {entry.id: entry for entry in everything(owners)}
     found = title_lies(entries.values())
     for lie in found:
@@ -148,7 +148,9 @@ def test_items_delivered_together_by_a_carrier_keep_their_own_histories(
     assert title_lies(everything(people)) == []
 
 
-def test_a_handover_without_a_real_commitment_transfers_no_ownership(people: list[Owner]) -> None:
+def test_a_handover_entry_without_an_agreed_trade_transfers_no_ownership(
+    people: list[Owner],
+) -> None:
     ann, ben, *_ = people
     bottle = ann.register(946)
     offer = ann.party.offer(946, ann.publish(bottle).id)

@@ -306,7 +306,7 @@ def test_arbitrary_proofs_are_refused_without_an_exception(
     )
 
 
-def test_a_tree_with_an_altered_leaf_is_not_consistent() -> None:
+def test_a_tree_with_a_removed_leaf_fails_the_consistency_check_against_the_original() -> None:
     changed = [*LEAVES[:5], *LEAVES[6:]]
     rows = rows_of(changed)
     for old in range(6, 40):

@@ -48,7 +48,9 @@ def test_a_recount_reports_the_listed_reserved_handed_over_and_remaining_stock(
     assert (counted.left, counted.signatures, counted.fault) == (473, 6, None)
 
 
-def test_an_altered_removed_or_inserted_entry_is_detected(seller: Author) -> None:
+def test_a_recount_detects_an_altered_or_removed_entry_and_invalid_signatures(
+    seller: Author,
+) -> None:
     stored = _stored(seller.records)
     for at in range(1, len(stored)):
         seq, raw, *rest = stored[at]

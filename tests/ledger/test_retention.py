@@ -85,7 +85,7 @@ def total(report: Report) -> int:
 
 
 def garbled(records: Sequence[Record]) -> list[Record]:
-    """Return the records as a relay may send them, with only the last signature valid."""
+    """Return the records with every signature zeroed except the last."""
     inner = [
         Record(
             parse_entry(bytes(SIGNATURE_BYTES) + r.entry.raw[SIGNATURE_BYTES:]), r.salt, r.payload
@@ -98,7 +98,9 @@ def garbled(records: Sequence[Record]) -> list[Record]:
 # --- which blocks are pruned -----------------------------------------------------------
 
 
-def test_whole_blocks_between_the_first_and_the_head_block_are_pruned(store: SqliteStore) -> None:
+def test_pruning_deletes_all_blocks_of_entries_except_the_first_and_the_newest(
+    store: SqliteStore,
+) -> None:
     ada = quiet()
     take(store, ada.records)
     store.keep_checkpoint(cosigned(ada, len(ada.records)))
@@ -309,7 +311,9 @@ def test_corruption_in_the_summaries_of_pruned_history_is_detected(
 
 
 @pytest.mark.slow
-def test_every_flipped_bit_of_a_stored_checkpoint_is_detected(sqlite: SqliteStore) -> None:
+def test_the_audit_detects_flipped_bits_in_the_checkpoint_that_covers_pruned_entries(
+    sqlite: SqliteStore,
+) -> None:
     ada = quiet(3 * BLOCK)
     take(sqlite, ada.records)
     signed = cosigned(ada, 3 * BLOCK)
@@ -381,7 +385,9 @@ def test_a_breach_on_a_pruned_listing_freezes_the_author_and_is_not_corruption(
     assert "was pruned" in report.findings[-1].text
 
 
-def test_a_partly_pruned_listing_cannot_be_exported_as_a_bundle(store: SqliteStore) -> None:
+def test_a_listing_with_pruned_entries_cannot_be_exported_as_an_audit_bundle(
+    store: SqliteStore,
+) -> None:
     ada = quiet(9)
     lot = ada.offer(9, until_ms=PAST_MS)
     notes(ada, BLOCK + 9)
@@ -506,6 +512,7 @@ def test_pruning_never_causes_an_accusation_and_chains_can_still_grow(
 
 
 def agree(held: SqliteStore, whole: SqliteStore, market: Market) -> None:
+    """Assert that a pruned store matches an unpruned one, and is not reported as corrupt."""
     ada = market.ada.public
     head = whole.head(ada)
     assert head is not None

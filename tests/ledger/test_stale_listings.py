@@ -70,7 +70,9 @@ def test_salvaging_hides_no_listings_if_only_the_stored_chain_head_is_wrong(tmp_
         assert (stale_listings(store), store.partial_chains()) == ({}, {})
 
 
-def test_a_stored_sample_with_a_stale_listing_opens(tmp_path: Path) -> None:
+def test_a_listing_in_a_repaired_sample_ledger_is_stale_until_its_chain_is_refetched(
+    tmp_path: Path,
+) -> None:
     """Open a sample database that was repaired after a seller's last entry had been corrupted."""
     ada = seller()
     shutil.copy(SCHEMAS / "stale.12.db", tmp_path / "ledger.db")

@@ -60,7 +60,7 @@ def test_a_world_readable_database_is_made_private(path: Path) -> None:
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_commits_use_full_fsync_on_every_platform(path: Path) -> None:
+def test_the_writer_connection_enables_full_fsync(path: Path) -> None:
     connection = schema.open_writer(path)
     assert connection.execute("PRAGMA synchronous").fetchone() == (2,)
     assert connection.execute("PRAGMA fullfsync").fetchone() == (1,)
@@ -286,7 +286,7 @@ def test_only_the_oldest_erasures_of_evicted_chains_are_remembered(store, monkey
         assert store.record_at(author.public, 2).payload == payload
 
 
-def test_a_commit_that_fails_midway_leaves_no_author_behind(store: SqliteStore) -> None:
+def test_a_commit_that_fails_midway_is_rolled_back_and_can_be_retried(store: SqliteStore) -> None:
     ada = chain(3)
     batch = admit(store.view(ada.records), ada.records, SignatureCheck.RUNS)
     store._db.execute(

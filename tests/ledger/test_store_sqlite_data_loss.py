@@ -101,7 +101,7 @@ def test_entries_after_a_corrupt_entry_can_be_restored_once_it_is_refetched(tmp_
     take(store, store.restorable_records(9))
     assert store.derived(ada.public) == whole
     assert store.erased(ada.public) == {6}
-    # A chain that is dropped entirely is not restored automatically.
+    # A chain truncated to nothing can still be restored, but a forgotten one cannot.
     store.cut(ada.public, 0, "damaged")
     assert store.restorable_records(9) != []
     store.forget([ada.public])
@@ -162,7 +162,7 @@ def test_the_sqlite_store_and_the_model_store_derive_the_same_data_from_a_chain(
 
 
 @pytest.mark.parametrize("after_seq", [0, 1, 3, 5, 8])
-def test_truncated_entries_are_removed_and_can_be_fetched_again(
+def test_entries_cut_off_a_chain_are_removed_and_can_be_stored_again(
     store: SqliteStore, after_seq: int
 ) -> None:
     ada, bob = busy(), busy("bob")
@@ -198,7 +198,9 @@ def test_a_chain_is_intact_up_to_the_entry_before_the_flipped_bit(sqlite: Sqlite
         assert sound_to(sqlite, ada.public) == seq - 1
 
 
-def test_an_index_that_lost_a_row_is_found_by_the_audit(sqlite: SqliteStore) -> None:
+def test_the_audit_reports_an_sqlite_index_with_missing_rows_as_corruption(
+    sqlite: SqliteStore,
+) -> None:
     ada = busy()
     take(sqlite, ada.records)
     before = audit(sqlite, NOW_MS)

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 
 
 def branches() -> list[list[Record]]:
-    """Return an honest chain, two branches of a fork and a cheater's chain, of 12 entries each."""
+    """Return an honest chain, two branches of a fork and a chain with a stock violation."""
     honest = Author("honest")
     honest.genesis()
     lot = honest.offer(100)
@@ -81,7 +81,7 @@ def said(store: SqliteReader) -> object:
 
 @given(frames)
 @settings(max_examples=examples(60))
-def test_both_stores_agree_after_any_sequence_of_frames(
+def test_sqlite_and_the_model_store_agree_after_any_sequence_of_entry_batches(
     told: list[tuple[list[tuple[int, int, int]], SignatureCheck]],
 ) -> None:
     with tempfile.TemporaryDirectory() as folder:

@@ -116,7 +116,9 @@ def test_the_tree_is_correct_after_a_truncation_and_a_rebuild(store: SqliteStore
     assert root_at(store.tree(ADA.public), LONG) == root_at(rows, LONG)
 
 
-def test_block_roots_are_stored_only_up_to_a_checkpoint(sqlite: SqliteStore) -> None:
+def test_merkle_subtree_hashes_are_stored_only_for_entries_that_a_checkpoint_covers(
+    sqlite: SqliteStore,
+) -> None:
     take(sqlite, ADA.records)
     blocks = "SELECT place & 0xFFFFFFFF, root FROM blocks ORDER BY place"
     assert sqlite._all(blocks) == []
@@ -141,7 +143,7 @@ def test_a_flipped_bit_in_an_entry_raises_damaged_error_instead_of_changing_the_
 # --- checkpoints -----------------------------------------------------------------------
 
 
-def test_the_largest_checkpoint_is_kept(store: SqliteStore) -> None:
+def test_only_the_checkpoint_that_covers_the_most_entries_is_stored(store: SqliteStore) -> None:
     take(store, ADA.records)
     assert store.checkpoint(ADA.public) is None
     assert store.keep_checkpoint(checkpoint(10))
@@ -201,7 +203,7 @@ def test_forgetting_a_chain_deletes_its_checkpoint_but_keeps_the_witness_state(
     assert root_at(store.tree(ADA.public), BLOCK) == root_at(rows, BLOCK)
 
 
-def test_a_checkpoint_with_a_flipped_bit_raises_damaged_error(sqlite: SqliteStore) -> None:
+def test_reading_a_corrupt_checkpoint_row_raises_damaged_error(sqlite: SqliteStore) -> None:
     sqlite.keep_checkpoint(checkpoint(10))
     for change in ("size = 11", "root = zeroblob(32)", "note = zeroblob(9)"):
         sqlite._db.execute("SAVEPOINT before")
@@ -241,7 +243,7 @@ def test_the_state_stored_for_one_witness_request_validates_the_next(store: Sqli
     assert store.witnessed(ORIGIN) == held_at(LONG, AT_S + LONG)
 
 
-def test_witness_state_is_synced_to_disk_before_the_response(sqlite: SqliteStore) -> None:
+def test_witness_state_is_committed_with_full_disk_synchronisation(sqlite: SqliteStore) -> None:
     take(sqlite, ADA.records[:9])
     said: list[str] = []
     sqlite._db.set_trace_callback(said.append)

@@ -120,7 +120,7 @@ def test_an_idempotency_key_matches_unless_it_was_stored_with_a_different_finger
     assert not any(map(store.has_called, ("ne", "new\nf1", "new\nf", "newer")))
 
 
-def test_only_the_last_steps_of_an_import_are_kept(
+def test_the_undo_log_of_an_import_keeps_only_its_newest_steps_up_to_a_limit(
     store: SqliteStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Reusing one id for all imports must not fill the disk."""
@@ -205,7 +205,7 @@ def test_batches_of_one_commit_may_build_on_each_other(store: SqliteStore) -> No
     assert store.counts().entries == 4
 
 
-def test_stock_accumulates_across_commits(store: SqliteStore) -> None:
+def test_a_listings_stock_is_tracked_across_separate_commits(store: SqliteStore) -> None:
     ada = lister()
     lot = ada.offer(100)
     first, second = ada.reserve(lot, 10), ada.reserve(lot, 20)
@@ -295,7 +295,7 @@ def test_an_invalid_id_raises_a_usage_error(
         pair[1].find(prefix)
 
 
-def test_reading_a_run_of_entries_respects_the_range_count_and_byte_limits(
+def test_reading_consecutive_entries_respects_the_range_count_and_byte_limits(
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair
@@ -406,7 +406,7 @@ def test_the_summaries_of_open_offers_and_requests_match_the_full_records(
     assert list(reader.opened(UNTIL_MS)) == list(reader.requested(UNTIL_MS)) == []
 
 
-def test_annotations_of_an_entry_are_looked_up_by_author(
+def test_withdrawals_and_ratings_that_refer_to_an_entry_are_looked_up_by_author(
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair
@@ -583,7 +583,7 @@ def test_a_rebuild_gives_the_same_derived_data(store: SqliteStore) -> None:
     assert take(store, ada.records[-1:]).appended
 
 
-def test_evidence_survives_a_rebuild(store: SqliteStore) -> None:
+def test_evidence_of_a_fork_survives_a_rebuild_of_derived_data(store: SqliteStore) -> None:
     ada = lister()
     ada.note()
     other = ada.fork(2)
@@ -685,7 +685,9 @@ def test_a_forgotten_chain_is_deleted_and_can_be_fetched_again(store: SqliteStor
     assert store.vouched_by(ada.public) == [bob.public]
 
 
-def test_forgetting_a_frozen_author_also_deletes_its_proof(store: SqliteStore) -> None:
+def test_deleting_a_frozen_authors_chain_also_deletes_the_fraud_proof_against_it(
+    store: SqliteStore,
+) -> None:
     ada = lister()
     fork = ada.fork(2)
     ada.note()

@@ -314,7 +314,7 @@ def test_a_session_marks_requests_and_replies_as_awaited_but_not_pushed_entries(
     assert left.session.is_awaited
 
 
-def test_changes_of_one_chain_coalesce_while_the_writer_is_busy() -> None:
+def test_many_appends_to_a_chain_between_sends_produce_one_head_announcement() -> None:
     records = chain(KEYS[0], 50)
     left, right = Node(records[:1]), Node(records[:1])
     talk(left, right)
@@ -363,13 +363,13 @@ def test_cancelling_a_request_while_its_last_record_is_in_flight_does_not_break_
 
 
 def talk_until_asked(left: Node, right: Node) -> None:
-    """Exchange HELLO and send left's heads to right, which queues a WANT but does not send it."""
+    """Start a sync session, stopping once `right` has queued its request for `left`'s entries."""
     hello = b"".join(right.pieces())
     left.hear(hello, whole())
     right.hear(b"".join(left.pieces()), whole())
 
 
-def test_authors_that_are_not_wanted_are_skipped() -> None:
+def test_a_chain_with_a_storage_quota_of_zero_is_not_fetched() -> None:
     left, right = Node(chain(KEYS[0], 3), chain(KEYS[1], 3)), Node()
     right.session = SyncSession(
         NETWORK, right.heads, lambda author: SEQ_MAX if author == KEYS[1].public else 0
@@ -434,7 +434,7 @@ def test_a_session_interrupted_at_any_byte_resumes_from_the_heads(cut: int) -> N
     finish(left, right)
 
 
-def test_credit_is_never_exceeded_and_is_replenished() -> None:
+def test_a_sender_pauses_at_the_flow_control_limit_until_the_receiver_catches_up() -> None:
     """Send a stalled reader a third more data than its flow control credit allows."""
     records = chain(KEYS[0], 1400, payload=b"\xc5\x0f\x9d" + bytes(3997))
     left, right = Node(records), Node()
@@ -448,19 +448,19 @@ def test_credit_is_never_exceeded_and_is_replenished() -> None:
             elif isinstance(event, CanFetch):
                 right.fetch(event)
 
-    right.take_events = hold  # type: ignore[method-assign]  # a driver that stops admitting
+    right.take_events = hold  # type: ignore[method-assign]  # a driver that stops storing
     talk(left, right)
     under_way = sum(event.size for event in held)
     assert CREDIT_MAX - 2 * FRAME_MAX < under_way <= CREDIT_MAX
     for event in held:
         right.append(read_records(event.packed, event.count))
         right.session.consumed(event.size)
-    right.take_events = right_take  # type: ignore[method-assign]  # it goes on
+    right.take_events = right_take  # type: ignore[method-assign]  # it resumes
     talk(left, right)
     assert heads(left) == heads(right)
 
 
-def test_a_session_with_a_slow_writer_holds_a_bounded_number_of_bytes() -> None:
+def test_a_session_stops_serving_entries_while_its_output_buffer_is_full() -> None:
     records = chain(KEYS[0], 400, payload=b"\xc5\x0f\x9d" + bytes(3997))
     left, right = Node(records), Node()
     talk_until_asked(left, right)
@@ -516,7 +516,7 @@ def test_cancelling_a_chain_request_twice_sends_one_cancellation() -> None:
     assert b"".join(right.pieces()) == encode_message(Wants((Want(KEYS[0].public, 0, 0),)))
 
 
-def test_stopping_a_bisection_during_a_comparison_ends_it() -> None:
+def test_cancelling_the_search_for_a_fork_point_ends_the_request_as_incomplete() -> None:
     common = chain(KEYS[0], 2)
     left = Node(chain(KEYS[0], 2, after=common))
     right = Node(chain(KEYS[0], 2, after=common, payload=b"\x81\xa1x\xc0"))

@@ -133,7 +133,7 @@ def test_a_peer_from_another_network_is_refused_without_a_penalty() -> None:
 def test_a_session_negotiates_only_the_features_that_both_peers_support() -> None:
     session = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, features=0b0110)
     (event,) = hear(session, encode_message(Hello(NETWORK, features=0b1100)))
-    assert event.features == 0b0100  # type: ignore[attr-defined]  # a Met
+    assert event.features == 0b0100  # type: ignore[attr-defined]  # a HelloReceived
 
 
 def test_an_unrequested_entry_is_refused() -> None:
@@ -147,7 +147,7 @@ def test_entries_outside_the_requested_range_are_refused(seqs: tuple[int, ...]) 
     assert refused(session, entries(*seqs)) is Code.OUT_OF_ORDER
 
 
-def test_an_end_frame_without_an_open_range_is_refused() -> None:
+def test_an_end_frame_for_a_chain_that_was_not_requested_is_refused() -> None:
     assert refused(met(), SAID[FrameKind.END]) is Code.OUT_OF_ORDER
 
 

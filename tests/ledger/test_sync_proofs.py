@@ -165,7 +165,7 @@ def test_proof_frames_count_as_unknown_unless_negotiated() -> None:
     assert caught.value.code == Code.FLOOD
 
 
-def test_more_proofs_than_an_honest_peer_sends_end_the_session() -> None:
+def test_fraud_proofs_beyond_the_session_limit_are_refused_as_a_flood() -> None:
     proof = fork("anna")
     left, right = Side(), Side()
     right.hear(left.say())

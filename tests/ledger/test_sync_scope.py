@@ -65,7 +65,7 @@ def held(side: Side) -> set[int]:
     return {number for number, key in enumerate(KEYS) if key.public in side.heads}
 
 
-def test_a_peer_receives_the_authors_active_in_its_cells() -> None:
+def test_a_peer_receives_only_the_chains_of_authors_active_in_its_cells() -> None:
     left, right = pair(scope(OWN[1], HERE))
     talk(left, right)
     assert held(right) == {0, 1, 2, 3}
@@ -73,7 +73,7 @@ def test_a_peer_receives_the_authors_active_in_its_cells() -> None:
     assert ListRead() in right.seen
 
 
-def test_a_peer_receives_the_authors_it_lists_and_the_senders_own_chain() -> None:
+def test_a_peer_receives_the_chains_named_in_its_scope_and_the_senders_own_chain() -> None:
     left, right = pair(scope(OWN[1], authors=(5, 8)))
     left.scope = scope(KEYS[9].public, HERE)
     left.connect()

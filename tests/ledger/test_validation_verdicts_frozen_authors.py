@@ -57,7 +57,7 @@ class Street:
 
 
 @pytest.mark.parametrize("check", [SignatureCheck.EACH, SignatureCheck.RUNS])
-def test_entries_that_end_a_trade_are_appended_and_update_stock(
+def test_a_frozen_author_can_still_cancel_a_trade_and_release_its_stock(
     store: SqliteStore, check: SignatureCheck
 ) -> None:
     street = Street(store)
@@ -76,7 +76,9 @@ def test_entries_that_end_a_trade_are_appended_and_update_stock(
     assert {finding.text for finding in report.findings if finding.author} == {FORK_RULE}
 
 
-def test_other_entries_are_refused_after_a_freeze(store: SqliteStore) -> None:
+def test_a_frozen_authors_entries_are_refused_unless_they_validly_end_a_known_trade(
+    store: SqliteStore,
+) -> None:
     street = Street(store)
     trade = street.propose.entry.id
     for kind, changes in (

@@ -138,7 +138,7 @@ def test_a_smaller_tree_is_not_cosigned_after_a_larger() -> None:
     assert witness(held, request(0, 9, 8), KEY, AT_S) == Refuse(WitnessRefusal.MALFORMED)
 
 
-def test_a_tree_with_a_different_prefix_is_refused() -> None:
+def test_a_witness_refuses_a_tree_that_does_not_extend_the_one_it_cosigned() -> None:
     held = cosigned(EMPTY, request(0, 0, 7))
     assert witness(held, request(1, 7, 9), KEY, AT_S) == Refuse(WitnessRefusal.INCONSISTENT)
 
@@ -218,7 +218,7 @@ def test_a_witness_stores_a_checkpoint_with_only_the_authors_signature() -> None
 # --- public requests ------------------------------------------------------------------------
 
 
-def test_the_published_request_sequence_gets_the_published_responses() -> None:
+def test_the_witness_responds_as_in_the_published_litewitness_test_vectors() -> None:
     key = VerifierKey(public.SIGSUM_LOG, KeyKind.ED25519, bytes.fromhex(public.SIGSUM_PUBLIC))
     held = EMPTY
     for text, status, body in public.SIGSUM_STORY:
@@ -340,7 +340,7 @@ def test_damaged_messages_are_refused_or_round_trip_exactly(put: bytes, at: int,
 
 
 class Witnessed(RuleBasedStateMachine):
-    """An author with four histories, whose requests are reordered and interrupted.
+    """A state machine of a witness that gets requests for four forks, amid races and crashes.
 
     A request is checked against the state that was read, stored later by compare-and-swap, and
     answered later still. If the witness is killed in between, it is never answered.
@@ -402,7 +402,7 @@ class Witnessed(RuleBasedStateMachine):
     @precondition(lambda self: self.judged or self.to_answer)
     @rule()
     def die(self) -> None:
-        """Drop all pending requests and responses, and keep only the stored state."""
+        """Simulate a witness crash: drop pending requests and responses, keep the stored state."""
         self.judged.clear()
         self.to_answer.clear()
 
@@ -422,7 +422,7 @@ class Witnessed(RuleBasedStateMachine):
     @precondition(lambda self: self.stored.size)
     @rule()
     def the_author_can_always_go_on(self) -> None:
-        """After a crash between storing and responding, the author retries from the stored size."""
+        """Assert that the witness cosigns a retry that starts from its stored tree size."""
         branch = next(
             at for at, known in enumerate(ROOTS) if known[self.stored.size] == self.stored.root
         )

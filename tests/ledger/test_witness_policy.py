@@ -78,7 +78,7 @@ def test_an_invalid_cosignature_by_a_listed_witness_invalidates_the_checkpoint()
         satisfied(cosigned(KEYS[0]).with_lines((line,)), k_of(1, VERIFIERS), NOW_S)
 
 
-def test_no_policy_accepts_a_checkpoint_that_the_author_did_not_sign() -> None:
+def test_even_an_empty_policy_refuses_a_checkpoint_that_the_author_did_not_sign() -> None:
     other = sign_checkpoint(SigningKey(b"\x02" * 32), 9, b"r" * 32)
     forged = SignedCheckpoint(
         SIGNED.head, type(SIGNED.note)(SIGNED.head.text, other.note.signatures)
@@ -96,7 +96,7 @@ def policy_text(*lines: str) -> bytes:
     return "\n".join([*named, *lines, ""]).encode()
 
 
-def test_a_policy_file_with_groups_is_read_and_counted() -> None:
+def test_a_policy_with_nested_witness_groups_requires_each_groups_threshold() -> None:
     policy = parse_policy(
         policy_text(
             "# two of ours and one of theirs",
@@ -124,7 +124,7 @@ def test_a_single_witness_may_be_the_quorum_and_have_a_url() -> None:
     assert not satisfied(cosigned(KEYS[1]), policy, NOW_S).reached
 
 
-def test_public_witnesses_can_be_listed() -> None:
+def test_a_policy_accepts_the_keys_of_public_transparency_log_witnesses() -> None:
     keys = [public.REMORA_KEY, public.GARDEN_KEY, public.MOLE_KEY]
     lines = [f"witness w{at} {key}" for at, key in enumerate(keys)]
     policy = parse_policy("\n".join([*lines, "group q 2 w0 w1 w2", "quorum q"]).encode())
@@ -173,7 +173,7 @@ def test_an_invalid_policy_reports_the_error_and_its_location(text: bytes, says:
     assert caught.value.hint
 
 
-def test_a_policy_has_a_bounded_number_of_names() -> None:
+def test_a_policy_with_too_many_witnesses_and_groups_is_refused() -> None:
     lines = ["group g0 1 w0"]
     lines += [f"group g{at} 1 g{at - 1}" for at in range(1, POLICY_NAMES_MAX)]
     with pytest.raises(ConfigError):

@@ -99,7 +99,7 @@ class FormerNode:
         return found
 
     async def sees(self, trade: str, state: str) -> Any:
-        """Return a trade once the daemon shows it in `state`."""
+        """Wait until the older daemon reports a trade in `state`, and return the trade."""
 
         def look() -> Any:
             found = self.client.call("GET", f"/v1/trades/{trade}")

@@ -1,4 +1,4 @@
-"""A stranger requests several items in the app from a seller with the latest release."""
+"""A buyer requests several items at once in the web app, from a seller on an older release."""
 
 import pytest
 from tests.mixed_versions.former_node import FormerNode

@@ -1,4 +1,4 @@
-"""A node of the latest release, which lacks chat photos, shows a text notice instead."""
+"""A node of an older release, which lacks chat photos, shows a text notice instead."""
 
 from __future__ import annotations
 

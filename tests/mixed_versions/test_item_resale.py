@@ -1,4 +1,4 @@
-"""The resale of a privately bought item, beside a node of the latest release."""
+"""The resale of a privately bought item, in a network with a node of an older release."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def owners(node: Client, lot: str) -> int:
     return until(lambda: node.call("GET", f"/v1/lots/{lot}/history"))["owners"]
 
 
-async def test_an_old_node_is_never_sent_a_history_that_it_cannot_verify(
+async def test_an_older_node_can_buy_a_privately_bought_item_but_gets_no_history_for_it(
     latest_release, tmp_path, capsys
 ):
     cleo = FormerNode(latest_release, tmp_path / "old", "Cleo", "52.376,4.884")

@@ -36,7 +36,7 @@ def wait_until_listed(node: Client, path: str, text: str) -> None:
 
 
 def sell(seller: Client, buyer: Client, name: str) -> None:
-    """Take a listing from the first question to the reviews."""
+    """Publish a listing and complete its sale, including chat, payment and the buyer's review."""
     lot = post(seller, "/v1/lots", lots=[EGGS | {"name": name}])["results"][0]["id"]
     wait_until_listed(buyer, "/v1/book", lot)
     post(buyer, "/v1/questions", lot=lot, text=f"Any {name} left?")
@@ -63,7 +63,7 @@ def sell(seller: Client, buyer: Client, name: str) -> None:
 
 
 def borrow_with_return_date(lender: Client, borrower: Client) -> None:
-    """An older lender reads the date as a message, and the listed loan period applies."""
+    """Assert that an older lender gets a proposed return date as text, and does not apply it."""
     loan = EGGS | {"name": "egg boiler", "lent_s": 3600}
     lot = post(lender, "/v1/lots", lots=[loan])["results"][0]["id"]
     wait_until_listed(borrower, "/v1/book", lot)
@@ -108,7 +108,7 @@ async def test_both_versions_trade_exchange_messages_and_audit_each_other(
 
 
 def take(node, trade, step, **body):
-    """Take a step as soon as the other party's previous one has arrived."""
+    """POST a trade action such as `accept` to a node, retrying until it succeeds."""
     return until(lambda: post(node, f"/v1/trades/{trade}/{step}", **body))
 
 

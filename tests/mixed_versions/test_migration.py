@@ -32,7 +32,7 @@ def release(request, tmp_path_factory):
 
 
 def collections(path):
-    """Return the non-empty collections of a directory in either format."""
+    """Return the non-empty collections of user data in a data directory of any format."""
     parsed = {
         each.name: documents.parse(each, data)[0]
         for each, data in _state_files.export(path).items()
@@ -41,7 +41,7 @@ def collections(path):
 
 
 def assert_survives_interruptions(original, scratch):
-    """Kill the migration and its undoing at each step, and run it on ever less full disks."""
+    """Assert that no data is lost if a migration or its rollback is killed, or the disk fills."""
     shutil.rmtree(scratch)
     shutil.copytree(original, scratch)
     expected = collections(scratch), entries(shutil.copytree(scratch, scratch.with_name("whole")))

@@ -34,7 +34,7 @@ Node = Any
 
 
 def quick(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
-    """Replace argon2id, during which virtual time would race ahead. It has its own tests."""
+    """Hash a handover code with SHA-256, because virtual time would race ahead during Argon2id."""
     return sha256(b"\x00".join((code.encode(), propose, giver, holder))).digest()[:16]
 
 
@@ -57,7 +57,7 @@ async def see(trade: bytes, state: str, *nodes: Node) -> None:
 
 
 async def agree(taker: Node, lister: Node, lot: bytes, after_s: float) -> bytes:
-    """Request one piece, accept after a delay, and return the trade."""
+    """Have a buyer request one piece and the seller accept after a delay. Return the trade id."""
     await until(lambda: lot in taker.market.offers)
     trade: bytes = (await taker.desk.propose(lot, 1, respond_within_s=HOUR_S)).id
     await see(trade, "PROPOSED", lister)
@@ -78,7 +78,7 @@ async def finish(taker: Node, lister: Node, trade: bytes) -> None:
 
 
 async def change_mind(node: Node, lot: bytes, times: int) -> None:
-    """Edit, pause and resume an offer, a minute apart."""
+    """Repeatedly edit, pause and resume an offer, waiting a minute before each round."""
     for turn in range(times):
         await trio.sleep(60)
         await node.own_offers.change(lot, {"price": PRICE | {"minor": 100 + turn}})

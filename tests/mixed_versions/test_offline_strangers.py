@@ -1,4 +1,4 @@
-"""An older and a current node trade through a community node, never online at the same time."""
+"""An older and a current node agree on trades through a community node while online in turns."""
 
 from __future__ import annotations
 
@@ -18,7 +18,9 @@ from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 pytestmark = pytest.mark.e2e
 
 
-async def test_both_versions_buy_and_sell_without_being_online_together(latest_release, tmp_path):
+async def test_an_older_and_a_current_node_agree_on_trades_without_being_online_together(
+    latest_release, tmp_path
+):
     cell, ports = cell_text(cell_at(52.375, 4.884)), free_ports(2)
     hub, ann = (
         LocalNode(tmp_path / name, name, cell, port, machine_clock())

@@ -1,4 +1,4 @@
-"""A node of the latest release carries envelopes that are encrypted to a prekey."""
+"""A node of an older release relays and stores messages that are encrypted to a prekey."""
 
 import pytest
 from tests.mixed_versions.former_node import FormerNode

@@ -39,7 +39,7 @@ EGGS = JAM | {"side": "offer", "name": "Eggs", "category": "food/eggs", "amount"
 
 
 class Lane:
-    """Ann and Cleo run the current version, and Bo runs the older one."""
+    """A test network of two current nodes (Ann and Cleo) and one on an older release (Bo)."""
 
     def __init__(self, here: Street, ann: Household, cleo: Household, bo: FormerNode) -> None:
         self.here, self.ann, self.cleo, self.bo = here, ann, cleo, bo
@@ -163,7 +163,7 @@ async def test_an_older_node_treats_no_new_feature_as_misbehaviour(
 
 
 def left(household: Household, lot: bytes) -> int:
-    """Return the remaining amount of a listing, as a household sees it."""
+    """Return a listing's remaining amount in a node's order book, or 0 if it is not there."""
     found = household.participant.market.offers.get(lot)
     return found.remaining if found else 0
 
@@ -253,7 +253,7 @@ async def a_handover_is_put_off(lane: Lane, jam: bytes) -> None:
 
 
 async def devices_of_one_person_talk(lane: Lane, trade: bytes) -> None:
-    """Send the older node every message meant for a user's own devices. It ignores them."""
+    """Send the older node inter-device messages, which it refuses or shows as plain trade chat."""
     talk, genesis = lane.ann.participant.messenger, lane.bo_genesis()
     largest = bytes(ORDER_MAX)
     messages = (
@@ -264,7 +264,7 @@ async def devices_of_one_person_talk(lane: Lane, trade: bytes) -> None:
     for said in messages:
         talk.say(lane.bo_key, MessageKind.SAY, genesis, said)
         talk.say(lane.bo_key, MessageKind.SAY, trade, said)
-    # He receives the text if it is about a trade. The older version accepts no other subject.
+    # Bo receives the text if it is about a trade. The older version accepts no other subject.
     for said in messages:
         await lane.bo_hears(trade, said.text)
     refused = len(messages) * ["refused"]

@@ -41,7 +41,9 @@ def sell(seller, buyer):
     return path
 
 
-async def test_only_a_trade_between_new_nodes_is_private(latest_release, tmp_path):
+async def test_buyer_and_price_are_hidden_from_others_only_if_both_parties_run_the_new_version(
+    latest_release, tmp_path
+):
     cell = cell_text(cell_at(52.375, 4.884))
     new = [
         LocalNode(tmp_path / name, name, cell, port, machine_clock())

@@ -33,7 +33,7 @@ LADDER = EGGS | {"name": "Ladder", "category": "tools/ladder", "amount": 1, "len
 
 
 class Pair:
-    """Ann runs the current version and Bo the older one. Their clocks advance together."""
+    """A current node (Ann) and one on an older release (Bo), whose clocks advance together."""
 
     def __init__(self, here: Street, ann: Household, bo: FormerNode) -> None:
         self.here, self.ann, self.bo = here, ann, bo

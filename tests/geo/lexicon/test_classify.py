@@ -79,7 +79,7 @@ def test_a_misspelt_destination_matches_only_the_intended_ride() -> None:
     assert shipped_names().same("ride to the supermarkt", "Fahrt zum Supermarkt") >= SAME
 
 
-def test_substitutes_match_but_are_not_bought_automatically() -> None:
+def test_substitute_products_match_with_too_little_confidence_to_buy_automatically() -> None:
     assert SAME <= shipped_names().same("mug", "Tasse") < SURE
 
 

@@ -23,7 +23,7 @@ _KNOWN_ERRORS = {"Siebdruckrahmen"}
 
 
 def _matches(search: str, title: str) -> bool:
-    """Return whether the two match, after checking that every matching path agrees."""
+    """Return whether a search matches a listing title, asserting that all matchers agree."""
     offer, request = named(Side.OFFER, title), named(Side.REQUEST, search)
     is_match = do_match(offer, request)
     assert (same_product(offer, request) is not None) is is_match

@@ -9,7 +9,7 @@ from passby.geo.lexicon.name_index import read_lines
 from passby.protocol.errors import UsageError
 
 
-def test_a_line_has_a_category_and_names_per_language() -> None:
+def test_a_lexicon_line_is_parsed_into_a_product_and_its_names_per_language() -> None:
     [line] = read_lines("# mine\n\ntools: ladder, step ladder | Leiter | | échelle\n")
     assert line.thing == "tools/ladder"
     assert line.ways == (("ladder", "step ladder"), ("Leiter",), (), ("échelle",))
@@ -31,7 +31,7 @@ def test_an_invalid_line_reports_its_location_and_cause(text: str, says: str) ->
         read_lines(text)
 
 
-def test_a_user_line_adds_a_name_to_a_product() -> None:
+def test_a_user_defined_lexicon_line_adds_a_synonym_to_a_product() -> None:
     names = shipped_names().with_lines(read_lines("tools: ladder, klimdings"))
     assert names.meaning("Klimdings").thing == "tools/ladder"
     assert names.same("klimdings, hardly used", "Leiter") >= SAME

@@ -64,7 +64,9 @@ def _resolution(name: str, title: str) -> str:
 
 
 @pytest.mark.parametrize(("name", "title"), PRODUCTS)
-def test_a_name_inside_a_title_is_found_and_matched(name: str, title: str) -> None:
+def test_a_product_name_inside_a_title_without_spaces_is_found_and_matched(
+    name: str, title: str
+) -> None:
     assert _is_found(name, title)
     assert _matches(name, title)
     assert _resolution(name, title) == "sure"
@@ -72,7 +74,9 @@ def test_a_name_inside_a_title_is_found_and_matched(name: str, title: str) -> No
 
 
 @pytest.mark.parametrize(("name", "title"), ACCESSORIES)
-def test_an_accessory_is_found_but_not_matched(name: str, title: str) -> None:
+def test_an_accessory_appears_in_text_search_but_does_not_match_a_request_for_the_product(
+    name: str, title: str
+) -> None:
     assert _is_found(name, title)
     assert not _matches(name, title)
     assert _resolution(name, title) == "guess"

@@ -58,7 +58,9 @@ MUNICH = (48.137, 11.576)
         ("Kornhorn", None, (53.182, 6.243)),
     ],
 )
-def test_a_place_is_found_as_people_write_it(text: str, home: Point | None, at: Point) -> None:
+def test_a_town_is_found_despite_typos_alternative_spellings_and_foreign_names(
+    text: str, home: Point | None, at: Point
+) -> None:
     assert apart_km(find_place(text, home).at, at) < 1
 
 
@@ -125,7 +127,7 @@ def test_an_unknown_postcode_resolves_to_the_closest_one_with_a_note() -> None:
     )
 
 
-def test_a_bare_postcode_abroad_asks_for_its_country() -> None:
+def test_a_foreign_postcode_without_a_country_raises_an_error_that_asks_for_the_country() -> None:
     with pytest.raises(UsageError, match="Which country is postcode 04100"):
         find_place("04100", AMSTERDAM)
 
@@ -190,7 +192,7 @@ def test_the_nearest_place_is_found_across_a_border_and_the_date_line() -> None:
 
 
 @pytest.mark.slow
-def test_every_table_can_be_read() -> None:
+def test_the_gazetteer_of_every_country_loads_and_has_valid_latitudes() -> None:
     for country in all_countries():
         places = list(table(country))
         assert places

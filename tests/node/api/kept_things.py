@@ -9,7 +9,7 @@ Ask = Callable[..., Any]
 
 
 def keep_things(anna: Ask, bo: Ask, wait_for: Callable[[str, Callable[[], Any]], Any]) -> None:
-    """Add items, record events for them, and show one to a neighbour."""
+    """Call the inventory routes: add, edit and offer an item, and read its history from a peer."""
     product = {
         "name": "Coolant",
         "unit": "MLT",

@@ -24,7 +24,7 @@ def show_documents(anna: Ask, bo: Ask) -> None:
 
 
 def make_and_recall(anna: Ask, bo: Ask, wait_for: Wait) -> None:
-    """Mint three jars, transfer one by its code, and recall them."""
+    """Call the maker routes: issue serial numbers, recall a batch, reply, and offer refills."""
     product = {"name": "Heather honey", "batch": "H1"}
     mint = anna("POST /v1/mints", product=product, first="J1", last="J3")["id"]
     assert anna("GET /v1/mints")["mints"]

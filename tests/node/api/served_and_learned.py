@@ -9,7 +9,7 @@ Ask = Callable[..., Any]
 
 
 def serve_and_flag(anna: Ask, bo: Ask, wait_for: Callable[[str, Callable[[], Any]], Any]) -> None:
-    """Become a community node, then have an offer flagged and taken down."""
+    """Call the routes to run and join a community node, and to report and take down an offer."""
     assert anna("GET /livez")["ok"]
     assert anna("GET /readyz")["neighbour"]
     assert anna("POST /v1/street", on=True)["since_ms"]

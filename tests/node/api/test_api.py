@@ -1,4 +1,4 @@
-"""The local API of two real daemons over their Unix sockets: every route, and invalid input."""
+"""The local API of two real daemons over their Unix sockets: main routes and invalid input."""
 
 from __future__ import annotations
 
@@ -277,7 +277,9 @@ def test_an_items_history_is_visible_to_viewers_of_its_offer(
     assert [one["id"] for one in ann.get("/v1/things", gone=1)["things"]] == [whole["id"]]
 
 
-def test_items_move_between_nodes_as_exported_documents(ann: LocalNode, ben: LocalNode) -> None:
+def test_an_item_exported_as_a_document_can_be_imported_on_another_node(
+    ann: LocalNode, ben: LocalNode
+) -> None:
     bike = {"name": "Cargo bicycle", "gtin": "4012345111118", "serial": "98", "grams": 25_000}
     (thing,) = ann.post("/v1/things", {"things": [{"product": bike}]})["things"]
     path = f"/v1/things/{thing['id']}"
@@ -364,7 +366,7 @@ def _of_kind(home: LocalNode, kind: str) -> list[dict[str, Any]]:
     return [one for one in home.get("/v1/news")["notices"] if one["kind"] == kind]
 
 
-def test_another_programs_export_is_previewed_imported_and_undone(ann: LocalNode) -> None:
+def test_a_homebox_inventory_import_can_be_previewed_applied_and_undone(ann: LocalNode) -> None:
     rows = ["HB.name,HB.location,HB.quantity,HB.import_ref", "Saw,Garage / Shelf,2,a", "Vase,,1,b"]
     export = "\n".join([*rows, ",Hall,1,c", "Rope,,0,d"]).encode()
     path = "/v1/things/import?name=homebox.csv&dates=day&currency=chf"
@@ -429,7 +431,7 @@ def test_a_question_about_a_listing_creates_a_notification_that_can_be_marked_re
     assert ann.get("/v1/news")["new"] == 0
 
 
-def test_a_request_whose_response_was_lost_runs_only_once(ann: LocalNode) -> None:
+def test_a_request_retried_with_the_same_idempotency_key_runs_only_once(ann: LocalNode) -> None:
     body = json.dumps({"lots": [lot(name="Only once")]}).encode()
     key = (("Idempotency-Key", "a" * 32),)
     # The first request is cut off halfway, and the second one's response is never read.
@@ -485,7 +487,7 @@ def test_an_idempotency_key_is_not_recorded_in_the_ledger_for_a_repeatable_impor
         assert [reader.has_called(key * 32) for key in "cd"] == [True, False]
 
 
-def test_an_import_can_be_undone(ann: LocalNode) -> None:
+def test_undoing_an_import_closes_the_listings_that_it_published(ann: LocalNode) -> None:
     rows = {"source": "shop.csv", "keys": ["nails"]}
     assert ann.post("/v1/imports", rows) == {
         "rows": 1,
@@ -711,7 +713,9 @@ POSTS = (
 
 
 @pytest.mark.parametrize("body", BAD_BODIES.values(), ids=BAD_BODIES.keys())
-def test_a_body_that_cannot_be_read_is_refused_on_every_route(ann: LocalNode, body: bytes) -> None:
+def test_a_malformed_json_body_is_refused_by_the_listing_join_and_trade_routes(
+    ann: LocalNode, body: bytes
+) -> None:
     for target in POSTS:
         is_refused(raw(ann, "POST", target, body), words="Could not parse the request")
 
@@ -812,7 +816,7 @@ def test_an_invalid_trade_proposal_is_refused_and_nothing_is_signed(
     assert ben.get("/v1/status")["head"] == before
 
 
-def test_ids_can_be_shortened_until_they_are_ambiguous(ann: LocalNode) -> None:
+def test_an_ambiguous_id_prefix_is_refused_by_the_entry_and_trade_routes(ann: LocalNode) -> None:
     for _ in range(3):
         ann.post("/v1/lots", {"lots": [lot(name="a lot of lots")] * API_LOTS_MAX})
     entries = [json.loads(line)["record"] for line in ann.client.lines("/v1/ledger/export")]
@@ -910,7 +914,7 @@ def test_a_response_delimited_by_connection_close_terminates(
             assert answer.read().startswith(b"HTTP/1.1 200")
 
 
-def test_many_callers_at_once_are_all_answered(ann: LocalNode) -> None:
+def test_concurrent_reads_and_writes_publish_every_submitted_listing(ann: LocalNode) -> None:
     before = ann.get("/v1/status")["head"]["seq"]
     calls: list[Callable[[], Any]] = [
         lambda: ann.get("/v1/status"),
@@ -969,7 +973,9 @@ def test_a_vouch_for_an_invalid_author_is_refused(
     assert ann.get("/v1/status")["head"]["seq"] == seq
 
 
-def test_a_stranger_can_be_vouched_for_by_its_key_and_is_listed_by_it(ann: LocalNode) -> None:
+def test_an_unknown_user_can_be_vouched_for_by_public_key_and_is_listed_without_a_name(
+    ann: LocalNode,
+) -> None:
     key = SigningKey(b"a stranger" + bytes(22)).public.hex()
     ann.post("/v1/vouches", {"author": key})
     listed = ann.get("/v1/vouches")["given"][-1]
@@ -978,7 +984,9 @@ def test_a_stranger_can_be_vouched_for_by_its_key_and_is_listed_by_it(ann: Local
     assert key not in [found["author"] for found in ann.get("/v1/vouches")["given"]]
 
 
-def test_join_reports_whether_it_vouched(ann: LocalNode, ben: LocalNode) -> None:
+def test_joining_reports_a_vouch_for_an_invite_link_but_not_for_a_bare_address(
+    ann: LocalNode, ben: LocalNode
+) -> None:
     link = ann.get("/v1/invite")["link"]
     assert ben.post("/v1/join", {"address": link})["vouched"] is True
     bare = ben.post("/v1/join", {"address": ann.address})
