@@ -89,7 +89,7 @@ def peer_names(node: LocalNode) -> set[str]:
 
 
 def restart(node: LocalNode) -> None:
-    """Restart the driver's node, and wait until it has matched her route again."""
+    """Restart the driver's node, asserting a clean exit, and wait for a match on her route."""
     assert node.stop() == 0
     node.start()
     node.wait_until_up()

@@ -69,7 +69,7 @@ class Ear:
 async def eventually(holds: Callable[[], object]) -> None:
     """Poll until the condition holds. Fail after a minute."""
     with trio.fail_after(60):
-        while not holds():  # noqa: ASYNC110  # what is waited for is all over two networks
+        while not holds():  # noqa: ASYNC110  # no single event signals the condition
             await trio.sleep(0.005)
 
 

@@ -12,13 +12,13 @@ from passby.node.storage.chains import Chains
 
 
 def fall_behind(pace: BatchPace) -> None:
-    """Report late wakeups until the batching tick reaches its maximum."""
+    """Make the node appear overloaded, by driving its batching interval to the maximum."""
     while pace.tick_s < TICK_MAX_S:
         pace.woke(late_s=TICK_MAX_S)
 
 
 def slow_down(chains: Chains, transaction_s: float) -> list[Sequence[Any]]:
-    """Make each transaction take this long. Return a growing list of their tasks."""
+    """Delay each ledger write by `transaction_s`. Return a live list of the write batches."""
     write, transactions = chains._storage.write, []
 
     async def write_slowly(tasks: Sequence[Any]) -> None:

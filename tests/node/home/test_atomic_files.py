@@ -24,7 +24,7 @@ def test_a_written_value_is_read_back(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_a_file_saved_by_an_editor_is_read(tmp_path: Path, encoding: str) -> None:
+def test_a_json_file_with_a_bom_or_in_utf_16_is_read(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "names.json"
     path.write_text('[\r\n"Änne"]', encoding)
     assert kept(path).read() == ("Änne",)
@@ -72,7 +72,9 @@ def test_a_failed_write_keeps_the_previous_value(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["news.json", "keys/old", "guests/.invited/Eva.json"])
-def test_a_file_that_was_set_aside_is_found_in_any_subdirectory(tmp_path: Path, name: str) -> None:
+def test_a_file_set_aside_as_damaged_is_listed_whichever_subdirectory_it_is_in(
+    tmp_path: Path, name: str
+) -> None:
     (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
     (tmp_path / name).write_text("?")
     set_aside(tmp_path / name)

@@ -49,7 +49,7 @@ def test_a_backup_containing_its_recovery_phrase_restores_and_keeps_the_phrase(
     assert (tmp_path / "again" / "unwritten").read_text().split() == words.split()
 
 
-def test_import_tracking_records_are_restored(tmp_path: Path) -> None:
+def test_a_backup_restores_the_mapping_from_imported_csv_rows_to_listings(tmp_path: Path) -> None:
     config = Config(name="Anna", cell="881969c9b7fffff")
     home, words = create_home(tmp_path / "home", config, now_ms=NOW_MS)
     root = root_from_words(words)
@@ -71,7 +71,9 @@ def test_a_backup_with_an_unknown_setting_opens(
     assert Backup.open(sealed, root_from_words(words)).config == config
 
 
-async def test_a_makers_serial_numbers_are_restored(tmp_path: Path) -> None:
+async def test_a_backup_restores_a_manufacturers_serial_numbers_but_not_its_pending_mail(
+    tmp_path: Path,
+) -> None:
     home, words = create_home(
         tmp_path / "home", Config(name="Volt", cell="881969c9b7fffff"), now_ms=NOW_MS
     )

@@ -137,6 +137,7 @@ def test_the_cell_must_be_valid_and_have_the_published_resolution(cell: str) -> 
 
 
 def is_taken(cell: int) -> bool:
+    """Return whether the config parser accepts this H3 cell."""
     try:
         parse(f'name = "Anna"\ncell = "{cell:015x}"')
     except ConfigError:
@@ -151,7 +152,7 @@ def test_cell_validation_agrees_with_h3(base: int, digits: list[int]) -> None:
     assert is_taken(cell) == is_cell(cell)
 
 
-def test_the_missing_child_of_a_pentagon_cell_is_refused() -> None:
+def test_the_nonexistent_seventh_child_of_an_h3_pentagon_is_refused() -> None:
     for pentagon in h3.get_pentagons(8):
         around = [pentagon | direction << 21 for direction in range(8)]
         assert [is_taken(cell) for cell in around] == [is_cell(cell) for cell in around]
@@ -210,7 +211,7 @@ def test_setting_a_value_changes_only_its_line(key: str, typed: str, value: obje
     assert len(differing) <= 1
 
 
-def test_a_key_missing_from_the_file_is_added() -> None:
+def test_setting_a_key_that_is_not_in_the_file_appends_it() -> None:
     assert parse(with_value(LEAST, "radius_m", "9")).radius_m == 9
     assert with_value(LEAST, "radius_m", "9").startswith(LEAST.rstrip())
 

@@ -105,7 +105,9 @@ def test_an_existing_data_directory_is_not_overwritten(home: Home) -> None:
     assert home.ledger_seed == before
 
 
-def test_a_directory_with_other_files_is_left_alone(tmp_path: Path) -> None:
+def test_init_refuses_a_directory_with_unrelated_files_and_leaves_it_unchanged(
+    tmp_path: Path,
+) -> None:
     (tmp_path / "thesis.txt").write_text("years of work")
     with pytest.raises(RefusedError, match=r"thesis\.txt"):
         create_home(tmp_path, CONFIG, now_ms=NOW_MS)
@@ -151,7 +153,7 @@ def test_the_socket_is_in_the_data_directory_if_the_path_is_short_enough() -> No
     assert Home(Path("/home/anna/p")).socket_path == Path("/home/anna/p/passby.sock")
 
 
-def test_a_long_path_puts_the_socket_in_a_fixed_location_elsewhere(
+def test_a_long_data_directory_path_gets_a_short_socket_path_independent_of_the_environment(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     deep = tmp_path / ("long" * 40)
@@ -263,7 +265,7 @@ def test_the_default_path_is_in_the_users_data_directory(
     assert default_path() == platformdirs.user_data_path("passby", appauthor=False)
 
 
-def test_the_configuration_is_replaced_atomically(home: Home) -> None:
+def test_rewriting_the_config_keeps_it_private_and_leaves_no_temporary_file(home: Home) -> None:
     home.write_config("name = 'Bo'\ncell = '881969c9b7fffff'\n")
     assert home.config().name == "Bo"
     assert mode(home.config_path) == 0o600

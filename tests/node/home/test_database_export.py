@@ -120,7 +120,7 @@ def test_undamaged_items_survive_damage_to_others(tmp_path: Path) -> None:
     assert len(lives_aside(path)) == 1
 
 
-def test_an_inventory_of_every_earlier_version_still_opens(tmp_path: Path) -> None:
+def test_an_inventory_database_with_the_first_schema_still_opens(tmp_path: Path) -> None:
     """The sample has a bike bought with its history, a drill without one, and a used bottle."""
     path = tmp_path / "things.db"
     path.write_bytes((SCHEMAS / "things.1.db").read_bytes())
@@ -141,13 +141,15 @@ def test_only_unpublished_items_are_copied_to_a_new_pseudonymous_travel_device(
     assert [one.name for one in found if one] == ["Cordless drill", "brake fluid"]
 
 
-def test_a_crash_while_a_damaged_file_is_set_aside_loses_nothing(tmp_path: Path) -> None:
+def test_a_salvaged_inventory_left_under_its_temporary_name_by_a_crash_is_used(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "things.db"
     write(path.with_name("things.db.next"), ["bike"])
     assert read(path) == [("bike", 2)]
 
 
-def test_a_long_history_with_many_owners_is_restored_completely() -> None:
+def test_an_item_history_with_thousands_of_events_survives_export_and_import() -> None:
     salt = bytes(16)
     steps = [next_step(None, 1, ItemEventKind.REGISTERED, Product(name="bike"), salt, amount=1)]
     for _ in range(3000):

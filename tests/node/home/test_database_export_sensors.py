@@ -44,7 +44,9 @@ async def test_sensors_are_restored_from_a_backup_taken_while_they_are_in_use(
     sensors.close()
 
 
-async def test_invalid_sensor_data_in_a_backup_does_not_stop_the_node(tmp_path: Path) -> None:
+async def test_restoring_sensors_rejects_a_malformed_export_and_skips_invalid_settings(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "series.db"
     with pytest.raises(RemoteError):
         write_sensors(path, b"no sensors")

@@ -80,7 +80,7 @@ def test_only_a_pseudonymous_travel_device_can_renew_its_keys(tmp_path: Path) ->
         renew(made(tmp_path, trip=False), NOW_MS)
 
 
-def test_a_running_node_cannot_be_renewed(tmp_path: Path) -> None:
+def test_keys_cannot_be_renewed_while_the_node_is_running(tmp_path: Path) -> None:
     home = made(tmp_path)
     with home.lock(), pytest.raises(LocalError, match="already running"):
         renew(home, NOW_MS)

@@ -32,7 +32,7 @@ def test_a_saved_name_resolves_to_its_place_until_it_is_removed(places: OwnPlace
         places.remove("school")
 
 
-def test_home_is_built_in_and_follows_the_nodes_location(places: OwnPlaces) -> None:
+def test_the_place_name_home_is_reserved_and_resolves_to_the_nodes_cell(places: OwnPlaces) -> None:
     assert parse_cell(places.find("home").cell) == cell_at(52.38, 4.64)
     with pytest.raises(UsageError, match="is reserved"):
         places.add("home", "Haarlem")

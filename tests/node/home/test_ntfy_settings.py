@@ -37,7 +37,7 @@ def test_credentials_move_out_of_the_url_and_are_masked(url: str, auth: str) -> 
     assert shown_value(config, "ntfy_auth") == "********"
 
 
-def test_a_token_is_not_sent_to_another_server() -> None:
+def test_changing_the_ntfy_server_clears_the_token_but_changing_the_topic_does_not() -> None:
     text = with_value(with_value(BASE, "ntfy_auth", "tk_abc"), "ntfy", TOPIC)
     assert parse(with_value(text, "ntfy", f"{TOPIC}2")).ntfy_auth == "tk_abc"
     assert parse(with_value(text, "ntfy_auth", "********")).ntfy_auth == "tk_abc"

@@ -33,7 +33,7 @@ def _create_home(path: Path, port: int, language: str = "en") -> str:
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[int, str]]:
-    """Run a node; yield its port and the text that identifies it."""
+    """Run a node. Yield its port and how a port-in-use error should describe the node."""
     home = _create_home(tmp_path_factory.mktemp("port") / "first node", 0)
     started = json.loads(run_passby("up", "--detach", "--json", "--home", home).stdout)
     try:
@@ -73,7 +73,9 @@ def test_doctor_names_the_node_that_occupies_the_port(
     )
 
 
-def test_the_guest_port_error_names_the_node(node: tuple[int, str]) -> None:
+def test_failing_to_bind_the_guest_web_port_names_the_node_that_occupies_it(
+    node: tuple[int, str],
+) -> None:
     port, owner = node
     with pytest.raises(LocalError, match=re.escape(owner)):
         listen_for_browsers(f"127.0.0.1:{port}")

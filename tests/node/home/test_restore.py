@@ -83,7 +83,7 @@ def test_a_restore_interrupted_at_any_rename_can_resume_and_preserves_the_old_da
     assert moves > 10
 
 
-def test_a_damaged_backup_leaves_nothing_behind(
+def test_a_failed_restore_keeps_the_existing_data_and_does_not_block_a_later_restore(
     tmp_path: Path, anna: tuple[Backup, SigningKey]
 ) -> None:
     backup, root = anna
@@ -142,7 +142,7 @@ def test_a_numbered_and_capitalised_recovery_phrase_is_accepted() -> None:
         typed_words(WORDS + "s")
 
 
-def test_directories_replaced_within_one_second_are_all_kept(
+def test_restores_within_one_second_each_preserve_the_data_that_they_replace(
     tmp_path: Path, anna: tuple[Backup, SigningKey], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("time.strftime", lambda form: form.partition("%")[0] + "2026")

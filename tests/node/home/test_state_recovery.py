@@ -22,7 +22,7 @@ OLD, NEW = ({b"": word * 300} for word in (b"old", b"new"))
 
 @pytest.fixture(scope="module")
 def template(tmp_path_factory):
-    """Return a directory in which every collection has changed since the last copy."""
+    """Return a data directory with `NEW` rows in `state.db` and `OLD` in its recovery copy."""
     home = with_database(tmp_path_factory.mktemp("state"))
     for rows in (OLD, NEW):
         _state_recovery.refresh_copy(home)
@@ -43,6 +43,7 @@ def recovered(home):
 
 
 def from_copy(name):
+    """Return the rows that a collection should have after falling back to the recovery copy."""
     collection = COLLECTIONS[name]
     return OLD if collection.may_roll_back and collection.scope is not Scope.CACHE else {}
 

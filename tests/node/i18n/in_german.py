@@ -134,7 +134,7 @@ class Street:
         """User content, pickup codes and German category names."""
 
     def typed(self) -> Iterator[tuple[LocalNode, str]]:
-        """Yield (node, command line): each trade for both parties, then the command table."""
+        """Yield (node, CLI command) pairs: `trade show` for each trade, then `TABLES["typed"]`."""
         anna, bo, cleo = self.homes
         for home in (anna, bo):
             for one in home.get("/v1/trades")["trades"]:
@@ -228,7 +228,7 @@ class _Reader(Visitor):
 
 @contextmanager
 def street(folder: Path) -> Iterator[Street]:
-    """Yield a running `Street`."""
+    """Run three nodes in the pseudo-locale, filled with sample trades, offers and items."""
     with every_state.neighbours(folder, "Anna", "Bo", "Cleo") as homes:
         yield Street(homes, folder)
 

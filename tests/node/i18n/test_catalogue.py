@@ -119,7 +119,7 @@ def test_a_data_directory_created_in_german_keeps_using_german(tmp_path: Path) -
 
 
 @pytest.mark.slow
-def test_labels_are_extracted_from_every_package_with_commands() -> None:
+def test_translatable_labels_are_extracted_from_the_cli_feature_and_lab_packages() -> None:
     places = all_texts()
     for label, folder in (
         ("Alert {id}", "node/features/saved_searches"),
@@ -130,7 +130,7 @@ def test_labels_are_extracted_from_every_package_with_commands() -> None:
         assert any(place.startswith(folder) for place in places[label]), label
 
 
-def test_public_discovery_has_one_german_term() -> None:
+def test_the_term_public_discovery_is_always_translated_as_online_suche() -> None:
     for entry in GERMAN.read_text(encoding="utf-8").replace('"\n"', "").split("\n\n"):
         english, _, german = entry.lower().partition("msgid")[2].partition("msgstr")
         assert "public discovery" not in english or "online-suche" in german, entry

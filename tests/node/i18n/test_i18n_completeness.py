@@ -52,7 +52,7 @@ def test_no_command_or_page_contains_english(street: Street) -> None:
     assert not faults, "\n".join(faults)
 
 
-def test_every_command_is_covered_or_listed_as_an_exception() -> None:
+def test_every_cli_command_is_checked_for_english_or_listed_as_an_exception() -> None:
     typed = [line.partition(": ")[2] + " " for line in TABLES["typed"].splitlines()]
     left_out = {
         words

@@ -46,6 +46,7 @@ def books() -> tuple[Book, Book]:
 
 @pytest.fixture
 def shelved(tmp_path: Path) -> Path:
+    """Save a snapshot of 100 offers and 100 requests, and return its path."""
     path = tmp_path / "books.npz"
     trio.run(book_snapshot.save_snapshot, path, books())
     return path
@@ -57,7 +58,7 @@ def test_a_snapshot_round_trips(shelved: Path) -> None:
     assert [list(book) for book in found] == [list(book) for book in books()]
 
 
-async def test_changes_during_a_save_affect_only_the_changed_listings(
+async def test_a_snapshot_saved_while_listings_change_contains_only_intact_listings(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(book_snapshot, "SHELF_STEP", 10)
@@ -152,7 +153,7 @@ def test_a_snapshot_made_with_another_lexicon_version_is_ignored(tmp_path: Path)
     assert book_snapshot.load_snapshot(path, "current lexicon") is None
 
 
-async def test_a_busy_book_is_saved_once_an_hour(
+async def test_a_constantly_changing_order_book_is_saved_once_an_hour(
     tmp_path: Path, autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     saved_minutes, made = [], books()

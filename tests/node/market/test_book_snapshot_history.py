@@ -48,7 +48,7 @@ def opened_on(store: SqliteStore, clock: Callable[[], int]) -> tuple[Chains, Mar
 
 
 class History:
-    """Authors, their chains, and one node that receives all their entries."""
+    """Generates random ledger events by three authors, and feeds them to one node."""
 
     def __init__(self, store: SqliteStore, data: st.DataObject) -> None:
         self.store = store
@@ -191,7 +191,7 @@ async def whole(market: Market) -> list[dict[bytes, BookLot]]:
 
 
 async def started(market: Market) -> list[dict[bytes, BookLot]]:
-    """Return the contents of the order books after a start."""
+    """Run the market until its order books are loaded, and return their contents."""
     async with trio.open_nursery() as nursery:
         nursery.start_soon(market.run)
         found = await whole(market)
@@ -215,7 +215,7 @@ def sqlite() -> Iterator[SqliteStore]:
 
 
 async def tell(store: SqliteStore, data: st.DataObject) -> None:
-    """Apply random events with a snapshot in between, then compare the order books."""
+    """Apply random events, then assert that live, rebuilt and snapshot-restored books agree."""
     history = History(store, data)
     before, after = data.draw(st.integers(0, 15)), data.draw(st.integers(0, 15))
     async with trio.open_nursery() as nursery:

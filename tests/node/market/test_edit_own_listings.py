@@ -156,7 +156,9 @@ async def test_reservations_survive_an_edit_and_released_stock_moves_to_the_new_
     assert ann.offers.newest(jam) == new
 
 
-async def test_stock_released_during_a_pause_is_available_after_it(ann: Household) -> None:
+async def test_stock_released_from_a_paused_offers_earlier_version_is_available_on_resume(
+    ann: Household,
+) -> None:
     jam = await ann.list()
     promised = await ann.reserve(jam, 2)
     await ann.offers.change(jam, {"name": "Plum jam"})
@@ -311,7 +313,9 @@ async def test_another_users_offer_cannot_be_edited(ann: Household) -> None:
         await ann.offers.change(bytes(32), {"name": "Mine"})
 
 
-async def test_an_offer_that_ran_out_during_a_pause_is_not_listed_after_it(ann: Household) -> None:
+async def test_a_paused_offer_edited_to_zero_stock_is_not_listed_when_resumed(
+    ann: Household,
+) -> None:
     jam = await ann.list()
     await ann.offers.pause(jam)
     await ann.offers.change(jam, {"amount": 0})
@@ -319,7 +323,7 @@ async def test_an_offer_that_ran_out_during_a_pause_is_not_listed_after_it(ann: 
     assert ann.shown() == {}
 
 
-async def test_a_full_disk_during_a_move_does_not_stop_the_node(
+async def test_a_full_disk_while_relocating_offers_does_not_end_the_background_task(
     ann: Household, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def full() -> int:

@@ -37,6 +37,7 @@ def wants(who: Household, wish: bytes) -> bool:
 
 
 async def settled(ann: Household, ben: Household) -> bytes:
+    """Complete a sale from Ann to Ben and return its id. Assert that an early rating is refused."""
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)

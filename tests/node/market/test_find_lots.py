@@ -90,7 +90,7 @@ async def test_sorting_and_filtering_consider_all_matches_and_not_just_one_page(
         assert await found(Refinement("price", max_price_minor=0), "loan") == ["Folding bike"]
 
 
-async def test_a_correction_is_reported_only_if_the_text_as_typed_finds_nothing() -> None:
+async def test_a_spelling_correction_is_reported_only_if_the_query_as_typed_finds_nothing() -> None:
     async with street(MemoryMaker()) as lane:
         (ann,) = await lane.settle("ann")
         market = ann.participant.market
@@ -102,7 +102,9 @@ async def test_a_correction_is_reported_only_if_the_text_as_typed_finds_nothing(
 
 
 @pytest.mark.parametrize("text", ["", "bike"])
-async def test_amounts_in_another_currency_are_not_compared(text: str) -> None:
+async def test_prices_in_another_currency_sort_last_and_fail_price_filters_unless_free(
+    text: str,
+) -> None:
     async with street(MemoryMaker()) as lane:
         (ann,) = await lane.settle("ann")
         market = ann.participant.market

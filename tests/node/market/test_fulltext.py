@@ -174,7 +174,7 @@ async def test_a_search_does_not_wait_for_a_restored_market_to_be_fully_indexed(
         assert len(await words.find(Side.OFFER, "ladder", HOME, books)) == 3
 
 
-async def test_an_index_that_is_corrupted_in_use_is_rebuilt(tmp_path: Path) -> None:
+async def test_a_corrupt_index_file_is_rebuilt_after_a_restart(tmp_path: Path) -> None:
     async with street(MemoryMaker(), tmp_path) as here:
         (ann,) = await here.settle("ann")
         lot = await ann.list(name="Ladder")
@@ -188,7 +188,7 @@ async def test_an_index_that_is_corrupted_in_use_is_rebuilt(tmp_path: Path) -> N
         assert await found(ann, "ladder") == [lot]
 
 
-async def test_a_few_listings_stay_buffered_until_the_node_stops(
+async def test_a_small_batch_of_index_writes_is_buffered_and_flushed_on_shutdown(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def indexed_ids() -> bytes:

@@ -1,4 +1,4 @@
-"""Indexing of a large commit in time slices."""
+"""A large batch of new ledger entries is indexed in several smaller slices."""
 
 from __future__ import annotations
 

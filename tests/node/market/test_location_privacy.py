@@ -75,7 +75,9 @@ async def test_the_user_can_set_the_cell_resolution_per_listing(lane: Street) ->
     assert told(ann, 1, cell=cell_text(parent_at(HOME, 6)), cell_res=8) == parent_at(HOME, 6)
 
 
-async def test_sybils_do_not_make_an_isolated_house_look_crowded(lane: Street) -> None:
+async def test_sybil_listings_do_not_trick_a_node_into_publishing_a_more_precise_cell(
+    lane: Street,
+) -> None:
     """An attacker must not be able to locate a house by listing around it under many keys."""
     ann, *sybils = await lane.settle("ann", *(f"sybil-{number}" for number in range(4)))
     lots = [await sybil.list() for sybil in sybils]

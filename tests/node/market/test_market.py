@@ -1,4 +1,4 @@
-"""Matching all of a shop's listings at once."""
+"""Finding matches for all of a user's own offers and requests in one call."""
 
 from __future__ import annotations
 

@@ -46,7 +46,7 @@ async def found(market: Any, text: str) -> list[bytes]:
 
 
 @pytest.mark.parametrize("text", ["Leiter", "ladders", "stepladder", "échelle", "laddre"])
-async def test_a_search_matches_by_meaning(text: str) -> None:
+async def test_a_search_matches_translations_plurals_related_names_and_typos(text: str) -> None:
     async with street(MemoryMaker()) as lane:
         (ann,) = await lane.settle("ann")
         ladder = await ann.list(**PIECE, name="Ladder", category="other")

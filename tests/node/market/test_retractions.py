@@ -53,6 +53,7 @@ async def retract(node, lot):
 
 
 async def erases(node, *lots):
+    """Wait until the node has erased these listings, and assert that their payloads are gone."""
     await eventually(lambda: all(is_erased(node.participant.chains.reader, lot) for lot in lots))
     assert not any(record(node, lot).payload for lot in lots)
 
@@ -147,7 +148,9 @@ async def test_a_request_along_a_route_is_retracted_in_every_cell(autojump_clock
     await erases(ann, *copies)
 
 
-async def test_a_lost_devices_listing_is_erased_once_the_revocation_is_known(autojump_clock, lane):
+async def test_peers_honour_the_retraction_of_a_lost_devices_listing_once_it_is_revoked(
+    autojump_clock, lane
+):
     lost, ben = await lane.open("lost"), await lane.open("ben")
     new, lot = await lane.open("new", of=lost), await lost.list()
     revocation = Revocation.issue(lost.root, lost.author, 2, lot, lane.clock())
@@ -176,7 +179,7 @@ async def test_node_leave_preserves_agreed_trades_and_erases_open_offers_only_if
 
 
 def files_with(folder, text):
-    """Search in another process, because closing a database file would drop SQLite's locks."""
+    """Return the files that contain `text`. Uses grep, as closing them here drops SQLite locks."""
     files = [file for file in folder.rglob("*") if file.is_file()]
     command = ["grep", "-lis", text, "/dev/null", *files]
     return subprocess.run(command, capture_output=True, text=True, check=False).stdout.split()

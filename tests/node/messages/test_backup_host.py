@@ -55,12 +55,14 @@ def keeping(who: Household, path: Path, *served: Household) -> BackupKeeper:
 
 
 def word(who: Household, data: bytes = DATA, made_at_ms: int = 1_000) -> KeepBackup:
+    """Return the signed request to store `data` as this user's backup."""
     return KeepBackup.sign(who.certificate, who.key, made_at_ms, data)
 
 
 async def leave(
     who: Household, keeper: Household, data: bytes = DATA, made_at_ms: int = 1_000
 ) -> KeepStatus:
+    """Upload a backup from `who` to `keeper`, and return the response status."""
     label = word(who, data, made_at_ms)
     return await leave_backup(who.network, keeper.network.peer_id, label, data)
 

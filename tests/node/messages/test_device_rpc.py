@@ -23,6 +23,7 @@ async def lane() -> AsyncIterator[Street]:
 
 
 def share_a_person(*devices: Household) -> None:
+    """Make these nodes accept each other's remote commands, as devices of one user do."""
     keys = [device.participant.chains.author for device in devices]
     for device, own in zip(devices, keys, strict=True):
         others = [key for key in keys if key != own]

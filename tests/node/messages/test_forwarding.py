@@ -43,7 +43,7 @@ async def lane() -> AsyncIterator[Street]:
 
 
 async def _row(lane: Street, length: int) -> list[Household]:
-    """Open households of which each is connected only to the next, and none holds mail."""
+    """Start nodes connected in a line, with mailbox storage for offline users turned off."""
     row = [await lane.open(f"home {number}") for number in range(length)]
     for household in row:
         household.participant.part(Admission).turn(on=False)
@@ -276,7 +276,9 @@ async def test_the_longest_message_that_can_be_sent_arrives(lane: Street) -> Non
     await eventually(lambda: _states(buyer, lot) == ["sent"])
 
 
-async def test_an_oversized_message_from_an_older_release_is_not_sent(lane: Street) -> None:
+async def test_an_oversized_message_in_the_outbox_is_marked_refused_instead_of_sent(
+    lane: Street,
+) -> None:
     seller, shared, buyer = await _row(lane, 3)
     trade = await _confirmed(seller, buyer)
     buyer.participant.messenger._store.keep(_compose(buyer, seller, trade, "€" * 1315), "waiting")
@@ -305,7 +307,9 @@ async def test_a_peer_gets_only_a_bounded_number_of_requests_forwarded(
         await _request(ben, shared, 3, envelope)
 
 
-async def test_a_neighbour_without_the_protocol_is_skipped(lane: Street) -> None:
+async def test_forwarding_skips_a_peer_that_lacks_the_protocol_without_penalising_it(
+    lane: Street,
+) -> None:
     seller, older, buyer = await _row(lane, 3)
     del older.network._handlers[FORWARD_PROTOCOL]
     trade = await _confirmed(seller, buyer)

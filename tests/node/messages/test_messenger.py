@@ -213,6 +213,7 @@ async def test_a_flooding_stranger_does_not_block_other_senders(lane: Street) ->
 
 
 def kept_words(by: SigningKey, number: int, at_ms: int) -> Message:
+    """Return a signed chat message whose subject id is derived from `number`."""
     about = number.to_bytes(32, "big")
     return compose(
         by, bytes(32), at_ms, bytes(16), MessageKind.SAY, about, MessageText("word " * 50)
@@ -303,7 +304,9 @@ async def test_saved_messages_and_deletions_survive_a_restart(tmp_path):
     assert [(each.message.at_ms, each.state) for each in again] == [(0, "waiting"), (99, "in")]
 
 
-async def test_a_line_torn_by_a_crash_does_not_affect_the_others(tmp_path: Path) -> None:
+async def test_a_truncated_last_line_in_the_message_file_loses_only_that_message(
+    tmp_path: Path,
+) -> None:
     ann, path = SigningKey(b"a" * 32), tmp_path / "talk.json"
     kept = message_store.MessageStore(path)
     for number in range(2):
@@ -324,7 +327,7 @@ def test_messages_in_the_file_of_an_older_version_are_still_read(tmp_path: Path)
     assert [each.message for each in message_store.MessageStore(path)] == [words]
 
 
-def test_only_the_newest_bid_for_a_listing_is_kept() -> None:
+def test_only_a_bidders_newest_bid_for_a_listing_is_stored() -> None:
     ann, kept = SigningKey(b"a" * 32), message_store.MessageStore(None)
     for at_ms in range(3):
         bid = Bid(1, at_ms, "EUR")

@@ -33,7 +33,7 @@ def held_for(holder, recipient):
 
 
 def readable(envelopes, victim, *, with_prekeys):
-    """Return the texts that a thief can read with the victim's box key and stored prekeys."""
+    """Return the texts decryptable with the victim's long-term key and, optionally, prekeys."""
     stored = (victim._folder / "prekeys.json").read_bytes() if with_prekeys else b"[]"
     prekeys = {
         each.id: BoxKey(each.seed) for each in msgspec.json.decode(stored, type=list[StoredPrekey])
@@ -76,7 +76,9 @@ async def test_a_recorded_message_cannot_be_decrypted_with_keys_stolen_44_days_l
 
 
 @story
-async def test_the_address_is_encrypted_to_the_prekey_in_the_proposal(world, ann, ben):
+async def test_the_pickup_address_is_encrypted_to_the_prekey_in_the_buyers_proposal(
+    world, ann, ben
+):
     trade = await requested(ann, ben)
     async with visit(ann) as node:
         node.trading.contact_details.come_to("12 Mill Lane")
@@ -98,7 +100,7 @@ async def test_a_message_encrypted_to_an_almost_expired_prekey_is_readable_for_3
 
 
 @story
-async def test_an_expired_prekey_is_not_used(world, ann, ben):
+async def test_a_sender_falls_back_to_the_long_term_key_if_the_prekey_has_expired(world, ann, ben):
     await answered(ann, ben, after_h=15 * 24)
     assert readable(held_for(world.hub, ben), ben, with_prekeys=False) == ["A year."]
 

@@ -48,7 +48,7 @@ async def asked(ann: Household, ben: Household, text: str) -> bytes:
     return lot
 
 
-async def test_a_question_needs_no_price_and_its_thread_continues_into_the_trade(
+async def test_a_chat_about_a_listing_stays_one_thread_through_an_edit_and_a_trade(
     lane: Street,
 ) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")

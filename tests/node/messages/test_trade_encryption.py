@@ -68,7 +68,7 @@ async def test_a_cancellations_note_is_readable_by_the_other_party(lane: Street)
     assert sorted(filter(None, said)) == [WORDS]
 
 
-async def test_a_note_to_a_peer_without_a_box_key_is_refused_instead_of_sent_in_clear(
+async def test_a_trade_note_is_refused_if_the_recipients_encryption_key_is_unknown(
     lane: Street, public_trades: None
 ) -> None:
     ann, ben = [await lane.open(name) for name in ("ann", "ben")]
@@ -90,7 +90,9 @@ async def test_the_genesis_payload_contains_the_public_encryption_key() -> None:
     )
 
 
-async def test_an_erased_text_leaves_the_book_and_does_not_come_back(lane: Street) -> None:
+async def test_an_erased_listing_leaves_the_order_book_and_is_not_stored_or_served_again(
+    lane: Street,
+) -> None:
     ann, ben = [await lane.open(name) for name in ("ann", "ben")]
     await ben.join(ann)
     lot = await ann.list()

@@ -1,4 +1,4 @@
-"""Only peers that speak passby are neighbours. Others are limited in number and learn little."""
+"""Telling passby peers from other libp2p peers, which get no gossip and less identify data."""
 
 from __future__ import annotations
 

@@ -79,7 +79,7 @@ async def test_a_direct_connection_takes_over_without_a_disconnect_event() -> No
             await eventually(lambda ear=ear: b"news" in ear.data())
 
 
-async def test_a_node_without_a_listener_stays_relayed() -> None:
+async def test_a_node_without_a_listener_has_no_observed_address_for_hole_punching() -> None:
     async with called(listens=False) as (relay, callee, caller):
         assert await caller._puncher.seen.own(relay.peer_id) is None
         assert await callee._puncher.seen.own(relay.peer_id) is not None
@@ -87,7 +87,7 @@ async def test_a_node_without_a_listener_stays_relayed() -> None:
 
 
 @pytest.mark.usefixtures("no_punching")
-async def test_a_peer_cannot_choose_the_address_that_is_dialled(
+async def test_hole_punching_does_not_dial_a_false_address_claimed_by_the_peer(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The callee claims an address that is not its own, and the caller does not dial it."""
@@ -141,7 +141,7 @@ async def test_a_circuit_is_replaced_before_its_byte_limit_without_a_disconnect_
 
 
 @pytest.mark.usefixtures("no_punching")
-async def test_a_peer_cannot_make_a_node_flood_its_relay() -> None:
+async def test_repeated_hole_punch_requests_cause_only_a_few_address_queries_to_the_relay() -> None:
     queries: list[Stream] = []
 
     async def answer_nothing(stream: Stream) -> None:
@@ -169,7 +169,7 @@ async def test_concurrent_address_lookups_stay_within_the_relays_stream_limit() 
 
 
 @pytest.mark.usefixtures("no_punching")
-async def test_a_blocked_address_ends_the_exchange_and_is_not_logged_as_a_bug(
+async def test_a_blocked_address_ends_the_hole_punch_without_logging_an_error(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     blocked = SeenAddress(ip_address("127.0.0.2"), 4411)

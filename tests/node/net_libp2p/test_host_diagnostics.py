@@ -1,4 +1,4 @@
-"""The network logs and counts failed dials, rejects and bans."""
+"""The network logs and counts failed dials, protocol violations and bans."""
 
 from __future__ import annotations
 

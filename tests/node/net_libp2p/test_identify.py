@@ -60,7 +60,9 @@ def test_unreadable_fields_are_skipped() -> None:
 
 
 @given(st.binary(max_size=64), st.sampled_from([b"", b"\x12", b"\x1a", b"\x22", b"\x32"]))
-def test_any_bytes_are_read_or_refused(data: bytes, field: bytes) -> None:
+def test_decoding_arbitrary_bytes_yields_printable_fields_or_a_remote_error(
+    data: bytes, field: bytes
+) -> None:
     try:
         info = decode_info(field + bytes([len(data)]) + data)
     except RemoteError:

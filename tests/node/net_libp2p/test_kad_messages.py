@@ -72,7 +72,7 @@ def test_addresses_other_than_public_tcp_addresses_are_filtered_out(address):
     assert public_address(Multiaddr(address).to_bytes()) is None
 
 
-def test_the_start_of_a_long_response_yields_its_complete_entries():
+def test_a_truncated_dht_response_yields_its_complete_peer_entries():
     response = parse_response(providers(10)[:-1], Rpc.GET_PROVIDERS)
     entry = PeerEntry(b58decode(PEER), (TCP,))
     assert response == ([entry], [entry] * 9)

@@ -36,5 +36,5 @@ def test_a_node_not_listening_on_the_interface_in_use_discloses_only_its_relay_a
     assert disclosable_addresses(listening, [CIRCUIT], "80.1.0.2", remote) == (CIRCUIT,)
 
 
-def test_a_relayed_peer_learns_no_ip_address() -> None:
+def test_identify_discloses_only_the_relay_address_to_a_relayed_peer() -> None:
     assert disclosable_addresses(WILDCARDS, [DIRECT, CIRCUIT], "80.1.0.2", None) == (CIRCUIT,)

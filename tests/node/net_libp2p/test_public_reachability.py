@@ -1,4 +1,4 @@
-"""`PublicReachability` over hours of virtual time. tests/routers/ runs it against kubo."""
+"""The rate of AutoNAT requests, with fake servers. tests/routers/ uses real kubo servers."""
 
 from __future__ import annotations
 

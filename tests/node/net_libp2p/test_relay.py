@@ -219,7 +219,9 @@ async def test_a_circuit_ends_when_its_bytes_are_used_up(monkeypatch: pytest.Mon
         b"\x02",
     ],
 )
-async def test_garbage_sent_to_a_relay_closes_only_its_own_stream(said: bytes) -> None:
+async def test_a_peer_can_still_use_a_relay_after_sending_it_a_malformed_request(
+    said: bytes,
+) -> None:
     async with relayed() as (relay, hidden, other):
         await other.connect(relay.addresses()[0])
         stream = await other.open_stream(relay.peer_id, HOP)
@@ -296,7 +298,7 @@ def connect_to(peer: PeerId) -> HopMessage:
 
 
 class Hidden:
-    """Creates networks without listeners."""
+    """Creates libp2p nodes that have no listener and are reachable only through one relay."""
 
     def __init__(self, relay: str) -> None:
         self._relay = relay

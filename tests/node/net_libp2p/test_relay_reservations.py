@@ -1,4 +1,4 @@
-"""Renewing and releasing reservations, on virtual time."""
+"""Renewing and releasing circuit relay reservations, on virtual time."""
 
 from __future__ import annotations
 
@@ -108,7 +108,9 @@ async def test_a_reservation_whose_renewal_is_refused_is_given_up(
         assert (relay.client.addresses(), relay.client.address_of(RELAY)) == ([], None)
 
 
-async def test_a_configured_relay_is_not_released(autojump_clock: trio.testing.MockClock) -> None:
+async def test_releasing_a_reservation_has_no_effect_on_a_user_configured_relay(
+    autojump_clock: trio.testing.MockClock,
+) -> None:
     relay = ScriptedRelay(HOUR_S, configured=True)
     async with trio.open_nursery() as nursery:
         relay.client.start(nursery)

@@ -1,4 +1,4 @@
-"""Streams, sync and trades through a relay with the limits of a stock one, over real TCP."""
+"""Streams, sync and trades through a relay that ends each circuit after 128 KiB or 120 s."""
 
 from __future__ import annotations
 
@@ -159,7 +159,7 @@ async def test_a_long_upload_does_not_starve_a_download_in_the_same_direction(
 
 
 @pytest.mark.slow
-async def test_an_idle_stream_outlives_the_time_limit_although_nobody_reads_it(
+async def test_an_unread_stream_survives_the_replacement_of_expiring_relay_circuits(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(circuit_replacement, "RELAY_CIRCUIT_WORN", 0.002)

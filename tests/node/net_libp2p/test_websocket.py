@@ -169,7 +169,7 @@ async def test_a_large_stream_passes_through_a_tls_proxy(
     ("is_trusted", "days", "name"),
     [(False, 90, "localhost"), (True, -1, "localhost"), (True, 90, "b")],
 )
-async def test_an_untrusted_expired_or_foreign_certificate_is_refused(
+async def test_an_untrusted_expired_or_wrong_host_certificate_is_refused(
     is_trusted: bool, days: int, name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if is_trusted:
@@ -297,7 +297,9 @@ async def test_a_huge_message_is_processed_as_it_arrives_and_not_buffered() -> N
 
 
 @pytest.mark.parametrize("host", ["/ip4/127.0.0.1", "/dns4/localhost"])
-async def test_an_address_cannot_request_a_path_from_a_private_web_server(host: str) -> None:
+async def test_dialling_a_private_host_with_an_http_path_fails_without_sending_a_request(
+    host: str,
+) -> None:
     ann, received = _client(), bytearray()
     has_closed = trio.Event()
 

@@ -119,7 +119,7 @@ def test_the_number_of_stored_bans_is_limited() -> None:
     assert bans.until_s(f"peer {BANS_MAX + 49}", None, 0.0) is not None
 
 
-def test_bans_from_one_ipv6_prefix_ban_the_whole_prefix() -> None:
+def test_banning_several_peers_in_one_ipv6_prefix_bans_the_whole_prefix() -> None:
     bans = Bans()
     for number in range(SUBNET_BANS):
         bans.ban(f"made up {number}", ip_address(f"2001:db8:1:{number}::1"), 0)
@@ -210,7 +210,7 @@ async def test_lifting_a_ban_also_resets_the_peers_score() -> None:
     assert not gate.lift("cut")
 
 
-def test_blocks_are_persisted_and_limited(tmp_path: Path) -> None:
+def test_the_blocklist_is_persisted_and_limited_in_size(tmp_path: Path) -> None:
     blocked = Blocklist(tmp_path / "blocked.json")
     ben = Block("author", "ab" * 32, 1, "Ben")
     assert blocked.add(ben)

@@ -1,4 +1,4 @@
-"""The router and the temporary addresses on macOS, with stand-ins for route and ifconfig."""
+"""Finding the default gateway and temporary IPv6 addresses on macOS, with fake system tools."""
 
 from __future__ import annotations
 

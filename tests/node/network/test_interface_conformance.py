@@ -54,6 +54,7 @@ async def pair(maker: Maker) -> AsyncIterator[tuple[Network, Network]]:
 
 
 def told(network: Network) -> list[NetEvent]:
+    """Remove and return the network's pending connection events."""
     events: list[NetEvent] = []
     while True:
         try:
@@ -376,7 +377,7 @@ async def test_ignored_or_rejected_gossip_is_not_forwarded(
         assert score < 0 if verdict is GossipVerdict.REJECT else score == 0
 
 
-async def test_a_peer_whose_gossip_is_repeatedly_rejected_is_disconnected(maker: Maker) -> None:
+async def test_a_heavily_penalised_peer_is_disconnected_and_cannot_be_dialled(maker: Maker) -> None:
     ears = [Ear(), Ear(GossipVerdict.REJECT)]
     async with line(maker, *ears) as (first, second):
         for n in range(4):
@@ -538,7 +539,9 @@ async def test_a_cancelled_network_shuts_down_and_cannot_be_run_again(maker: Mak
 
 
 @pytest.mark.parametrize("operation", ["connect", "subscribe", "unsubscribe"])
-async def test_a_task_that_was_cancelled_with_the_network_does_not_fail(maker, operation):
+async def test_calling_a_stopped_network_from_a_cancelled_task_raises_only_cancelled(
+    maker, operation
+):
     network = maker.node("ann")
     async with network.run():
         address = network.addresses()[0]

@@ -1,4 +1,7 @@
-"""The address book: which peers are stored, dialled next, evicted and kept as anchors."""
+"""The address book: which peers are stored, dialled next, evicted and kept as anchors.
+
+Anchors are long-lived outbound peers that a node dials first after a restart.
+"""
 
 from __future__ import annotations
 
@@ -135,7 +138,7 @@ def test_a_peer_in_a_new_subnet_is_always_dialled_before_one_in_a_connected_subn
     assert next_to_dial([], (), roll) is None
 
 
-def test_each_subnet_has_the_same_chance_regardless_of_its_number_of_peers() -> None:
+def test_each_subnet_is_equally_likely_to_be_dialled_however_many_peers_it_has() -> None:
     crowd = [KnownPeer(f"x{n}", (at(f"192.0.2.{n}", f"x{n}"),)) for n in range(99)]
     other = KnownPeer("other", (at("203.0.113.1", "other"),))
     found = [next_to_dial([*crowd, other], (), roll / 100) for roll in range(100)]

@@ -1,4 +1,4 @@
-"""Agreement between observers of this node's address."""
+"""Deriving this node's external address from the addresses at which its peers see it."""
 
 from __future__ import annotations
 

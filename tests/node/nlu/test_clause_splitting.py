@@ -150,7 +150,9 @@ def test_a_message_goes_to_the_trade_whose_name_shares_a_word_with_it() -> None:
 
 
 @pytest.mark.parametrize("told", ["his words were", "her code was", "his words are", "she said"])
-def test_a_handover_code_is_recognised_in_any_tense(told: str) -> None:
+def test_a_handover_code_is_recognised_after_phrases_like_she_said_or_her_code_was(
+    told: str,
+) -> None:
     code = ["shiver", "debate", "winter", "burst"]
     split = split_code(f"Bo has the eggs, {told} {' '.join(code)}")
     assert (split.rest, list(split.code)) == ("Bo has the eggs", code)

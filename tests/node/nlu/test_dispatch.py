@@ -87,7 +87,7 @@ def test_an_offer_is_not_mistaken_for_a_postponement(said: str) -> None:
     assert meant(said.split(), (), NOW, KnownHere()).line[:1] != ("later",)
 
 
-def test_a_partly_understood_sentence_publishes_nothing() -> None:
+def test_a_partly_understood_sentence_raises_an_error_instead_of_becoming_a_command() -> None:
     with pytest.raises(LocalError):
         line_of(["I have a drill, anyone can blorp it for 2 days, 5 euro"], NOWHERE)
 
@@ -107,7 +107,7 @@ def test_the_resolved_action_contains_the_unmodified_parse_result(said: str) -> 
         assert action.reading == found
 
 
-def test_a_month_is_not_formatted_as_four_weeks() -> None:
+def test_a_31_day_interval_is_formatted_in_days_and_not_rounded_to_four_weeks() -> None:
     assert [every(days * 86_400) for days in (7, 28, 31)] == ["7 days", "4 weeks", "31 days"]
 
 
@@ -128,7 +128,7 @@ def test_a_sentence_phrased_as_a_question_runs_no_command_that_changes_data(said
     assert not found.is_sure or found.line[:1] in {(), ("news",), ("matches",), ("totals",)}
 
 
-def test_a_request_for_a_named_persons_item_goes_only_to_them() -> None:
+def test_asking_to_borrow_a_named_persons_item_becomes_a_buy_command_with_their_name() -> None:
     said = "can I borrow Bo's ladder until Saturday?"
     assert meant(said.split(), (), NOW, KnownHere()).line[:4] == ("buy", "--lent", "ladder", "Bo")
     assert meant(["who", "has", "paid", "me?"], (), NOW, KnownHere()).line == ("owed",)

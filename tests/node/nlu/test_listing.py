@@ -210,7 +210,7 @@ def test_an_offer_repeats_only_at_the_stated_interval(text: str, days: int) -> N
 
 
 def outcome(case: dict) -> str:
-    """Return whether an ad's kind, title, price and amount are right, or nothing is published."""
+    """Parse a labelled ad. Return "right", "misread", or "asked" if nothing would be published."""
     action = meant(case["words"].split(), (), NOW, KnownHere())
     if not action.listings or not action.is_sure:
         return "asked"

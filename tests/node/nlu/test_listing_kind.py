@@ -1,4 +1,4 @@
-"""The kind of a listing follows from a command or from evidence. Otherwise the user is asked."""
+"""Deciding whether a text describes a sale, gift, loan or request, and asking if it is unclear."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ def test_sell_keeps_a_leading_word_like_lend_in_the_listing_title(title: str) ->
     assert (reading.do, reading.values["thing"]) == ("sell", title)
 
 
-def test_a_number_without_a_sign_of_money_is_not_a_price() -> None:
+def test_the_last_number_of_a_height_like_6ft_2_needs_clarification_and_is_not_a_price() -> None:
     action = resolved("Wanted please, crutches for my husband who is 6ft 2")
     assert (action.listings, action.question.words) == ((), ("2",))
 

@@ -85,7 +85,7 @@ IDS = st.text("0123456789abcdef", min_size=8, max_size=12)
         "accept 20 euro for {}", "{} is 12 euro now", "ask {} is it still there?",
     ]),
 )  # fmt: skip
-def test_an_id_can_identify_the_item(typed: str, said: str) -> None:
+def test_a_hex_id_in_a_sentence_is_parsed_as_the_item_reference(typed: str, said: str) -> None:
     found = read(said.format(typed), NOW)
     assert isinstance(found, ReadSentence)
     assert found.values["thing"] == typed

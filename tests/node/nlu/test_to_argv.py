@@ -45,7 +45,9 @@ def test_no_parsed_value_is_silently_dropped_from_the_generated_command_line(
         ("buy sofa for 20 euro tomorrow", "buy sofa --price 20.00 EUR --text tomorrow"),
     ],
 )
-def test_a_command_line_includes_units_times_and_sums(said: str, line: str | None) -> None:
+def test_the_generated_command_line_preserves_units_times_and_prices(
+    said: str, line: str | None
+) -> None:
     found = read(said, NOW)
     assert isinstance(found, ReadSentence)
     made = line_of(found, said)
@@ -76,7 +78,9 @@ def test_the_end_of_a_loan_period_becomes_the_return_date(
 
 
 @pytest.mark.parametrize(("currency", "sum_"), [("CHF", "20.00 CHF"), ("JPY", "20 JPY")])
-def test_a_sum_without_a_currency_uses_the_home_currency(currency: str, sum_: str) -> None:
+def test_a_price_without_a_currency_uses_the_nodes_default_currency(
+    currency: str, sum_: str
+) -> None:
     found = read("bid 20 for the sofa", NOW, KnownHere(currency))
     assert isinstance(found, ReadSentence)
     assert line_of(found) == ["bid", "sofa", "--price", sum_]

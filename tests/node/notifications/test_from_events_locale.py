@@ -16,7 +16,7 @@ from passby.protocol.i18n import use_catalogue, use_formats
 
 
 class SettingsOnly(RunningNode):
-    """A running node without any services."""
+    """A `RunningNode` stub that provides only the settings, language and regional formats."""
 
     def __init__(self, home, country):
         self.home, self.country = home, country
@@ -57,7 +57,9 @@ async def test_a_notification_caused_by_a_command_has_a_currency_sign(world, ann
 
 
 @story
-async def test_a_failure_found_during_a_command_is_described_in_the_nodes_language(world, ann, ben):
+async def test_a_failed_trade_is_described_in_the_nodes_language_and_not_the_cli_callers(
+    world, ann, ben
+):
     trade = await requested(ann, ben, **CHAIR)
     async with visit(ann):
         await step(ann, trade, "cancel")

@@ -1,4 +1,4 @@
-"""A private request is notified only once its buyer is known, and under the buyer's name."""
+"""A seller is notified of a private purchase request only from a verified, unblocked buyer."""
 
 from __future__ import annotations
 

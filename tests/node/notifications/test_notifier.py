@@ -60,7 +60,7 @@ def patient(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def script(tmp_path: Path) -> Path:
-    """A notification command that records its input in `told`."""
+    """Create a notification script that logs its input to `tmp_path / "told"`. Return its path."""
     path = tmp_path / "tell me"
     path.write_text(SCRIPT.format(python=sys.executable, path=str(tmp_path / "told")))
     path.chmod(0o700)
@@ -94,7 +94,7 @@ async def test_untrusted_input_reaches_the_command_as_plain_text(
         ("sleep 3600", "timed out"),
     ],
 )
-async def test_a_failing_command_is_reported_and_blocks_nothing(
+async def test_a_failing_or_hanging_notify_command_is_reported_in_the_health_check(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str, fault: str
 ) -> None:
     if fault == "timed out":

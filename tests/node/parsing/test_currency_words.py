@@ -58,7 +58,7 @@ from passby.protocol.errors import UsageError
         ("50 K", "ZMW", 5000, "ZMW"),
     ],
 )
-def test_a_sum_is_read_as_it_is_written_in_its_country(
+def test_money_is_parsed_in_each_countrys_local_notation(
     text: str, home: str, minor: int, currency: str
 ) -> None:
     assert parse_money(text, home) == (minor, currency)

@@ -129,7 +129,9 @@ def test_the_country_decides_what_a_separator_in_a_price_means() -> None:
 
 
 @pytest.mark.parametrize("language", ["en", "de"])
-def test_in_every_country_a_shown_sum_and_time_can_be_typed_back(language: str) -> None:
+def test_formatted_money_and_times_parse_back_to_the_same_values_in_every_country(
+    language: str,
+) -> None:
     now_ms, at_ms = (int(moment.timestamp()) * 1000 for moment in (NOW, AT))
     for country in [*all_countries(), "ZZ"]:
         with _in(Region(country), language):

@@ -1,4 +1,4 @@
-"""A former price never becomes the asking price if the text has one, or says "free"."""
+"""A former price ("was 80 euro") never overrides a stated asking price or the word "free"."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ def test_the_asking_price_is_found_wherever_the_former_price_stands(text: str, m
 
 
 @pytest.mark.e2e
-def test_the_offer_form_and_the_cli_agree(
+def test_the_preview_api_and_the_cli_both_use_the_asking_price_and_not_the_former_price(
     daemon: Neighbour, capsys: pytest.CaptureFixture[str]
 ) -> None:
     client = Client(Home(daemon.path), "")

@@ -30,7 +30,7 @@ def said(text: str, *, is_named: bool = True) -> tuple[str, dict[str, Any], dict
         "brake fluid 946 ml on shelf 2 in the cellar, cost 18 euro, s/n L7, use by 03/2027",
     ],
 )
-def test_serial_date_place_and_price_are_separated_from_the_name(text: str) -> None:
+def test_serial_number_expiry_storage_location_and_price_are_split_from_the_name(text: str) -> None:
     name, product, notes = said(text)
     assert name == "brake fluid 946 ml"
     assert product == {"best_before_ms": ms(2027, 4, 1) - 1, "serial": "L7"}
@@ -55,7 +55,9 @@ def test_a_location_word_inside_an_item_name_is_not_parsed_as_its_storage_locati
         ("Reifen im Keller, oberstes Regal", ["Keller", "oberstes Regal"]),
     ],
 )
-def test_a_parsed_storage_location_includes_its_shelf_number(text: str, place: list[str]) -> None:
+def test_a_parsed_storage_location_keeps_position_words_like_top_and_bottom(
+    text: str, place: list[str]
+) -> None:
     name, _, notes = said(text)
     assert name in {"tyres", "Reifen"}
     assert notes["place"] == place

@@ -10,7 +10,7 @@ from passby.node.parsing.journey_phrases import has_recurring_days, take_on_the_
 @pytest.mark.parametrize(
     "days", ["every weekday", "on Tuesdays", "mon-thu", "each Friday", "werktags", "jeden Tag"]
 )
-def test_recurring_weekdays_are_parsed(days):
+def test_phrases_like_every_weekday_are_detected_as_recurring(days):
     assert has_recurring_days(f"to Breda {days} at 8")
 
 

@@ -98,7 +98,7 @@ def test_a_new_price_applies_to_the_same_quantity_as_the_old_one() -> None:
         "x" * 999,
     ],
 )
-def test_unrecognised_text_does_not_become_the_new_name(text: str) -> None:
+def test_an_unrecognised_or_impossible_edit_is_rejected_with_a_hint(text: str) -> None:
     with pytest.raises(UsageError) as refused:
         read(text)
     assert refused.value.hint

@@ -210,7 +210,7 @@ def test_the_sample_sentences_are_parsed_as_recorded() -> None:
         ("French lessons, Tuesdays and Thursdays, 20 euro", "Create another offer for Thursdays"),
     ],
 )
-def test_guessed_or_dropped_values_are_reported_in_a_note(text: str, note: str) -> None:
+def test_the_parser_warns_about_values_that_it_guessed_or_dropped(text: str, note: str) -> None:
     (said,) = read(text).notes
     assert note in said
 
@@ -225,7 +225,9 @@ def test_guessed_or_dropped_values_are_reported_in_a_note(text: str, note: str) 
         ("jam, friends first until tomorrow 18:00", "2026-12-22 18:00"),
     ],
 )
-def test_an_offer_can_go_to_trusted_people_first(text: str, until: str) -> None:
+def test_phrases_like_friends_first_set_when_an_offer_opens_to_everyone(
+    text: str, until: str
+) -> None:
     found = read(text)
     assert found.trusted_until_ms is not None
     assert show_moment(found.trusted_until_ms, TZ) == until

@@ -240,7 +240,7 @@ def test_a_price_is_found_anywhere_in_the_sentence(text: str, price: str, name: 
         ("5 kg potatoes, 2 euro", "potatoes"),
     ],
 )
-def test_the_published_name_includes_the_container(words: str, name: str) -> None:
+def test_the_published_name_mentions_crates_but_not_jars_or_weights(words: str, name: str) -> None:
     said = read_sentence(words, NOW, TZ, "EUR")
     assert name_for_all(said, said.amount) == name
 

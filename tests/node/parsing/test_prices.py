@@ -154,7 +154,9 @@ def test_a_currency_name_shared_by_several_countries_is_ambiguous(text: str) -> 
         ("1.000", ("1000", "1.00")),
     ],
 )
-def test_a_point_before_three_digits_is_ambiguous(text: str, readings: tuple[str, str]) -> None:
+def test_a_dot_or_comma_before_three_digits_makes_a_price_ambiguous(
+    text: str, readings: tuple[str, str]
+) -> None:
     with pytest.raises(AmbiguousInput) as asked:
         parse_price(text, "EUR")
     assert asked.value.readings == readings
@@ -163,7 +165,7 @@ def test_a_point_before_three_digits_is_ambiguous(text: str, readings: tuple[str
     assert many == 1000 * few
 
 
-def test_the_users_language_decides_what_a_point_means() -> None:
+def test_the_users_locale_decides_whether_a_dot_is_a_decimal_or_thousands_separator() -> None:
     for language, minor in (
         ("nl", 250000),
         ("de_DE.UTF-8", 250000),

@@ -94,7 +94,9 @@ def test_an_unrecognised_audience_restriction_asks_for_clarification(condition: 
         "trust me poster",
     ],
 )
-def test_a_name_containing_a_condition_keyword_is_kept(name: str) -> None:
+def test_words_like_first_or_friends_in_a_product_name_do_not_restrict_the_audience(
+    name: str,
+) -> None:
     found = read(f"{name}, 5 euro")
     assert (found.name, found.trusted_until_ms) == (name, None)
 
@@ -152,7 +154,7 @@ def test_a_weight_per_piece_is_not_a_per_person_limit() -> None:
         ("cat sitting, 8 euro a day", TypedAmount(40 * 1440, Unit.MINUTE)),
     ],
 )
-def test_a_service_can_be_booked_repeatedly_and_a_note_says_so(
+def test_a_service_defaults_to_enough_stock_for_several_bookings_and_the_user_is_told(
     text: str, amount: TypedAmount
 ) -> None:
     found = read(text)
@@ -175,7 +177,7 @@ def test_the_hours_stated_for_a_service_become_its_total_amount() -> None:
         ("wheelbarrow for 15 euro, first come first served", "first come first served"),
     ],
 )
-def test_a_note_reports_unparsed_words_that_stay_in_the_title(text: str, left: str) -> None:
+def test_the_parser_warns_about_unparsed_words_that_stay_in_the_title(text: str, left: str) -> None:
     found = read(text)
     assert left in found.name
     assert f'"{left}" stays in the title' in found.notes[-1]

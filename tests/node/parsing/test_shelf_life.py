@@ -158,7 +158,7 @@ def test_a_best_before_keyword_without_a_date_stays_in_the_title(text: str) -> N
         ("Lack, 750 ml Dose, halb voll", "Lack", 375, 750),
     ],
 )
-def test_the_original_price_of_a_partly_full_container_refers_to_the_full_container(
+def test_a_partly_full_container_is_parsed_into_its_remaining_and_original_amounts(
     text: str, name: str, share: int, whole: int
 ) -> None:
     sentence = read(text)
@@ -238,6 +238,6 @@ def test_a_date_that_has_just_passed_is_not_moved_to_next_year(text: str, day: s
             read(f"oat milk, best before {text}")
 
 
-def test_a_date_that_has_just_passed_may_be_in_last_year() -> None:
+def test_a_best_before_date_of_30_december_entered_in_early_january_is_in_the_past() -> None:
     january_3_ms = NOW_MS + 8 * 86_400_000
     assert parse_best_before("30 December", Now(january_3_ms, UTC)) < january_3_ms

@@ -1,4 +1,4 @@
-"""No position or reading appears in any byte that the node sends.
+"""No GPS position or sensor reading appears in any byte that the node sends.
 
 Encrypted messages are inspected before encryption, because their recipient can read them.
 """
@@ -67,7 +67,9 @@ async def lane(sent: bytearray) -> AsyncIterator[Street]:
         yield here
 
 
-async def test_no_position_and_no_reading_leaves_the_node(lane: Street, sent: bytearray) -> None:
+async def test_no_gps_position_or_sensor_reading_is_sent_to_peers(
+    lane: Street, sent: bytearray
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     node, now_ms = ann.participant, ann.clock()
     other = msgspec.structs.replace(FLUID, name="Engine oil")

@@ -1,4 +1,4 @@
-"""A host is asked for the contact that OpenStreetMap's tile policy requires."""
+"""The health check for the contact address that OpenStreetMap's tile policy requires."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ WEEK_MS = 7 * 24 * 3600 * 1000
 
 
 class User:
-    """A loader whose consent and clock the test controls."""
+    """A tile loader with a test-controlled clock. Setting `server` to None withdraws consent."""
 
     def __init__(self, tiles: LocalTiles, folder: Path) -> None:
         self.tiles, self.now_ms, self.cache = tiles, 10**12, TileCache(folder)
@@ -38,7 +38,9 @@ def user(tmp_path: Path) -> Iterator[User]:
         yield User(tiles, tmp_path)
 
 
-async def test_a_request_identifies_passby_and_bypasses_no_cache(user: User) -> None:
+async def test_a_tile_request_has_a_user_agent_and_referer_but_no_cache_bypassing_headers(
+    user: User,
+) -> None:
     assert await user.load() == PNG
     ((path, headers),) = user.tiles.requests
     assert path == "/5/1/2.png"
@@ -74,7 +76,7 @@ async def test_a_tile_sent_with_cache_control_no_store_is_returned_but_not_cache
 @pytest.mark.parametrize(
     ("rule", "image"), [("public", PNG), ("must-revalidate", None)], ids=["stale", "strict"]
 )
-async def test_an_expired_tile_is_used_while_the_server_fails(
+async def test_an_expired_tile_is_served_on_a_server_error_unless_marked_must_revalidate(
     user: User, rule: str, image: bytes | None
 ) -> None:
     user.tiles.headers = {"Cache-Control": f"max-age=0, {rule}"}

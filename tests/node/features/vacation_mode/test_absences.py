@@ -92,7 +92,9 @@ async def test_a_planned_holiday_includes_offers_listed_before_it_starts(ann: Tr
     assert await ann.on_day(6) == {"Jam", "Tent"}
 
 
-async def test_a_rescheduled_or_cancelled_holiday_pauses_nothing(ann: Traveller) -> None:
+async def test_a_rescheduled_or_cancelled_holiday_pauses_no_offers_on_its_original_dates(
+    ann: Traveller,
+) -> None:
     await ann.list(name="Jam")
     await ann.away.go(at(3), at(6))
     await ann.away.go(at(8), at(9))

@@ -1,4 +1,4 @@
-"""The ledger benchmark uses a valid workload and reports every figure."""
+"""The ledger benchmark has a valid, repeatable workload and reports its two-process figures."""
 
 from __future__ import annotations
 

@@ -48,7 +48,9 @@ def test_the_same_seed_gives_the_same_trades_and_nothing_is_oversold(
 
 @needs_data
 @pytest.mark.system
-def test_no_strategy_exceeds_the_solvers_upper_bound(town: Town) -> None:
+def test_bidding_yields_more_welfare_than_first_come_but_no_more_than_the_optimum(
+    town: Town,
+) -> None:
     pytest.importorskip("scipy")
     everybody = range(PEOPLE)
     honest = [Behaviour.HONEST for _ in everybody]
@@ -61,7 +63,7 @@ def test_no_strategy_exceeds_the_solvers_upper_bound(town: Town) -> None:
 
 @needs_data
 @pytest.mark.system
-def test_the_solvers_bound_is_zero_for_one_person_alone(town: Town) -> None:
+def test_the_optimal_welfare_is_zero_with_only_one_participant(town: Town) -> None:
     pytest.importorskip("scipy")
     alone = market_efficiency.best_minor(town, {wish.taker for wish in town.wishes[:1]})
     assert alone == 0

@@ -39,7 +39,7 @@ def test_the_rate_is_computed_over_the_actual_duration_if_publishing_runs_late()
     assert figures["entries_per_s"] == 0.2
 
 
-def test_a_mesh_without_traffic_sustains_no_rate() -> None:
+def test_a_benchmark_run_without_traffic_does_not_count_as_sustained() -> None:
     assert not holds(outcome(2, 0.0, 1.0, [], {}, cpu_s=1))
 
 

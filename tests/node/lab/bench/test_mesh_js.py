@@ -48,7 +48,7 @@ def test_an_unavailable_baseline_is_skipped_with_the_reason(
     assert reason in notes[-1]
 
 
-def test_packages_are_installed_without_scripts_until_one_installation_succeeds(
+def test_npm_ci_runs_without_scripts_and_is_repeated_only_after_a_failure(
     programs: Path,
 ) -> None:
     log = programs / "npm.log"

@@ -26,7 +26,9 @@ def test_recovery_from_overload_requires_delivery_and_latency_close_to_the_earli
         {"recovered_s": None},
     ],
 )
-def test_each_missed_target_fails_the_run(miss: dict) -> None:
+def test_the_overload_benchmark_fails_on_lost_entries_doubled_memory_or_slow_recovery(
+    miss: dict,
+) -> None:
     figures = {"overload": {"delivery": 1.0}, "memory_ratio": 1.9, "recovered_s": 120}
     assert has_survived(figures)
     assert not has_survived(figures | miss)

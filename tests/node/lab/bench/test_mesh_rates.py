@@ -41,13 +41,15 @@ def test_a_load_without_deliveries_has_no_cost_per_delivery() -> None:
 
 
 @pytest.mark.parametrize("capacity", [15, 35, 99, 100, 171, 319, 330, 439, 600])
-def test_the_search_finds_the_capacity_within_one_step_in_few_loads(capacity: int) -> None:
+def test_the_rate_search_closely_finds_the_maximum_throughput_in_at_most_11_trials(
+    capacity: int,
+) -> None:
     attempts = search(lambda rate: rate <= capacity)
     assert capacity - best(attempts) < min(SHARE_STEP * LIMIT_PER_S, capacity / 4)
     assert len(attempts) <= 11
 
 
-def test_the_search_continues_after_a_load_that_failed_only_once() -> None:
+def test_the_rate_search_continues_past_a_rate_that_failed_only_once() -> None:
     disturbed = [200]
 
     def sustains(rate: float) -> bool:

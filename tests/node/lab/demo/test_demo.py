@@ -59,7 +59,7 @@ def lives(pid: int) -> bool:
 @pytest.mark.slow
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="looks processes up in /proc")
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
-def test_the_demo_removes_its_nodes_and_directories_however_it_ends(
+def test_the_demos_nodes_and_directories_are_removed_after_sigterm_or_sigkill(
     tmp_path: Path, how: signal.Signals
 ) -> None:
     demo = subprocess.Popen(

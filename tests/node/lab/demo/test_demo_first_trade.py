@@ -13,7 +13,9 @@ from passby.node.lab.demo.local_cluster import wait_for
 pytestmark = pytest.mark.e2e
 
 
-def test_accepting_the_request_on_the_first_page_settles_the_trade(tmp_path: Path) -> None:
+def test_the_demos_home_page_shows_a_trade_request_that_settles_once_accepted(
+    tmp_path: Path,
+) -> None:
     told: list[str] = []
     newcomer = InteractiveTrade(tmp_path, told.append, step_s=0.05)
     try:

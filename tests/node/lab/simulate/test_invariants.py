@@ -1,4 +1,4 @@
-"""The invariant checker, given consistent API responses with one difference each."""
+"""The simulator's invariant checker reports where two parties' API responses disagree."""
 
 from __future__ import annotations
 

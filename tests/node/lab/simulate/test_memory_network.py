@@ -53,6 +53,7 @@ def heard(node: MemoryNetwork) -> list[bytes]:
 
 
 def story_of(seed: int) -> list[tuple[object, ...]]:
+    """Simulate gossip, a partition and a stream on a faulty network. Return the event trace."""
     trace: list[tuple[object, ...]] = []
 
     async def story(dice: random.Random) -> None:
@@ -87,7 +88,7 @@ def test_the_same_seed_gives_the_same_run(seed: int) -> None:
     assert story_of(seed) == first
 
 
-def test_another_seed_gives_another_run() -> None:
+def test_different_seeds_give_different_network_event_traces() -> None:
     assert story_of(1) != story_of(2)
 
 

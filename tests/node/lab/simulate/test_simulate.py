@@ -65,7 +65,7 @@ def test_every_shipped_scenario_is_in_the_documentation() -> None:
 
 
 @pytest.mark.slow
-def test_a_run_is_determined_by_its_seed(monkeypatch) -> None:
+def test_simulation_results_depend_on_the_seed_and_not_on_the_machines_speed(monkeypatch) -> None:
     rough = msgspec.structs.replace(
         SMALL, loss=0.2, stream_break=0.01, crashes_per_min=20, forkers=1, spammers=1
     )
@@ -119,7 +119,7 @@ def test_all_subscribers_of_a_cell_form_a_connected_graph(cells: int) -> None:
 
 
 async def street() -> tuple[list[SimulatedNode], Author]:
-    """Return two nodes that both store three hand-written entries of one author."""
+    """Return two simulated nodes, and an author whose three ledger entries both nodes store."""
     village = SimulatedCluster(MemoryWorld(1), random.Random(1), 2)
     author = Author("anna")
     author.genesis()
@@ -137,6 +137,7 @@ async def give(villager: SimulatedNode, author: Author, count: int | None = None
 
 
 def hold(villagers: list[SimulatedNode], author: Author, *liars: SimulatedNode) -> TownVerdict:
+    """Check the simulator's guarantees on these nodes. `liars` are the nodes known to fork."""
     said = {author.public: [record.entry.id for record in author.records]}
     return check_properties(villagers, lambda _: [one.name for one in villagers], said, liars)
 

@@ -1,4 +1,4 @@
-"""The simulated neighbourhood of strangers keeps its guarantees, and notices when it does not."""
+"""The simulation of strangers delivers their messages, and reports failure if any are lost."""
 
 from __future__ import annotations
 
