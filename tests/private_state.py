@@ -1,4 +1,4 @@
-"""Read, write and damage the collections in a data directory, in either data format."""
+"""Read, convert and corrupt a node's private state, stored in SQLite or in JSON files."""
 
 import json
 import sqlite3
@@ -10,7 +10,7 @@ from passby.node.home.atomic_files import write_private
 
 
 def stored_bytes(path):
-    """Return the collection at `path` as a file, or b"" if it was never written."""
+    """Export the private state named by the file `path` as bytes, or b"" if there is none."""
     return _state_files.export(path.parent).get(catalogue.in_file(path.name), b"")
 
 
@@ -19,7 +19,7 @@ def stored_json(path):
 
 
 def with_database(folder):
-    """Make `folder` keep its collections in a database, and return it."""
+    """Create an empty database for a node's private state in `folder`, and return `folder`."""
     folder.mkdir(exist_ok=True)
     _state_files.install(folder / database.NAME, {})
     return folder

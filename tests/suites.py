@@ -24,5 +24,5 @@ def suite_of(item: pytest.Item) -> str:
 
 
 def is_long(item: pytest.Item) -> bool:
-    """Return whether the test's file should start before the others."""
+    """Return whether the test is in a long-running file, which should be scheduled first."""
     return any(part in item.nodeid.partition("::")[0] for part in _LONGEST)

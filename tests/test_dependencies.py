@@ -71,7 +71,7 @@ def test_each_pinned_package_is_in_exactly_one_dependency_group():
     assert sum(map(len, GROUPS.values())) == len(PINS)
 
 
-def test_the_consequence_of_omitting_each_optional_package_is_known():
+def test_each_optional_pinned_package_has_a_description_of_what_is_lost_without_it():
     assert GROUPS["optional"].keys() == OPTIONAL.keys()
 
 

@@ -124,7 +124,7 @@ def test_core_packages_never_read_the_clock() -> None:
 
 
 def imported_by(*words: str) -> set[str]:
-    """Run a command and return the modules that it imported."""
+    """Run a passby CLI command in a new process, and return the modules that it imported."""
     code = "import sys; from passby.node.cli import run; run(sys.argv[1:]); print(*sys.modules)"
     shown = subprocess.run(
         [sys.executable, "-c", code, *words], capture_output=True, text=True, check=True
@@ -151,7 +151,7 @@ def test_the_command_line_starts_without_the_heavy_packages(home: str) -> None:
     assert not (HEAVY | SLOW | {"msgspec"}) & imported
 
 
-def test_the_help_imports_no_command() -> None:
+def test_the_top_level_cli_help_does_not_import_the_option_parsers() -> None:
     assert "passby.node.cli.option_parsers" not in imported_by("--help")
 
 
@@ -165,7 +165,7 @@ def test_the_commands_of_a_feature_start_without_the_heavy_packages(manifest: Ma
     assert not HEAVY & set(done.stdout.split())
 
 
-def test_parsing_a_request_does_not_import_slow_packages(home: str) -> None:
+def test_the_cli_request_command_does_not_import_slow_packages(home: str) -> None:
     """The command gets as far as connecting to the socket, where no node is listening."""
     wish = ("request", "Sweets", "--category", "food", "--price", "3EUR", "--until", "2 days")
     imported = imported_by(*wish, "--home", home)

@@ -38,7 +38,7 @@ class Lot:
 
 
 class Party:
-    """A key, its chain and its listings; `at_ms` is its clock."""
+    """A test trader with a signing key, a chain of entries and listings. `at_ms` is its clock."""
 
     def __init__(self, name: str, at_ms: int = T0) -> None:
         self.name = name
@@ -106,7 +106,7 @@ class Party:
 
 @dataclass
 class Deal:
-    """A proposal and its parties' entries. Each step has valid defaults."""
+    """Builds a test trade. Each step method signs a ledger entry, which is valid by default."""
 
     taker: Party
     listers: list[Party]

@@ -215,7 +215,7 @@ def test_photo_vectors_match_their_hash_and_invalid_jpegs_are_refused() -> None:
             check_jpeg(bytes.fromhex(raw), PictureSize.SMALL)
 
 
-def test_item_history_vectors_verify_and_false_claims_are_proven() -> None:
+def test_item_history_vectors_verify_and_false_ownership_claims_are_detected() -> None:
     case = read("things")
     history = read_history(bytes.fromhex(case["history"]))
     checked = check(history)
@@ -297,7 +297,7 @@ def test_proofs_of_device_ownership_in_revocations_verify_as_in_the_vectors() ->
         assert (found == fact) is made["opens"]
 
 
-def test_records_are_read_field_by_field() -> None:
+def test_valid_record_vectors_verify_and_decode_to_the_expected_fields() -> None:
     prev = None
     for case in valid("records"):
         data = bytes.fromhex(case["record"])

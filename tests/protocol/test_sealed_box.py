@@ -52,7 +52,7 @@ def test_relabelling_a_sealed_key_with_another_key_id_does_not_decrypt_it() -> N
     assert caught.value.code is Code.BAD_PAYLOAD
 
 
-def test_a_box_copied_into_anothers_entry_or_trade_does_not_open() -> None:
+def test_a_sealed_box_does_not_decrypt_under_another_author_or_trade() -> None:
     sealed = sealed_to(ANN, BO)
     for author, context in ((b"e" * 32, CONTEXT), (AUTHOR, b"u" * 32)):
         with pytest.raises(RemoteError):

@@ -32,7 +32,7 @@ def entry(
 
 
 lot = LotStock(LOT, 2, 7, 60, 40)
-"""Offer of 100 at 2, a reserve of 40 at 5, last touched at 7."""
+"""A listing of 100 units, offered at seq 2 and last changed at seq 7, with 40 reserved."""
 reserve = Reserve(RESERVED, PROPOSE, 5, 2, 40)
 
 

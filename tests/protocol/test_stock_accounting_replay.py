@@ -153,7 +153,7 @@ def honest(chain: Chain, data: st.DataObject) -> Entry:
 
 
 def bent(chain: Chain, entry: Entry, data: st.DataObject) -> Entry:
-    """Draw a mutation of a valid entry, with other amounts, refs or type."""
+    """Draw a copy of a valid entry whose stock fields or references may be altered."""
     body = entry.body
     stock = list(body.stock)
     for field in data.draw(st.sets(st.integers(0, 5), min_size=0, max_size=3)):

@@ -192,7 +192,7 @@ def test_a_body_that_does_not_fit_its_frame_type_is_refused(
     assert caught.value.code is code
 
 
-def test_a_version_mismatch_carries_no_penalty() -> None:
+def test_a_peer_is_not_penalised_for_a_hello_with_an_unsupported_protocol_version() -> None:
     with pytest.raises(RemoteError) as caught:
         decode_message(FrameKind.HELLO, b"\x00\x09")
     assert caught.value.penalty == 0

@@ -301,7 +301,7 @@ def test_a_buyer_cannot_reserve_stock_on_behalf_of_the_seller(deal: Deal) -> Non
     expect(deal, TradeState.PROPOSED)
 
 
-def test_a_strangers_confirm_commit_and_receipts_are_ignored(deal: Deal) -> None:
+def test_receipts_signed_by_a_stranger_or_by_the_wrong_party_are_ignored(deal: Deal) -> None:
     stranger = Party("mallory")
     deal.agree()
     handover = deal.handover(1)

@@ -29,7 +29,7 @@ def test_a_handover_needs_the_receivers_secret(deal: Deal) -> None:
     expect(deal, TradeState.CONFIRMED)
 
 
-def test_a_handover_with_another_givers_secret_is_refused(two: Deal) -> None:
+def test_a_handover_that_uses_the_secret_meant_for_another_seller_is_ignored(two: Deal) -> None:
     two.agree()
     two.handover(1, secret=two.secrets[2, TAKER])
     expect(two, TradeState.CONFIRMED)

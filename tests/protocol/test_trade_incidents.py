@@ -84,7 +84,7 @@ def test_an_unconfirmed_or_cancelled_trade_is_not_a_no_show(
     assert so_far(deal, FAR) == []
 
 
-def test_a_short_delivery_records_both_amounts_and_is_settled_by_the_giver(
+def test_a_short_delivery_records_both_amounts_and_is_resolved_by_the_sellers_receipt(
     deal: Deal,
 ) -> None:
     deal.agree().handover(1)

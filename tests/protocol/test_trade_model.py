@@ -35,7 +35,7 @@ LONG_STEPS_MS = (MINUTE, 10 * MINUTE, HOUR, 10 * HOUR)
 
 
 class Node:
-    """A party with its own view, its own clock and the secrets that it has revealed."""
+    """A simulated trade party, with its received entries, skewed clock and revealed secrets."""
 
     def __init__(self, world: World, party: Party, *, honest: bool, skew_ms: int) -> None:
         self.world = world
@@ -64,7 +64,7 @@ class Node:
         return trade
 
     def act(self, eagerness: float) -> bool:
-        """Take one of the party's available steps, and return whether there was one."""
+        """Randomly take or skip an allowed trade step, and return whether one was taken."""
         trade, dice = self.trade(), self.world.dice
         steps = [s for s in turns(trade, self.date()) if s.party == self.party.public]
         dice.shuffle(steps)
@@ -214,7 +214,7 @@ class Node:
             del chain[self.world.dice.randint(opened, len(chain) - 1) :]
 
     def cheat(self) -> None:
-        """Write any entry that its keys can sign, with arbitrary refs and timestamps."""
+        """Sign a random trade entry that ignores the trade rules, and sometimes withhold it."""
         dice, deal, trade = self.world.dice, self.world.deal, self.trade()
         kind = EntryType(dice.randrange(EntryType.RESERVE, EntryType.CANCEL + 1))
         mine = [n for n in range(1, len(deal.to) + 1) if deal.party(n) is self.party]
@@ -366,7 +366,9 @@ seeds = st.integers(0, 2**32 - 1)
 @pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(200))
-def test_an_honest_party_is_never_at_fault_and_never_stuck(seed: int) -> None:
+def test_an_honest_party_is_never_at_fault_and_resolves_each_reservation_exactly_once(
+    seed: int,
+) -> None:
     world = World(seed)
     world.run()
     for number in range(1, len(world.deal.to) + 1):
@@ -413,7 +415,7 @@ def test_no_subset_of_a_history_frames_an_honest_party_or_retracts_a_fault(seed:
 @pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(150))
-def test_an_honest_party_is_judged_by_the_fork_branch_that_its_own_entries_cite(
+def test_a_cheater_who_forks_cannot_frame_an_honest_party_or_leave_its_stock_reserved(
     seed: int,
 ) -> None:
     world = World(seed, forks=True)
@@ -440,7 +442,7 @@ def test_an_honest_party_is_judged_by_the_fork_branch_that_its_own_entries_cite(
 
 @given(seeds)
 @settings(max_examples=examples(50))
-def test_parties_that_hold_the_same_entries_agree(seed: int) -> None:
+def test_the_entries_of_a_random_history_give_the_same_trade_state_in_any_order(seed: int) -> None:
     world = World(seed)
     world.run()
     entries = [*world.nodes[0].view.values()]

@@ -61,7 +61,7 @@ def test_a_seller_may_not_hand_over_to_a_carrier_that_has_released_its_reservati
     assert not may(carried.fold(T0), carried.party(1), EntryType.HANDOVER)
 
 
-def test_returned_goods_cannot_be_handed_on(carried: Deal) -> None:
+def test_a_carrier_may_not_deliver_goods_that_it_has_returned_to_the_seller(carried: Deal) -> None:
     carried.agree().handover(1)
     assert may(carried.fold(T0), carried.party(2), EntryType.HANDOVER)
     carried.give_back(1)

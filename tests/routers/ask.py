@@ -2,8 +2,8 @@
 
 Usage: python -m tests.routers.ask
 
-Prints JSON with, for each protocol: the external address and port; the port given to a second
-machine (192.168.1.3) for the same internal port; and what is still open after releasing all.
+Prints JSON with, for each protocol: the external address and port, and those given to a second
+machine (192.168.1.3) for the same internal port. All mappings are released afterwards.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ NONCE = b"n" * 12
 
 
 async def main() -> None:
-    """Try each protocol in turn."""
+    """Map and release two ports with each port mapping protocol, and print the results."""
     router, by_v6 = router_v4(), router_v6()
     assert router
     assert by_v6

@@ -38,7 +38,7 @@ _ECHO = "/passby/test-echo/1"
 
 
 class BarePeer:
-    """Starts the process in `inside`. It ends with the namespace, or on `stop`.
+    """Starts and controls a minimal libp2p peer, which ends with its namespace or on `stop`.
 
     Args:
         inside: the namespace to run in.
@@ -74,7 +74,7 @@ class BarePeer:
         return self.receive()
 
     def send(self, method: str, *arguments: Any) -> None:
-        """Start a call. `receive` returns its result."""
+        """Send a method call to the peer process without waiting. `receive` returns its result."""
         print(json.dumps([method, *arguments]), file=self._process.stdin, flush=True)
 
     def receive(self) -> Any:

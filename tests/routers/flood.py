@@ -133,7 +133,7 @@ def _run(net: Lab, folder: Path, server: Kubo, head_start_s: int, watch_s: int) 
 
 
 def main() -> None:
-    """Plant the records once, and measure the runs one after the other."""
+    """Publish false DHT provider records, then time how long new nodes take to meet."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.add_argument("--records", type=int, default=1000)

@@ -73,7 +73,7 @@ def measure(anna: Node, bo: Node) -> dict[str, Any]:
 
 
 def main() -> None:
-    """Measure the requested number of pairs, one after the other."""
+    """Time each pair of nodes from invite to confirmed trade, and print the results."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--pairs", type=int, default=20)
     parser.add_argument("--random-ports", action="store_true", help="routers that defy punching")

@@ -20,7 +20,7 @@ DOWN = """<GetStatusInfoResponse><NewConnectionStatus>Disconnected</NewConnectio
 
 
 class Described(BaseHTTPRequestHandler):
-    """Prints the requests that the dead service receives."""
+    """Serves a UPnP description with a disconnected WAN service, and prints its SOAP calls."""
 
     def do_GET(self) -> None:
         with build_opener(ProxyHandler({})).open(f"http://{ROUTER}:5000/rootDesc.xml") as real:
@@ -70,7 +70,7 @@ async def ask() -> None:
     from passby.node.network.default_gateway import Router
     from passby.node.network.port_mapping_state import OpenedPort, WantedPort
 
-    upnp.FIND_UPNP_S = 60  # type: ignore[misc]  # patience with a busy machine
+    upnp.FIND_UPNP_S = 60  # type: ignore[misc]  # allow for a busy machine
     wanted = WantedPort(Router(ip_address(ROUTER)), ip_address("192.168.1.2"), 4411)
     opened = await upnp.open_upnp_port(wanted, 4411)
     assert isinstance(opened, OpenedPort)

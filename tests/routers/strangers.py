@@ -33,7 +33,7 @@ _HOLE_PUNCH_S = 20
 
 @dataclass(frozen=True)
 class Strangers:
-    """Two homes in one topic cell, and the servers that they can use."""
+    """Two nodes behind NAT in one area that have never met, and the kubo DHT servers."""
 
     servers: list[Kubo]
     anna: Node
@@ -43,7 +43,7 @@ class Strangers:
 
 
 def new_home(house: House, path: Path, name: str, server: Kubo) -> Node:
-    """Create a home that has opted in to public discovery, with `server` as its only contact."""
+    """Create a node that has opted in to public discovery, with `server` as its only contact."""
     return house.node(path, name, "--public-discovery", "--discovery-server", server.address)
 
 
@@ -74,7 +74,7 @@ def find_listing(node: Node, name: str) -> str:
 
 
 def complete_trade(buyer: Node, seller: Node, listing: str) -> None:
-    """Take a gift from request to settlement, on both nodes."""
+    """Complete a trade for a free listing by CLI, and wait until both nodes show it settled."""
     trade = buyer.says("propose", listing)["id"]
 
     def when_possible(node: Node, *words: str) -> None:
@@ -146,7 +146,7 @@ def _run(folder: Path, *, symmetric: bool, backlog: int) -> dict[str, Any]:
 
 
 def main() -> int:
-    """Measure the requested number of runs, one after the other."""
+    """Repeatedly time public discovery and a trade. Return 1 if a run fails or is too slow."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.add_argument("--runs", type=int, default=20)

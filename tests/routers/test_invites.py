@@ -76,7 +76,7 @@ def page(node: Node, path: str) -> str:
 
 
 def refused(node: Node, link: str) -> str:
-    """Return the error message for an invite whose addresses are unreachable."""
+    """Run `passby join` with an invite link, assert that it fails, and return its stderr."""
     done = node.run("join", link)
     assert done.returncode == 1, (done.stdout, node.log())
     return done.stderr

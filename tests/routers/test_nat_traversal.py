@@ -22,7 +22,7 @@ pytestmark = pytest.mark.e2e
 
 @dataclass
 class World:
-    """A lab with five kubo servers."""
+    """A simulated internet of network namespaces, with five kubo (IPFS) servers."""
 
     net: Lab
     servers: list[Kubo]

@@ -59,7 +59,9 @@ def test_each_port_mapping_protocol_gives_two_machines_different_external_ports(
     assert "dport" not in opened(home)
 
 
-def test_a_slow_router_with_a_dead_service_maps_and_releases_a_port(net: Lab) -> None:
+def test_upnp_maps_and_releases_a_port_on_a_slow_router_that_lists_a_disconnected_service(
+    net: Lab,
+) -> None:
     home, program = net.house(speaks="upnp"), (sys.executable, "-m", "tests.routers.slow_router")
     silent = (
         "table inet s { chain s { type filter hook output priority 0; udp sport 1900 drop; }; }"

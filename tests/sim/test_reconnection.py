@@ -87,7 +87,7 @@ class Person:
         return other.peer in self.network.links
 
     def misses(self) -> list[tuple[str, float]]:
-        """Return the missing peers, each with the day on which it went missing."""
+        """Return the unreachable past peers, each with the simulated day it was last seen."""
         missing = self.reconnector.missing()
         return [(one.peer, round((one.seen_ms - T0) / 1000 / DAY_S, 1)) for one in missing]
 
@@ -207,7 +207,7 @@ async def test_a_lost_peer_is_found_as_soon_as_a_mutual_peer_learns_its_address(
         nursery.cancel_scope.cancel()
 
 
-async def test_if_all_peers_moved_each_reports_who_is_missing_and_since_when(
+async def test_two_peers_that_change_ip_address_at_once_report_each_other_missing_and_since_when(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:

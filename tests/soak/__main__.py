@@ -44,7 +44,7 @@ def main() -> int:
 async def live(
     folder: Path, seed: int, people: int, goes_on: Callable[[RandomRun], bool]
 ) -> RandomRun:
-    """Make random moves on real nodes while `goes_on` is true, and return the run."""
+    """Simulate random user actions on real nodes while `goes_on` is true. Return the record."""
     town = RealTown(folder, NAMES[:people])
     try:
         await town.move_in()

@@ -247,7 +247,7 @@ class ChangingOffers(RuleBasedStateMachine):
     @precondition(lambda self: self.agreed())
     @rule(at=st.integers(0, 5), by_lister=st.booleans(), sure=st.booleans())
     def break_a_promise(self, at: int, by_lister: bool, sure: bool) -> None:
-        """Release a confirmed reservation without the flag that an honest node would set."""
+        """Have a party back out of a confirmed trade with an entry that breaks the protocol."""
         found = self.parties(self.agreed()[at % len(self.agreed())])
         if found is None or not sure:
             return

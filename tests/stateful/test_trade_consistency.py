@@ -247,7 +247,7 @@ class Street:
         ]
 
     async def obey(self) -> None:
-        """Run a command that a node suggests to its user, which must succeed."""
+        """Take a random trade step that a node suggests, by API, and fail if it is refused."""
         open_turns = await self.turns()
         onward = [one for one in open_turns if "cancel" not in one[2]["command"]]
         if onward and self.dice.random() < GOES_ON:
@@ -295,7 +295,7 @@ class Street:
     # --- invariants --------------------------------------------------------------------------
 
     async def check(self) -> None:
-        """Wait for the network to settle, then compare what each node reports."""
+        """Assert that online nodes converge, and that pending trades can be found by name."""
         for pause_s in SETTLE_S:
             await trio.sleep(pause_s)
             seen = {one.name: await one.sees(self.now_ms()) for one in self.up()}
@@ -306,7 +306,7 @@ class Street:
             await self.check_names(who, trade, turn)
 
     async def check_names(self, who: Device, trade: dict[str, Any], turn: dict[str, Any]) -> None:
-        """Look up a trade by the names shown to the user, as the step's command does."""
+        """Assert that the API finds a trade by its listing's name and the other party's name."""
         _, step, about, *words = turn["command"].split()
         if step == "vouch":
             return

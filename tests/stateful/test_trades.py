@@ -579,7 +579,9 @@ def test_every_trade_terminates_and_conserves_stock() -> None:
 @pytest.mark.parametrize("then_ms", [20 * MINUTE, 3 * HOUR, 4 * DAY])
 @pytest.mark.parametrize("rounds", range(1, 7))
 @pytest.mark.parametrize("shape", ["carried", "fetched", "together", "swapped", "quoted"])
-def test_a_trade_can_be_interrupted_at_every_step(shape: str, rounds: int, then_ms: int) -> None:
+def test_a_trade_abandoned_at_any_step_still_terminates_and_conserves_stock(
+    shape: str, rounds: int, then_ms: int
+) -> None:
     # In the third round of a delivery, the giver's handover is in progress. A carrier that released
     # its capacity at that point would appear to have kept the goods.
     trades = Trades()

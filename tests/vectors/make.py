@@ -256,7 +256,7 @@ def _genesis(fact: bytes) -> Entry:
 
 
 def records() -> list[Json]:
-    """Return the start of a chain as records, each with its fields spelt out."""
+    """Return test vectors for a sample chain: each encoded record with its decoded fields."""
     made = keys()
     raw, salt = (
         bytes.fromhex(str(made["certificate"])),

@@ -37,7 +37,7 @@ class Form(NamedTuple):
     fields: tuple[Field, ...]
     button: tuple[str, str]
     is_by_key: bool
-    """No button, but the key Enter in one of its fields."""
+    """Whether this is the hidden default button, which pressing Enter in a field triggers."""
 
     @property
     def key(self) -> tuple[str, ...]:
@@ -76,7 +76,7 @@ class Page(HTMLParser):
         return (route("GET", self.address), asked, *sorted(forms))
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        """Note a link, an image or a field."""
+        """Record the link, image, icon, form, field or button that an HTML start tag opens."""
         said = {name: value or "" for name, value in attrs}
         self.said += [said[name] for name in ("aria-label", "placeholder", "alt") if name in said]
         if tag == "a" and said.get("href", "").startswith(("/", "?")):
@@ -173,7 +173,7 @@ def is_sent_by(button: dict[str, str]) -> bool:
 
 
 def examples(shown: str) -> list[str]:
-    """Return the examples in a placeholder. "When: friday, 24 December …" has two."""
+    """Split a form field's placeholder into example inputs. "When: friday, 1 May …" has two."""
     said = shown.partition(": ")[2] or shown
     if not said or said.endswith("/…"):  # only a prefix, not a full example
         return []

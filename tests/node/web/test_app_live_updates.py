@@ -9,7 +9,9 @@ from passby.node.events import Event
 from passby.node.web.live_updates import KINDS, LiveUpdates
 
 
-def test_a_client_that_disconnects_between_two_events_receives_both_again() -> None:
+def test_a_client_that_disconnects_midway_through_a_batch_of_updates_gets_it_from_the_start() -> (
+    None
+):
     async def main() -> list[bytes]:
         told, events = trio.open_memory_channel[Event](8)
         live = LiveUpdates(lambda: events, "run")

@@ -17,7 +17,7 @@ CORE = {(method, path) for method, path, screen in PATHS if ".features." not in 
 
 
 def _pages(browser: Browser) -> int:
-    """Open one linked page of each kind, and return how many were opened."""
+    """Crawl one page per route, assert that its forms use only core routes, and count routes."""
     waiting, opened = ["/"], set()
     while waiting:
         address = waiting.pop()

@@ -20,7 +20,7 @@ from passby.node.web.area_label import area_label
         pytest.param((0, -30), 8, "", id="ocean"),
     ],
 )
-def test_an_area_gets_the_expected_label(
+def test_a_map_cell_is_labelled_with_a_district_or_town_only_as_precisely_as_is_known(
     at: tuple[float, float], resolution: int, label: str
 ) -> None:
     actual = area_label(cell_at(*at, resolution))

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
         (300, 1, 1, "H87", 3600, "€3 to borrow"),
     ],
 )
-def test_a_price_tag_shows_the_quantity_or_period_that_the_price_covers(
+def test_a_price_tag_shows_the_quantity_that_it_covers_and_whether_it_is_for_a_loan(
     *, minor: int, per_amount: int, remaining: int, unit: str, lent_s: int | None, tag: str
 ) -> None:
     price = {"minor": minor, "per_amount": per_amount, "currency": "EUR"}

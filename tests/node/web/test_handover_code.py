@@ -21,7 +21,7 @@ def _photo(text: str) -> bytes:
 
 
 @pytest.mark.parametrize("entered", [qr_text(TRADE, WORDS), WORDS, "1 lamp 2 river 3spoon 4 oak"])
-def test_a_code_can_be_scanned_or_typed_with_its_numbers(entered: str) -> None:
+def test_a_pickup_code_is_read_from_qr_text_plain_words_or_numbered_words(entered: str) -> None:
     assert words_in(entered, TRADE).split() == WORDS.split()
 
 

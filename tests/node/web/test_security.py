@@ -258,7 +258,9 @@ def test_a_configured_https_host_name_is_accepted() -> None:
 
 
 @pytest.mark.e2e
-def test_people_and_settings_are_changed_by_forms(anna: LocalNode, owner: tuple[str, str]) -> None:
+def test_the_people_and_settings_pages_open_and_their_forms_reject_invalid_input(
+    anna: LocalNode, owner: tuple[str, str]
+) -> None:
     origin, cookie = owner
     wrong = ask(origin, "/node", {"pay_to": "DE00 1234"}, Cookie=cookie)
     assert wrong.status == 422
@@ -287,7 +289,9 @@ def test_community_node_mode_is_toggled_by_a_button(
 
 
 @pytest.mark.e2e
-def test_a_link_clicked_twice_redirects_to_the_home_page(anna: LocalNode) -> None:
+def test_a_used_sign_in_link_redirects_a_signed_in_browser_to_the_home_page(
+    anna: LocalNode,
+) -> None:
     link = anna.post("/v1/page")["link"]
     origin, cookie = entered(link)
     again = ask(origin, link.removeprefix(origin), Cookie=cookie)

@@ -254,7 +254,9 @@ def test_a_guest_shares_an_offer_publicly_and_a_signed_in_visitor_can_ask_direct
 
 
 @pytest.mark.e2e
-def test_an_offer_is_shared_by_a_command(anna: LocalNode, files: tuple[Path, Path]) -> None:
+def test_the_share_command_creates_lists_and_revokes_a_public_link_to_an_offer(
+    anna: LocalNode, files: tuple[Path, Path]
+) -> None:
     anna.post("/v1/lots", {"lots": [LADDER]})
 
     def share(*words: str) -> Any:

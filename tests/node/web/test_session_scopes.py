@@ -29,7 +29,7 @@ SEEN_BY: Final[dict[str, tuple[Scope, ...]]] = {
     "Secret office": ("whole",),  # the end of her route
     "min detour": ("whole",),  # a wanted item on that route
 }
-"""What stands somewhere on Anna's pages, and who may read it."""
+"""Texts that appear in Anna's web UI, each with the session scopes that may see it."""
 
 
 @pytest.fixture(scope="module")

@@ -18,7 +18,7 @@ NEW_HOME: Final = {
     ("GET", "/repairs"),
     ("POST", "/repairs/{step}"),
 }
-"""What only a home shows without neighbours, written words or a file that can be read."""
+"""Routes reached only on a node with an unconfirmed recovery phrase or a damaged file."""
 BY_SCRIPT: Final = {
     ("POST", "/near/load"): "needs a partly stored seller: test_partial_chains.py",
     ("GET", "/told"): "told.js asks",
@@ -68,7 +68,7 @@ BY_SCRIPT: Final = {
     ("GET", "/invite/package/{name}"): "who has a package: test_invitations.py",
     ("POST", "/invite/package"): "who has a package: test_invitations.py",
 }
-"""Where no link or form leads, and who asks instead."""
+"""Routes that the crawler cannot reach, each with the script, user or test that requests it."""
 if not worker_process.is_available():
     BY_SCRIPT["POST", "/road-map"] = "owners who have the roads extra"
 

@@ -132,7 +132,7 @@ def test_every_template_is_rendered_or_referenced(calls: list[Rendered]) -> None
     assert NAMES - seen == set()
 
 
-def test_every_imported_name_exists() -> None:
+def test_every_name_that_a_template_imports_from_another_template_exists() -> None:
     missing = {
         (name, one.template.value, wanted)
         for name in NAMES
@@ -167,7 +167,7 @@ def test_template_and_static_file_names_are_unique(folder: str) -> None:
     assert [name for name, number in Counter(names).items() if number > 1] == []
 
 
-async def test_a_page_and_all_that_it_refers_to_are_compiled_off_the_event_loop(
+async def test_a_template_and_the_templates_it_references_are_compiled_off_the_event_loop(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     environment, threads = make_environment.__wrapped__(), {}

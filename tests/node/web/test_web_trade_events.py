@@ -22,7 +22,7 @@ pytestmark = pytest.mark.e2e
 
 
 class Row(NamedTuple):
-    """A step, and what must be shown after it.
+    """A trade step, and what the web app and the CLI must show after it.
 
     Attributes:
         step: its name, after "<" if the buyer takes it.
@@ -265,7 +265,7 @@ def browsers(tmp_path_factory):
 
 
 def take(row, actor, other, listing, trade):
-    """Take a row's step, and return the trade's id."""
+    """Perform the trade step in `row` through the API of `actor`, and return the trade's id."""
     step, fields = row.step.lstrip("<"), dict(row.fields)
     if step == "request":
         return actor.post("/v1/trades", {"lot": listing, "seen": [{"deposit_minor": 2000}]})["id"]

@@ -23,11 +23,11 @@ ASKS: Final = "[y/N]: "
 _ASKS_ADDRESS: Final = "Pickup address (only buyers you accept see it; Enter to skip): "
 """The optional prompt that follows an acceptance if the seller has no pickup address."""
 AWAIT_S: Final = 15
-"""Patience with a busy machine; nothing here is timed."""
+"""A generous timeout for terminal output, to allow for a busy machine."""
 
 
 class Program:
-    """Posts a body to the local API, together with the terms that it has seen."""
+    """An API client that confirms a trade action, sending the terms that it last saw."""
 
     def __init__(self, who: Browser, path: str, body: dict[str, Any], seen: Any) -> None:
         self._who, self._path, self._body, self._seen = who, path, body, seen

@@ -22,7 +22,9 @@ def euros(minor: int) -> dict[str, object]:
     return {"minor": minor, "per_amount": 1, "currency": "EUR"}
 
 
-def test_a_request_is_answered_with_an_existing_offer(both: tuple[Browser, Browser]) -> None:
+def test_a_seller_answers_a_wanted_listing_by_quoting_the_price_of_an_existing_offer(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     request = seen(anna, listed(bo, name="Ladder", side="request", price=euros(2000)))
     assert "I have one" in anna.read(request)
@@ -70,7 +72,9 @@ def test_accepting_a_bid_asks_for_the_address_and_both_see_the_pickup_time(
         assert (label, clock in text) == ("pickup", True)
 
 
-def test_an_address_typed_with_the_acceptance_is_saved(both: tuple[Browser, Browser]) -> None:
+def test_a_pickup_address_entered_when_accepting_a_bid_is_saved_in_the_settings(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     lot = listed(bo, name="Toaster", price=euros(900))
     seen(anna, lot)

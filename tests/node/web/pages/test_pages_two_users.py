@@ -157,7 +157,9 @@ def test_an_unreadable_photo_does_not_lose_the_typed_text(
     assert "Four metres</textarea>" in page
 
 
-def test_events_report_the_remaining_stock(both: tuple[LocalNode, LocalNode]) -> None:
+def test_a_peers_event_stream_reports_the_remaining_stock_after_each_listing_change(
+    both: tuple[LocalNode, LocalNode],
+) -> None:
     anna, bo = both
     heard: list[dict[str, Any]] = []
 

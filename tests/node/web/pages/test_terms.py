@@ -50,7 +50,9 @@ def test_a_lender_names_a_price_for_the_requested_period(both: tuple[Browser, Br
     assert "Agreed return date" in bo.read(page)
 
 
-def test_a_paused_single_item_keeps_its_price_tag(both: tuple[Browser, Browser]) -> None:
+def test_the_price_of_a_paused_single_item_is_shown_without_the_word_each(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, __ = both
     lot = listed(anna, name="Microwave", price=PRICE, amount=1)
     anna.home.post(f"/v1/lots/{lot}/pause", {})

@@ -105,7 +105,9 @@ def test_a_loan_is_returned_paid_and_rated(both: tuple[Browser, Browser]) -> Non
     assert "★ Rating 5 (1)" in bo.read("/")
 
 
-def test_both_sides_can_settle_a_short_delivery(both: tuple[Browser, Browser]) -> None:
+def test_a_short_delivery_is_settled_when_the_seller_confirms_a_reduced_payment(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     price = {"minor": 100, "per_amount": 1, "currency": "EUR"}
     trade = _agreed(anna, bo, listed(anna, name="Wine glasses", amount=3, price=price), amount="3")
@@ -189,7 +191,9 @@ def test_the_trade_page_shows_earlier_messages_and_marks_them_read(
     assert anna.home.get("/v1/threads")["unread"] == unread - 1
 
 
-def test_accept_is_not_offered_if_it_would_be_refused(both: tuple[Browser, Browser]) -> None:
+def test_a_request_for_a_reserved_item_shows_a_waiting_list_button_instead_of_accept(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     lot = listed(anna, name="Weather vane")
     first, second = _asked(anna, bo, lot), bo.home.post("/v1/trades", {"lot": lot})["id"]

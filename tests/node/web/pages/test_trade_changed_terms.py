@@ -323,7 +323,7 @@ def _bids(who: Browser, lot: str) -> list[dict[str, Any]]:
 
 
 def _fields(page: str, form: str = "") -> dict[str, str]:
-    """Return the `seen` terms that the page's form `form` would submit."""
+    """Return a form's hidden `seen` field, which holds the trade terms shown to the user."""
     (shown,) = re.findall(form + r'.*?name="seen" value="([^"]+)"', page, re.DOTALL)[:1]
     return {"seen": html.unescape(shown)}
 

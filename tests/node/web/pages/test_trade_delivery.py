@@ -15,13 +15,13 @@ pytestmark = pytest.mark.e2e
 
 
 def _picture(browser: Browser, trade: str) -> str:
-    """Return the custody diagram and its caption."""
+    """Return the HTML of the trade page's diagram of who has the item, with its caption."""
     (drawn,) = re.findall(r'id="hands-says">(.*?</ol>)', browser.get(trade).page, re.DOTALL)
     return str(drawn)
 
 
 def _hand_over(giver: Browser, receiver: Browser, trade: str) -> None:
-    """Read the pickup code from the recipient's page, and enter it on the sender's."""
+    """Read the pickup code on the page of `receiver`, and submit it as `giver`."""
     wait_for("the words", lambda: "your pickup code" in receiver.read(trade))
     words = re.findall(r"<b>(\w+)</b>", receiver.get(f"{trade}/words").page)
     assert giver.post(f"{trade}/hand-over", code=" ".join(words)).status == 303

@@ -111,7 +111,7 @@ def _claims(browser: Browser, trade_id: str) -> set[str]:
 
 
 def _assert_claims(browser: Browser, trade_id: str, expected: str) -> None:
-    """Wait for the other node's last step to arrive, and compare the page with `expected`."""
+    """Wait until the trade page shows exactly the `CLAIMS` named in `expected`, or fail."""
     try:
         wait_for("the page", lambda: _claims(browser, trade_id) == set(expected.split()))
     finally:
