@@ -1,4 +1,4 @@
-"""The check that a private purchase tells a bystander nothing about its buyer."""
+"""Assertions that a node outside a private trade stores nothing that identifies the buyer."""
 
 import msgpack
 
@@ -20,7 +20,7 @@ def assert_hidden(bystander, buyer, trade_id, *sums):
 
 
 def assert_records_hidden(reader, buyer_reader, identity, trade_id, *sums):
-    """Do the part of `assert_hidden` that needs only the two ledgers and the buyer's identity."""
+    """Assert that a trade's public records and the buyer's chain cannot be linked."""
     proposal = reader.record(trade_id).entry
     chain, own = proposal.author, list(buyer_reader.log(identity.key.public, None, 99))
     public = b"".join(map(encode_record, (*reader.trade(trade_id), *reader.log(chain, None, 99))))

@@ -87,7 +87,7 @@ class Delivery:
         )
 
     async def stock_is(self, goods: tuple[int, int], room: tuple[int, int]) -> None:
-        """Wait until every node sees the given (remaining, reserved) for both listings."""
+        """Wait until every node sees this (remaining, reserved) for the goods and cargo space."""
         for household in self.all:
             reader = household.participant.chains.reader
             for lot, wanted in ((self.goods, goods), (self.room, room)):

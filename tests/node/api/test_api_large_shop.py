@@ -1,4 +1,4 @@
-"""A shop with more offers than the JSON files of earlier formats allowed."""
+"""A node with hundreds of its own offers: pausing them all, and caching their name index."""
 
 import pytest
 from tests.crash.killed_actions import listing, price, running
@@ -36,7 +36,9 @@ async def test_holiday_mode_pauses_1200_offers_and_preserves_their_minimum_price
         assert all(map(node.trading.lowest_prices.of, lots))
 
 
-async def test_names_are_classified_again_only_if_the_lexicon_has_changed(home, monkeypatch):
+async def test_listing_names_are_reclassified_only_if_the_lexicon_or_saved_index_changed(
+    home, monkeypatch
+):
     classified, classify = [], SimilarNames._features_of
     monkeypatch.setattr(
         SimilarNames,

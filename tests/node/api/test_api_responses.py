@@ -31,10 +31,10 @@ pytestmark = pytest.mark.e2e
 CELL: Final = cell_text(cell_at(52.375, 4.884))
 DAY_MS: Final = 24 * 3600 * 1000
 NOT_TOLD = {"taken", "warning", "backup", "neighbour-search", "delivery"}
-"""Events that no route of this story causes; a copy is taken on a page."""
+"""Event kinds that the API calls in this module need not trigger."""
 NOT_ASKED: Final = {
     "POST /v1/discovery/search",  # needs DHT servers: `tests/routers/test_provider_records.py`
-    "GET /v1/backup",  # `tests/node/api/test_api.py` asks for one
+    "GET /v1/backup",  # `tests/node/api/test_api.py` requests a backup
     "GET /v1/events",
     "GET /v1/pictures/{id}",  # `tests/node/web` shows photos
     "POST /v1/pictures",
@@ -83,7 +83,7 @@ NOT_ASKED: Final = {
     "GET /v1/repairs/ledger",  # `tests/node/features/diagnostics`
     "POST /v1/repairs/ledger",
 }
-"""Routes that the story below does without, and who asks for them."""
+"""Routes that this module does not call. The comments say where they are tested."""
 
 
 OFFER: Final[dict[str, Any]] = {
@@ -245,7 +245,7 @@ def of_people(bo: Caller) -> None:
 
 
 def of_the_market(anna: Caller, bo: Caller) -> tuple[str, str]:
-    """Publish listings on both nodes. Return Anna's offer and Bo's matching request."""
+    """Call the listing routes. Return the ids of Anna's offer and Bo's matching request."""
     oil = OFFER | {"name": "Oil", "lowest": OFFER["price"] | {"minor": 300}}
     rows = {"source": "oil.csv", "keys": ["oil"]}
     assert anna("POST /v1/imports", **rows)["rows"] == 1
@@ -345,7 +345,7 @@ def of_a_trade(anna: Caller, bo: Caller, lot: str, request: str) -> None:
 
 
 def of_words(anna: Caller, lot: str) -> None:
-    """Preview the parsing of sentences, including ambiguous ones."""
+    """Check the routes that parse free text and suggest prices, including ambiguous input."""
     said = anna("POST /v1/read", words="sell three jars of jam for 2 euro each", commands=["buy"])
     assert (said["do"], said["lot"]["amount"], said["line"][0]) == ("sell", 3, "offer")
     assert anna("POST /v1/read", words="buy 2 or 3 jars", commands=["buy"])["question"]
@@ -372,7 +372,7 @@ def of_words(anna: Caller, lot: str) -> None:
 
 
 def of_an_import(anna: Caller) -> None:
-    """Undo an import of which some listings are sold."""
+    """Undo an import, and assert that the response reports the amount already sold."""
     assert anna("POST /v1/imports/names", names=["eggs", "milk"]) == {"names": 2}
     undone = anna("POST /v1/imports/undo")
     assert (undone["closed"], [one["sold"] for one in undone["kept"]]) == (1, [400])
@@ -413,6 +413,7 @@ def of_changes(anna: Caller, bo: Caller) -> None:
 
 
 def of_a_no(anna: Caller, bo: Caller) -> None:
+    """Have the seller decline a request, and assert that the buyer is notified."""
     lot = anna("POST /v1/lots", lots=[OFFER | {"name": "Last can"}])["results"][0]["id"]
     wait_for("the lot", lambda: [x for x in bo("GET /v1/book")["lots"] if x["id"] == lot])
     trade = bo("POST /v1/trades", lot=lot)["id"]
@@ -424,7 +425,7 @@ def of_a_no(anna: Caller, bo: Caller) -> None:
 
 
 def of_a_late_loan(anna: Caller, bo: Caller) -> None:
-    """Lend an item for one second, so that the loan is overdue at once."""
+    """Lend an item for one second, and assert that the API reports the loan as overdue."""
     drill = OFFER | {"name": "Drill", "unit": "H87", "amount": 1, "swap": [], "lent_s": 1}
     lot = anna("POST /v1/lots", lots=[drill])["results"][0]["id"]
     wait_for("the drill", lambda: [x for x in bo("GET /v1/book")["lots"] if x["id"] == lot])
@@ -448,6 +449,7 @@ def of_money(anna: Caller, bo: Caller) -> None:
 
 
 def of_the_home(anna: Caller, bo: Caller) -> None:
+    """Call the API for saved searches, rides, travel routes, positions and named locations."""
     wish = {key: OFFER[key] for key in ("name", "category", "unit", "price")}
     wish |= {"side": "request", "amount": 100}
     saved = bo("POST /v1/wishes", lot=wish)

@@ -134,7 +134,7 @@ def test_status_404_suggests_a_similar_path_in_the_requested_language(node: Loca
 
 
 @pytest.mark.parametrize(("value", "count"), [("1", 1), ("true", 1), ("0", 0), ("false", 0)])
-def test_a_boolean_query_parameter_takes_words_and_digits(
+def test_a_boolean_query_parameter_accepts_true_false_1_and_0(
     node: LocalNode, value: str, count: int
 ) -> None:
     send(node, "POST", "/v1/lots", "k3", json={"lots": [OFFER | {"name": "Mine"}]})
@@ -143,7 +143,7 @@ def test_a_boolean_query_parameter_takes_words_and_digits(
 
 
 @pytest.mark.parametrize("at_ms", [-(2**63), 2**48, 10**30])
-def test_a_track_with_an_impossible_time_is_refused(node: LocalNode, at_ms: int) -> None:
+def test_a_gps_track_with_an_invalid_timestamp_is_refused(node: LocalNode, at_ms: int) -> None:
     track = [[52.375, 4.884, time.time_ns() // 1_000_000], [52.4, 4.9, at_ms]]
     assert send(node, "POST", "/v1/commutes", json={"trips": [track]}).status_code == 400
     assert send(node, "POST", "/v1/rides", json={"track": track}).status_code == 400
@@ -160,6 +160,6 @@ def test_an_integer_beyond_64_bits_is_refused(node: LocalNode, number: int) -> N
     assert (response.status_code, "“amount”" in response.text) == (400, True)
 
 
-def test_a_sentence_without_words_is_not_a_server_error(node: LocalNode) -> None:
+def test_parsing_blank_or_junk_text_does_not_cause_a_server_error(node: LocalNode) -> None:
     for words in (" ", "\n", "\0", "["):
         assert send(node, "POST", "/v1/read", json={"words": words}).status_code in (200, 400)

@@ -21,7 +21,7 @@ CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
 
 
 class Said:
-    """A socket that answers the next request with given bytes, in pieces of a given size."""
+    """A fake daemon on a Unix socket that sends preset response bytes, in chunks of any size."""
 
     def __init__(self, folder: Path) -> None:
         self.home = Home(folder)
@@ -106,7 +106,9 @@ def test_an_error_response_is_raised_with_its_message_hint_and_exit_code(said: S
         b"\x00" * 20_000,
     ],
 )
-def test_a_truncated_response_raises_a_clear_error(said: Said, answer: bytes) -> None:
+def test_a_truncated_or_malformed_response_is_reported_as_cut_off(
+    said: Said, answer: bytes
+) -> None:
     with pytest.raises(BrokenOffError, match="was cut off"):
         said.ask(answer, get)
 
@@ -142,7 +144,9 @@ def test_a_silent_daemon_causes_a_timeout(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("broken", [b"", OK, OK + b"content-length: 10\r\n\r\nfour"])
-def test_a_post_is_retried_once_with_the_same_idempotency_key(said: Said, broken: bytes) -> None:
+def test_a_post_whose_response_is_cut_off_is_retried_with_the_same_idempotency_key(
+    said: Said, broken: bytes
+) -> None:
     asked: list[bytes] = []
 
     def serve() -> None:
@@ -160,7 +164,7 @@ def test_a_post_is_retried_once_with_the_same_idempotency_key(said: Said, broken
     assert b"\r\nIdempotency-Key: " in asked[0]
 
 
-def test_a_command_repeated_after_a_lost_response_reuses_its_key(said: Said) -> None:
+def test_a_command_repeated_after_a_lost_response_reuses_its_idempotency_key(said: Said) -> None:
     keys: list[bytes] = []
 
     def ask(*answers: bytes, body: object, typed: str = "") -> None:
@@ -198,7 +202,9 @@ def test_a_command_repeated_after_a_lost_response_reuses_its_key(said: Said) -> 
     assert first == again == same != other
 
 
-def test_an_interrupted_request_reuses_its_key(said: Said, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_request_repeated_after_ctrl_c_reuses_its_idempotency_key(
+    said: Said, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A user who presses Ctrl-C cannot know whether the request was carried out."""
     keys: list[str] = []
 

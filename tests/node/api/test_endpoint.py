@@ -75,7 +75,7 @@ def test_client_typed_dicts_have_the_same_fields_as_the_servers_structs(
     _assert_same_fields(typed_dict, struct)
 
 
-def test_a_published_listing_has_every_field_of_the_payload() -> None:
+def test_the_api_types_for_a_listing_declare_the_fields_of_its_ledger_payload() -> None:
     assert UNSAID.keys() <= LotJson.__annotations__.keys()
     assert UNSAID.keys() - PublishedTerms.__annotations__.keys() == {
         "amount",

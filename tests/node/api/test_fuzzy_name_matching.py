@@ -35,7 +35,7 @@ def test_words_match_candidates_by_name(typed: str, meant: list[Candidate]) -> N
     assert not found.is_guess or not meant
 
 
-def test_an_item_in_a_bundle_matches_as_well_as_a_single_item() -> None:
+def test_an_item_name_matches_both_its_listing_and_a_multi_item_trade_that_includes_it() -> None:
     both = Candidate("55ee44ff", "trade", "Sofa + honey", "Cyd", "free")
     assert named_by(["sofa"], [SOFA, both, COVER]).found == [SOFA, both]
 

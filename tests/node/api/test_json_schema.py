@@ -70,7 +70,7 @@ def test_a_struct_has_its_wire_names_defaults_and_constraints() -> None:
     }
 
 
-def test_classes_with_the_same_name_are_qualified() -> None:
+def test_schemas_of_classes_with_the_same_name_get_a_module_prefix() -> None:
     builder = SchemaBuilder()
     modules = ("passby.node.api.admin", "passby.node.features.saved_searches.api")
     references = [

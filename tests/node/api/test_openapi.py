@@ -22,7 +22,7 @@ FREE_FORM: Final = {
     "ExportedDocument.document",  # EPCIS and product passports have their own specifications
     "POST /v1/things/documents document",
 }
-"""The places that hold arbitrary JSON, which must be annotated with `object` instead of `Any`."""
+"""Fields and responses that hold arbitrary JSON. Annotate them with `object`, not `Any`."""
 
 
 def places() -> Iterator[tuple[str, Schema]]:

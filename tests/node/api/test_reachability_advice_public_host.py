@@ -12,7 +12,7 @@ from passby.node.network.port_mapping_state import OpenedPorts
 
 
 @pytest.mark.parametrize(("ip", "has_router"), [("80.9.0.2", False), ("192.168.1.2", True)])
-def test_only_a_host_behind_a_router_is_told_to_forward_a_port(
+def test_only_a_node_behind_a_router_is_told_to_forward_a_port(
     ip: str, *, has_router: bool
 ) -> None:
     # The relay's public address is not this host's.

@@ -29,7 +29,7 @@ def payload_state(node, lot):
     return node.get(f"/v1/ledger/entries/{lot}")["payload_state"]
 
 
-def test_erasing_removes_the_text_and_unshared_photos_from_a_peers_files(tmp_path, capsys):
+def test_erasing_a_listing_deletes_its_text_and_otherwise_unused_photos_on_a_peer(tmp_path, capsys):
     def give(node, name, *widths):
         options = []
         for width in widths:

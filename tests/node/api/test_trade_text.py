@@ -1,4 +1,4 @@
-"""The wording of trades in cases that other tests do not cover."""
+"""The units shown in the history, evidence and receipt of a trade delivered by a carrier."""
 
 from __future__ import annotations
 

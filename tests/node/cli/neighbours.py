@@ -23,7 +23,7 @@ from passby.protocol.errors import LocalError
 
 Capture = pytest.CaptureFixture[str]
 AWAIT_S = 60
-"""Patience with a busy machine; nothing here is timed."""
+"""A generous timeout for busy machines. No test here measures speed."""
 
 
 class Neighbour:
@@ -47,6 +47,7 @@ class Neighbour:
         return done.returncode, done.stdout, done.stderr
 
     def says(self, capsys: Capture, *words: str) -> Any:
+        """Run a command and return its parsed JSON output. Raise `CommandError` if it fails."""
         capsys.readouterr()
         code = self.code(*words)
         shown = capsys.readouterr()
@@ -56,6 +57,7 @@ class Neighbour:
         return lines[0] if len(lines) == 1 else lines
 
     def refuses(self, capsys: Capture, code: int, *words: str) -> str:
+        """Assert that a command fails with exit code `code`, and return its message and hint."""
         capsys.readouterr()
         assert self.code(*words) == code
         shown = capsys.readouterr()
@@ -65,6 +67,7 @@ class Neighbour:
         return f"{fault['message']} {fault['hint']}"
 
     def shows(self, capsys: Capture, *words: str) -> str:
+        """Run a command and return its text output. Raise `CommandError` if it fails."""
         capsys.readouterr()
         if code := run([*words, "--home", str(self.path)]):
             raise CommandError(code, capsys.readouterr().err)
@@ -118,7 +121,7 @@ def told(one: Neighbour, capsys: Capture, line: str) -> str:
 
 
 def finds(one: Neighbour, capsys: Capture, thing: str) -> None:
-    """Wait until a search has a result. The "no results" message also contains the query."""
+    """Wait until a listing search for `thing` has at least one result on this node."""
     if partner := getattr(one, "partner", None):
         # The search is fuzzy, so an older listing could match before the intended one has arrived.
         with suppress(LocalError):  # the partner's node is off
@@ -134,7 +137,7 @@ def refused(one: Neighbour, capsys: Capture, line: str) -> list[str]:
 
 
 def at_terminal(one: Neighbour, line: str, answer: str) -> str:
-    """Run a command on a pseudo-terminal, type `answer`, and return all output."""
+    """Run a command on a pseudo-terminal, type `answer`, assert success and return the output."""
     ours, theirs = pty.openpty()
     command = [sys.executable, "-m", "passby.node.cli", *line.split(), "--home", str(one.path)]
     os.write(ours, f"{answer}\n\x04".encode())  # EOF aborts any further prompt

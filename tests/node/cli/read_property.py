@@ -54,7 +54,7 @@ def corpus() -> list[str]:
 
 
 def typed(home: Neighbour, *words: str) -> tuple[int, str, list[tuple[str, Any, Any]]]:
-    """Run a command. Return its exit code, its output, and each change with the node's response."""
+    """Run a command. Return its exit code, output and API writes as (path, body, response)."""
     changes, call = [], Client.call
 
     def recorded(client: Client, method: str, path: str, **arguments: Any) -> Any:
@@ -135,7 +135,7 @@ def _check_received(buyer: Neighbour, lot: dict[str, Any], lot_id: str, sentence
 
 
 def check_all(folder: Path, sentences: Iterable[str]) -> Counter[str]:
-    """Check the sentences on two new nodes, and count the kinds of outcome."""
+    """Assert on two new nodes that each sentence does what `dev read` reports. Count outcomes."""
     with joined(folder, "Anna", "Bo") as (anna, bo), redirect_stdout(io.StringIO()):
         anna_key = json.loads(typed(anna, "id", "--json")[1])["author"]
         assert bo.code("follow", anna_key) == 0  # lifts the quota for strangers

@@ -1,4 +1,4 @@
-"""Erasing a text and repairing a damaged ledger, through the CLI and a real daemon."""
+"""Erasing a listing's text and repairing a damaged ledger, through the CLI and a real daemon."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def on_disk(home: Path) -> bool:
     return any(TEXT.encode() in file.read_bytes() for file in home.glob("passby.db*"))
 
 
-def test_a_text_is_erased_permanently_and_a_damaged_ledger_is_repaired(
+def test_erase_removes_a_listings_text_from_disk_and_a_damaged_ledger_is_repaired(
     tmp_path: Path, capsys: Capture
 ) -> None:
     anna = Neighbour(tmp_path / "a", "Anna", "52.375,4.884")

@@ -1,4 +1,4 @@
-"""Typed listings get a minimum order, and `buy` shows what is ordered and until when."""
+"""Ordering with `passby buy`: quantities, minimum orders, several items and loan return dates."""
 
 from __future__ import annotations
 
@@ -55,7 +55,9 @@ def test_a_period_in_the_message_of_a_loan_request_does_not_set_the_return_date(
     assert not trade["return_date"]
 
 
-def test_the_lender_confirms_the_return_date_and_the_fee(pair: Pair, capsys: Capture) -> None:
+def test_accepting_a_loan_shows_its_fee_and_agrees_a_return_date_that_can_be_moved(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "lend pressure washer --price 5EUR")
     finds(bo, capsys, "pressure washer")
@@ -120,7 +122,9 @@ def test_buy_with_a_sum_of_money_infers_the_quantity_or_asks_if_it_is_ambiguous(
     assert "(12 pc) from Anna for 6.00 EUR" in told(bo, capsys, "buy eggs for 6 euro --yes")
 
 
-def test_an_impossible_amount_is_refused_before_the_prompt(pair: Pair, capsys: Capture) -> None:
+def test_buy_refuses_an_amount_above_the_stock_or_below_the_minimum_order(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell set of 4 dining chairs for 60 euro")
     told(anna, capsys, "sell 6 kg almonds at 6.50 a kilo")
@@ -184,7 +188,9 @@ def test_sell_prints_that_items_priced_for_the_set_are_only_sold_together(pair: 
     assert "4 pc for 120.00 EUR, only as one lot" in run_passby(*words).stdout
 
 
-def test_a_waiting_buyer_is_told_the_price_only_if_it_changed(pair: Pair, capsys: Capture) -> None:
+def test_a_listing_edit_notifies_a_pending_buyer_of_the_changed_details_or_price(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     for name, edit, expected in (
         ("buns", "--text nuts", "changed the details of “buns”"),

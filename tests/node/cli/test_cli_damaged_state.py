@@ -6,7 +6,7 @@ from tests.node.cli.neighbours import Neighbour, refused, told
 pytestmark = pytest.mark.e2e
 
 
-def test_a_damaged_state_db_is_recovered_and_backups_pause_until_the_user_accepts_that(
+def test_a_damaged_state_db_is_recovered_and_backups_pause_until_the_repair_is_accepted(
     tmp_path, capsys
 ):
     anna, backup = Neighbour(tmp_path / "a", "Anna", "52.375,4.884"), tmp_path / "backup"

@@ -14,7 +14,7 @@ from passby.node.home.data_directory import Home
 pytestmark = pytest.mark.e2e
 
 
-def test_the_next_command_sees_the_effect_of_the_previous_one(
+def test_the_buyer_has_the_pickup_code_as_soon_as_the_sellers_accept_command_returns(
     tmp_path: Path, capsys: Capture
 ) -> None:
     with awake(tmp_path, "Anna", "Bo") as (anna, bo):

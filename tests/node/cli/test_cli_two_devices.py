@@ -55,7 +55,7 @@ def three(tmp_path: Path, capsys: Capture) -> Iterator[Three]:
             one.down()
 
 
-def test_the_phone_edits_accepts_and_hands_over_while_the_laptop_is_off(
+def test_the_phone_sells_the_laptops_offer_and_queues_the_handover_if_the_laptop_is_off(
     three: Three, capsys: Capture
 ) -> None:
     laptop, phone, ben = three

@@ -86,7 +86,9 @@ def test_neighbours_vouch_for_each_other_by_joining_and_with_the_vouch_command(
     anna.refuses(capsys, 4, "vouch", "Nobody")
 
 
-def test_blocks_are_listed_and_can_be_removed(street: Pair, capsys: Capture) -> None:
+def test_blocked_peers_and_subnets_are_listed_and_can_be_unblocked(
+    street: Pair, capsys: Capture
+) -> None:
     anna, bo = street
     assert anna.shows(capsys, "block").startswith(
         "You haven't blocked anyone. To block someone: passby neighbour block "
@@ -292,7 +294,7 @@ def test_a_malformed_or_unknown_id_is_refused(
     assert street[0].refuses(capsys, code, *words.split())
 
 
-def test_a_chain_is_listed_by_the_name_of_its_author(neighbours: Pair, capsys: Capture) -> None:
+def test_ledger_log_filters_entries_by_author_name(neighbours: Pair, capsys: Capture) -> None:
     anna, bo = neighbours
     until(lambda: "Bo " in anna.shows(capsys, "ledger", "heads"))
     entries = anna.says(capsys, "ledger", "log", "--author", "bo", "--limit", "2")
@@ -323,7 +325,7 @@ def test_the_ledger_can_be_inspected_and_exported(
     assert chairs["payload"]["name"] == "Garden chairs"
 
 
-def test_an_import_lists_valid_rows_and_reports_invalid_ones(
+def test_a_csv_import_publishes_valid_rows_and_reports_invalid_ones(
     street: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
     anna, _ = street
@@ -357,7 +359,7 @@ def test_reimporting_a_file_with_relative_dates_creates_no_new_listings(
     assert anna.says(capsys, "book", "--category", "food/brewing")["lots"] == lots
 
 
-def test_a_relative_date_option_counts_from_now_regardless_of_the_files_age(
+def test_a_relative_date_in_an_import_option_counts_from_now_not_from_the_files_date(
     street: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
     anna, _ = street
@@ -399,7 +401,7 @@ def test_starting_on_a_port_in_use_fails_and_names_the_port(
     assert Home.open(one.path).daemon_pid() is None
 
 
-def test_a_block_survives_a_restart_and_is_included_in_a_backup(
+def test_a_blocked_subnet_survives_a_restart_and_is_included_in_a_backup(
     tmp_path: Path, capsys: Capture
 ) -> None:
     anna = Neighbour(tmp_path / "a", "Anna", "52.375,4.884")

@@ -341,7 +341,7 @@ def test_an_import_without_a_daemon_exits_with_not_running(
     assert run(["import", str(table), "--home", str(home)]) == 3
 
 
-def test_a_dry_run_needs_no_daemon_and_names_bad_rows_by_line(
+def test_an_import_dry_run_needs_no_daemon_and_reports_bad_rows_by_line_number(
     home: Path, capsys: Capture, tmp_path: Path
 ) -> None:
     table = tmp_path / "lots.csv"
@@ -405,7 +405,7 @@ def test_ctrl_c_ends_quietly_with_130(home: Path) -> None:
         assert child.returncode == 130
 
 
-def test_rules_can_be_added_and_removed_while_the_node_is_stopped(
+def test_automation_rules_can_be_added_and_removed_while_the_node_is_stopped(
     home: Path, capsys: Capture
 ) -> None:
     def rule(*words: str) -> int:
@@ -421,7 +421,9 @@ def test_rules_can_be_added_and_removed_while_the_node_is_stopped(
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only a machine with Linux takes guests")
 @pytest.mark.system
-def test_a_guest_link_says_which_browsers_can_open_it(home: Path, capsys: Capture) -> None:
+def test_host_add_says_whether_the_guests_invite_link_works_on_other_devices(
+    home: Path, capsys: Capture
+) -> None:
     assert run(["--home", str(home), "host", "on"]) == 0
     assert run(["--home", str(home), "host", "add", "Marta", "--anyway"]) == 0
     assert "only in a browser on this computer" in capsys.readouterr().err
@@ -438,7 +440,9 @@ def test_upgrade_explains_the_steps_if_no_upgrade_has_run_yet(home: Path, capsys
     assert [word in shown for word in (" down", "install the new", " up")] == [True] * 3
 
 
-def test_a_rollback_warns_about_the_limits_of_the_old_version(home: Path, capsys: Capture) -> None:
+def test_upgrade_warns_that_the_node_may_be_read_only_at_first_after_a_rollback(
+    home: Path, capsys: Capture
+) -> None:
     shutil.copy(Path(__file__).parents[2] / "ledger" / "schemas" / "9.db", home / "passby.db")
     Upgrade(home).run()
     me = Author("me")

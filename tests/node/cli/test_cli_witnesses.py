@@ -28,7 +28,7 @@ def line_of(home: Neighbour, capsys: Capture) -> str:
     return line
 
 
-def test_a_policy_is_written_and_checked_without_a_daemon(
+def test_a_witness_policy_file_can_be_shown_and_validated_without_a_daemon(
     street: list[Neighbour], capsys: Capture
 ) -> None:
     _, bo, carl = street
@@ -59,7 +59,7 @@ def test_a_policy_is_written_and_checked_without_a_daemon(
     assert carl.says(capsys, "config", "get", "witness") == {"witness": False}
 
 
-def test_a_buyer_waits_for_the_witness_and_checks_again_before_paying(
+def test_trade_check_passes_only_once_the_buyers_required_witness_has_cosigned(
     street: list[Neighbour], capsys: Capture
 ) -> None:
     anna, bo, carl = street

@@ -20,7 +20,7 @@ def test_a_sentence_with_a_daily_discount_publishes_a_falling_price(
     assert "christmas tree" in told(anna, capsys, "book --own")
 
 
-def test_part_of_a_listing_is_requested_and_bid_on_at_a_unit_price(
+def test_free_text_can_request_part_of_a_listing_bid_per_unit_and_change_the_unit_price(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
@@ -222,7 +222,9 @@ def test_asking_for_other_goods_does_not_accept_an_open_quote(pair: Pair, capsys
     assert "wardrobe" in told(bo, capsys, "I'll take the wardrobe")
 
 
-def test_a_pickup_code_is_never_published(pair: Pair, capsys: Capture) -> None:
+def test_a_sentence_that_contains_a_pickup_code_is_not_published_as_a_listing(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell camping tent for 7 euro")
     finds(bo, capsys, "camping tent")

@@ -156,7 +156,7 @@ def test_garage_add_redirects_an_item_description_to_item_add(
     assert f"passby item add {said}" in capsys.readouterr().err
 
 
-def test_a_track_without_a_time_column_is_refused_and_the_column_is_named(
+def test_a_gps_track_csv_without_a_time_column_is_refused_and_the_column_is_named(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     track = tmp_path / "track.csv"

@@ -1,4 +1,4 @@
-"""The documented tree covers every command once, and changes neither aliases nor sentences."""
+"""The help lists every command once, and aliases and free-text sentences still work."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def test_an_alias_reports_an_unknown_option_exactly_like_its_documented_command(
         ("thing bike", "thing bike"),  # `item bike` would be a sentence
     ],
 )
-def test_hints_use_the_documented_spelling(line: str, expected: str) -> None:
+def test_hints_replace_command_aliases_with_the_documented_names(line: str, expected: str) -> None:
     assert Session(None, as_json=False).line(line) == f"passby {expected}"
     assert documented(expected) == expected
 

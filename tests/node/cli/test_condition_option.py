@@ -31,6 +31,6 @@ def test_a_listings_condition_grade_can_be_published_searched_for_and_edited(
         assert not is_found(f"--condition {other}")
 
 
-def test_a_wanted_listing_cannot_ask_for_a_grade(pair: Pair, capsys: Capture) -> None:
+def test_a_wanted_listing_cannot_have_a_condition_grade(pair: Pair, capsys: Capture) -> None:
     error = refused(pair[0], capsys, "request --title Kayak --condition good")
     assert "Only an offer of a used item can have a grade." in error[0]

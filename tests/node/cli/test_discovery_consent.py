@@ -81,7 +81,7 @@ def test_start_asks_about_public_discovery_when_it_creates_a_data_directory(tmp_
     assert is_on(tmp_path / "h")
 
 
-def test_start_does_not_ignore_a_flag_that_contradicts_the_setting(
+def test_start_refuses_a_discovery_flag_that_contradicts_the_saved_setting(
     tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = ("--home", str(tmp_path / "h"))
@@ -133,7 +133,7 @@ def test_config_set_shows_different_notices_for_dht_and_public_discovery(
 
 
 @pytest.mark.e2e
-def test_a_backup_does_not_carry_consent_to_another_device(
+def test_restoring_a_backup_leaves_public_discovery_off_until_the_user_consents_again(
     tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     old, backup, words = ("--home", str(tmp_path / "old")), tmp_path / "backup", tmp_path / "words"

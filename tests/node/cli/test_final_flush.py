@@ -26,7 +26,7 @@ def closed_output(request):
 
 
 @pytest.mark.parametrize("args", [["status"], ["status", "--json"], ["status", "--unknown"]])
-def test_an_error_keeps_its_exit_code_when_nobody_reads_the_message(closed_output, args):
+def test_an_error_keeps_its_exit_code_if_the_output_pipe_or_terminal_is_closed(closed_output, args):
     expected = run(*args, capture_output=True).returncode
     assert expected > 1
     assert run(*args, stdout=closed_output, stderr=closed_output).returncode == expected

@@ -29,7 +29,7 @@ PASSBY = [sys.executable, "-m", "passby.node.cli"]
 
 @pytest.fixture(scope="module")
 def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Neighbour]:
-    """A running node whose data directory has a space, an apostrophe and a Latin-1 byte."""
+    """A running node whose data directory's name has a space, an apostrophe and a Latin-1 byte."""
     node = Neighbour(tmp_path_factory.mktemp("a") / f"Ann's $x & {LATIN_1}", "Ann", "52.375,4.884")
     try:
         started = typed(node, "up", "--detach")
@@ -48,7 +48,7 @@ def typed(node: Neighbour, *words: str, **env: str) -> subprocess.CompletedProce
 
 
 def hints(node: Neighbour, capsys: Capture, *words: str) -> list[str]:
-    """Return the commands that a command prints at the ends of its lines."""
+    """Run a command, and return the follow-up commands that its output suggests."""
     capsys.readouterr()
     run([*words, "--home", str(node.path)])
     return re.findall(r"(?m)\bpassby [a-z].* --home .*", "".join(capsys.readouterr()))
@@ -107,7 +107,7 @@ def test_output_is_transliterated_to_the_terminal_encoding_but_exports_stay_utf_
     assert "Łóżko" in json.dumps(exported, ensure_ascii=False)
 
 
-def test_files_may_have_names_in_another_encoding(
+def test_import_export_and_watch_accept_file_names_that_are_not_utf_8(
     ann: Neighbour, capsys: Capture, tmp_path: Path
 ) -> None:
     folder = tmp_path / LATIN_1

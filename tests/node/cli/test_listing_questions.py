@@ -1,4 +1,4 @@
-"""A question about a listing can be answered at a prompt, and by a script."""
+"""The CLI asks the user to clarify an ambiguous new listing, on a terminal or in a script."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def published(home, *words: str) -> dict:
 
 
 def answers(home, line: str) -> list[list[str]]:
-    """Run a command that must ask, and return the command lines that it suggests."""
+    """Assert that an ambiguous command is refused, and return the alternatives that it prints."""
     code, output, changes = typed(home, *shlex.split(line))
     assert (code, changes) == (2, []), output
     lines = [shlex.split(one, comments=True) for one in output.splitlines()[1:] if "passby " in one]

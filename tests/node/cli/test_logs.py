@@ -57,7 +57,7 @@ def test_filters_select_records_across_rotated_files(
     assert [json.loads(line)["event"].split()[0] for line in lines] == expected
 
 
-def test_text_output_shows_fields_and_cannot_control_the_terminal(home: Home) -> None:
+def test_text_output_shows_log_fields_without_raw_escape_sequences(home: Home) -> None:
     output = _logs(home)
     assert "peer=12D3KooWBen" in output
     assert "\x1b[2J" not in output

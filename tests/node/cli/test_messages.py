@@ -16,7 +16,7 @@ LADDER = ["offer", "Ladder", "--category", "tools/ladder", "--price", "10EUR"]
 CHAIR = ["offer", "Chair", "--category", "furniture/chair", "--price", "5EUR"]
 
 
-def test_a_question_is_asked_and_answered_by_listing_title_and_name(
+def test_chat_commands_find_a_conversation_by_listing_title_or_person_name(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
@@ -43,7 +43,9 @@ def test_a_question_is_asked_and_answered_by_listing_title_and_name(
     assert thread[0]["about"] == trade
 
 
-def test_a_price_can_be_sent_in_a_trade_that_has_no_messages(pair: Pair, capsys: Capture) -> None:
+def test_a_price_as_the_first_message_of_a_trade_is_sent_as_plain_chat_text(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     ladder = anna.says(capsys, *LADDER)["id"]
     until(lambda: ladder in [lot["id"] for lot in bo.says(capsys, "book")["lots"]])
@@ -52,7 +54,9 @@ def test_a_price_can_be_sent_in_a_trade_that_has_no_messages(pair: Pair, capsys:
     assert (sent["last"]["kind"], sent["last"]["text"]) == ("say", "8 euro")
 
 
-def test_a_message_is_sent_if_the_last_listing_disappears_meanwhile(tmp_path, capsys, monkeypatch):
+def test_a_message_is_sent_even_if_the_only_listing_sells_out_during_the_command(
+    tmp_path, capsys, monkeypatch
+):
     with joined(tmp_path, "Anna", "Bo") as (anna, bo):
         ladder = anna.says(capsys, *LADDER)["id"]
         until(lambda: bo.says(capsys, "book")["lots"])

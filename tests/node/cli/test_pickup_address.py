@@ -1,4 +1,4 @@
-"""A seller and a driver in Yorkshire trade in pounds on nodes that default to euros."""
+"""Selling car supplies to a passing driver in the CLI: pickup address, car models and alerts."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def wait_for_unread(node: Neighbour, command: str) -> None:
 
 
 def hint(node: Neighbour, capsys: Capture, command: str) -> list[str]:
-    """Wait for a notification with this command, and return the arguments that `news` prints."""
+    """Wait for a notification that suggests `command`, and return the suggested arguments."""
     wait_for_unread(node, f"passby {command} ")
     start = f"passby {documented(command)} "
     (line,) = (line for line in told(node, capsys, "news").splitlines() if f"    {start}" in line)

@@ -1,4 +1,4 @@
-"""An ambiguous place is a menu on a terminal, and an error with choices in a script."""
+"""An ambiguous town name opens a menu on a terminal, and is an error with choices in a script."""
 
 from __future__ import annotations
 

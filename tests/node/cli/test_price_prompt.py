@@ -69,12 +69,12 @@ def test_the_suggested_price_for_half_a_bag_uses_half_of_the_original_price(
     assert curve(jo, name)[0] < 2200
 
 
-def test_an_unknown_original_price_leads_to_a_token_price_suggestion(jo: Neighbour) -> None:
+def test_a_small_nominal_price_is_suggested_if_the_original_price_is_unknown(jo: Neighbour) -> None:
     assert "token price" in at_terminal(jo, "sunscreen, expires in 3 weeks", "no idea\n")
     assert curve(jo, "sunscreen") == (200, 0)
 
 
-def test_the_user_can_type_another_price(jo: Neighbour) -> None:
+def test_the_user_can_decline_the_suggested_price_and_type_a_fixed_one(jo: Neighbour) -> None:
     at_terminal(jo, "offer yeast, expires in 3 weeks, cost 2 euro new", "no\nhmm\n1 euro")
     (lot,) = until(lambda: offers(jo, "yeast"))
     assert (lot["price"]["minor"], lot["price"].get("knots") or None) == (100, None)

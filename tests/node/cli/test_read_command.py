@@ -1,4 +1,4 @@
-"""`passby dev read` shows the request that a sentence leads to, and sends nothing."""
+"""`passby dev read` previews the API request for a free-text command without executing it."""
 
 from __future__ import annotations
 

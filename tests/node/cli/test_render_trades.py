@@ -50,7 +50,7 @@ def test_cancelling_a_pending_request_prints_request_withdrawn(pair: Pair, capsy
     assert told(bo, capsys, f"trade cancel {trade_id}").startswith("Request withdrawn: APC UPS\n")
 
 
-def test_a_notification_names_the_current_title(pair: Pair, capsys: Capture) -> None:
+def test_a_bid_notification_uses_the_listings_edited_title(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     lot_id = anna.says(capsys, "offer", "--title", "Dell moniter", "--price", "60EUR")["id"]
     anna.says(capsys, "listing", "edit", lot_id, "--title", "Dell monitor")

@@ -77,7 +77,9 @@ def test_a_choice_between_listings_can_be_aborted(pair: Pair, capsys: Capture) -
     assert len(anna.says(capsys, "book", "--own", "sofa")["lots"]) == 2
 
 
-def test_a_short_delivery_is_confirmed_and_partly_refunded(pair: Pair, capsys: Capture) -> None:
+def test_receiving_fewer_items_than_ordered_is_recorded_and_partly_refunded(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell 10 eggs, 50 cents each")
     finds(bo, capsys, "eggs")
@@ -193,7 +195,9 @@ def test_free_text_can_propose_a_swap_and_answer_a_request_to_borrow(
     until(lambda: "I will take" in told(bo, capsys, "messages"))
 
 
-def test_a_message_that_names_a_price_suggests_a_price_change(pair: Pair, capsys: Capture) -> None:
+def test_a_sellers_reply_that_names_a_price_suggests_repricing_the_listing(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell wall paint for 12 euro")
     finds(bo, capsys, "wall paint")

@@ -41,7 +41,7 @@ def test_a_price_change_in_english_or_german_is_parsed_as_a_signed_percentage(
         ("all 100% off", "above -100%"),
     ],
 )
-def test_an_unclear_change_is_rejected(text: str, complaint: str) -> None:
+def test_an_ambiguous_or_invalid_percentage_change_is_rejected(text: str, complaint: str) -> None:
     with pytest.raises(UsageError, match=complaint):
         percent_of(text.split(), None)
 

@@ -1,4 +1,4 @@
-"""Input that the root command group must not pass to the sentence parser."""
+"""Unknown help topics and internal commands are errors, and the radius setting accepts units."""
 
 from __future__ import annotations
 

@@ -132,7 +132,7 @@ def test_a_ride_to_the_station_is_requested_and_found(pair: Pair, capsys: Captur
     assert trade_of(anna, capsys, "ride")["legs"][0]["lot"] == lot["id"]
 
 
-def test_a_shop_reimports_its_stock_list(pair: Pair, capsys: Capture) -> None:
+def test_reimporting_a_stock_csv_updates_the_changed_price(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     table = anna.path.parent / "shop.csv"
     table.write_text("name,price,amount\nsoap,2 EUR,10\ncandles,4 EUR,5\n", "utf-8")
@@ -154,7 +154,7 @@ def test_notifications_missed_while_away_are_shown_once(pair: Pair, capsys: Capt
     assert "still there?" not in told(anna, capsys, "what happened while I was away")
 
 
-def test_a_node_uses_the_configured_language(pair: Pair, capsys: Capture) -> None:
+def test_cli_output_uses_the_configured_language(pair: Pair, capsys: Capture) -> None:
     _, bo = pair
     told(bo, capsys, "config set language de")
     try:
@@ -164,7 +164,9 @@ def test_a_node_uses_the_configured_language(pair: Pair, capsys: Capture) -> Non
     assert bo.says(capsys, "mine", "Fahrrad")["lots"][0]["total_minor"] == 4000
 
 
-def test_the_first_requester_gets_the_item(pair: Pair, capsys: Capture, tmp_path: Path) -> None:
+def test_the_sentence_accept_the_first_accepts_the_earlier_of_two_requests(
+    pair: Pair, capsys: Capture, tmp_path: Path
+) -> None:
     anna, bo = pair
     cem = Neighbour(tmp_path / "c", "Cem", "52.376,4.884")
     try:

@@ -56,7 +56,9 @@ def test_a_loan_shows_its_end_date_even_if_the_borrower_suggests_another(
     assert "The loan runs for" in told(anna, capsys, "lend my drill for free until 23:58")
 
 
-def test_a_typed_period_becomes_the_return_date(pair: Pair, capsys: Capture) -> None:
+def test_borrowing_for_a_number_of_days_suggests_the_matching_return_date(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     assert "a fixed duration and price" in told(anna, capsys, "lend my sander for 5 euros a day")
     assert "3 days, 6.00 EUR" in told(anna, capsys, "lend my jigsaw, 2 euro a day, for 3 days")

@@ -23,7 +23,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
 
 @pytest.fixture
 def says(capsys: Capture, monkeypatch: pytest.MonkeyPatch):
-    """Return a function that runs a sentence twice: declined (nothing is sent), then confirmed."""
+    """Return a function that declines, then confirms a command, and asserts on its preview."""
 
     def typed(who, line: str, answers: str) -> tuple[int, str]:
         with monkeypatch.context() as patch:
@@ -123,7 +123,7 @@ def test_a_sentence_with_several_actions_runs_all_if_confirmed_and_otherwise_lis
     says(tom, "receive toaster --money --paid 5", "waives the remaining 2.00 EUR")
 
 
-def test_accepting_previews_the_buyers_note_and_a_rating_before_payment_is_only_saved(
+def test_accepting_previews_the_buyers_message_and_a_rating_before_payment_is_deferred(
     pair: Pair, capsys: Capture, says
 ) -> None:
     ida, tom = pair

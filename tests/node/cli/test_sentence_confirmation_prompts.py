@@ -1,4 +1,4 @@
-"""On a terminal, free text is previewed before anything is signed, wherever its options stand."""
+"""On a terminal, free text is previewed before anything is signed, even when mixed with options."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.e2e
 
 
 def declined(home, line):
-    """Run a command as on a terminal, answer no, and return its output."""
+    """Decline a command's prompt, assert that it changed nothing, and return its output."""
     with (
         mock.patch.object(Session, "can_ask", new=True),
         mock.patch.object(click, "confirm", side_effect=click.Abort),

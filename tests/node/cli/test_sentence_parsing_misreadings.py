@@ -50,7 +50,9 @@ def test_a_message_goes_to_the_conversation_about_the_item_that_it_names(
     assert "about honey" in told(bo, capsys, "say thanks for the honey")
 
 
-def test_a_new_time_of_day_applies_to_the_agreed_day(pair: Pair, capsys: Capture) -> None:
+def test_rescheduling_with_only_a_time_keeps_the_day_of_the_pickup_window(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell armchair for 40 euro, tomorrow 18:00-20:00")
     finds(bo, capsys, "armchair")
@@ -123,7 +125,7 @@ def test_a_reply_applies_to_the_pending_bid_or_trade(pair: Pair, capsys: Capture
     assert "5 out of 5: lovely" in told(bo, capsys, "thanks anna, lovely, 5 stars")
 
 
-def test_a_decline_includes_its_reason_and_cancelling_an_agreed_trade_asks_first(
+def test_an_apology_declines_a_pending_request_but_asks_before_cancelling_an_agreed_trade(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

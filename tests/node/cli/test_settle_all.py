@@ -49,7 +49,9 @@ def test_all_debts_to_one_person_can_be_paid_confirmed_and_exported_together(
     assert len(told(bo, capsys, "totals all --csv --only purchases").splitlines()) == 3
 
 
-def test_debts_in_both_directions_are_kept_apart(pair: Pair, capsys: Capture) -> None:
+def test_confirming_all_payments_from_a_person_leaves_the_debt_to_that_person_open(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     _sell(pair, capsys, "honey", "4EUR")
     _sell(pair, capsys, "quince jelly", "1EUR")

@@ -1,4 +1,4 @@
-"""`later` never silently drops a day that it cannot parse."""
+"""`trade reschedule` never silently drops a day that it cannot parse."""
 
 from __future__ import annotations
 

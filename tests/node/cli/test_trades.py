@@ -229,7 +229,9 @@ def test_the_book_command_lists_the_nearest_offers_first_with_all_their_details(
     assert "has ended" in bo.refuses(capsys, 4, "book", jam["id"][:8])
 
 
-def test_swaps_and_loans_are_labelled_in_every_view(pair: Pair, capsys: Capture) -> None:
+def test_swaps_and_loans_are_labelled_in_listing_route_and_trade_output(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     rye = ["give", "Rye bread", "--category", "own/bread", "--swap", "6 pieces of food/eggs"]
     drill = ["offer", "Drill", "--category", "own/drill", "--price", "5EUR", "--lend", "1 day"]
@@ -259,7 +261,7 @@ def test_swaps_and_loans_are_labelled_in_every_view(pair: Pair, capsys: Capture)
         anna.says(capsys, "close", lot["id"][:8])
 
 
-def test_natural_phrasings_of_days_and_pickup_codes_are_understood(
+def test_repeat_accepts_synonyms_of_weekly_and_handover_takes_the_code_as_arguments(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

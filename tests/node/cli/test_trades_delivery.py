@@ -26,7 +26,7 @@ def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Neighbour]
             one.down()
 
 
-def test_a_carrier_delivers_goods_and_returns_them_if_nobody_is_home(
+def test_a_carrier_returns_undelivered_goods_and_the_seller_relists_them(
     street: list[Neighbour], capsys: Capture
 ) -> None:
     anna, bo, cyd = street

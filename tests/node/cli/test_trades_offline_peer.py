@@ -1,4 +1,4 @@
-"""Everyday changes between two nodes that are rarely online at the same time, over TCP."""
+"""Listing edits and trade steps reach a peer that was offline when they were made."""
 
 from __future__ import annotations
 
@@ -123,7 +123,7 @@ def test_a_bid_is_answered_while_the_bidder_is_offline(pair: Pair, capsys: Captu
     assert found["legs"][0]["total_minor"] == 700
 
 
-def test_offers_and_peers_survive_a_change_of_location_and_name(
+def test_a_peer_sees_the_sellers_new_location_and_name_on_an_existing_offer(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

@@ -29,6 +29,7 @@ def told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleQueue[LocalEr
 
 
 def opens_by(folder: Path, *lines: str) -> None:
+    """Write a fake `xdg-open` into `folder` that runs the given shell lines."""
     program = folder / "xdg-open"
     program.write_text("\n".join(["#!/bin/sh", f"cd '{folder}'", *lines, ""]))
     program.chmod(0o700)

@@ -1,4 +1,4 @@
-"""Builds four broken set-ups around one real node, and prints what the node reports, as JSON.
+"""Gives a node three unreachable peers and a wrong clock, and prints its diagnostics as JSON.
 
 Run this only in an empty network namespace, because it adds a firewall rule.
 """

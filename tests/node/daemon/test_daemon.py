@@ -72,7 +72,7 @@ class Daemon:
         return self.process
 
     def said(self) -> str:
-        """Return the log."""
+        """Return the contents of the daemon's log file."""
         path = self.home.log_path
         return path.read_text() if path.exists() else ""
 

@@ -1,4 +1,4 @@
-"""Broken set-ups can be diagnosed from the `info` log, `peers` and the metrics of a real node."""
+"""Failed connections and a wrong clock show up in a real node's log, `peers` and metrics."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ def test_rotation_bounds_the_files_and_retains_the_newest_lines(tmp_path: Path) 
         assert list(reader.existing_lines()) == lines[-40:]
 
 
-def test_a_follower_sees_each_line_once_across_rotation_and_deletion(tmp_path: Path) -> None:
+def test_tailing_the_log_yields_each_line_once_across_rotation_and_deletion(tmp_path: Path) -> None:
     path = tmp_path / "log"
     writer = LogWriter(path, max_bytes=100)
     with closing(LogReader(path)) as reader:

@@ -1,4 +1,4 @@
-"""How a daemon exits, is restarted, and reports failed runs."""
+"""How a daemon exits, is restarted, and reports its earlier crashes."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def daemon(tmp_path: Path) -> Iterator[Daemon]:
 
 
 @pytest.mark.e2e
-def test_a_killed_node_keeps_its_data_and_reports_the_failed_run(daemon: Daemon) -> None:
+def test_a_killed_node_keeps_its_data_and_reports_the_crash_after_a_restart(daemon: Daemon) -> None:
     process = daemon.up()
     lots = daemon.offer(2)
     process.send_signal(signal.SIGKILL)
@@ -52,7 +52,7 @@ def test_a_killed_node_keeps_its_data_and_reports_the_failed_run(daemon: Daemon)
 
 
 @pytest.mark.e2e
-def test_a_refused_start_is_not_recorded_as_a_failed_run(daemon: Daemon) -> None:
+def test_a_start_that_fails_on_a_port_in_use_is_not_recorded_as_a_crash(daemon: Daemon) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         _code, message, _hint = daemon.refusal("--listen", f"/ip4/127.0.0.1/tcp/{port}")
@@ -91,7 +91,9 @@ def test_an_unreadable_run_history_does_not_prevent_startup(daemon: Daemon) -> N
 
 
 @pytest.mark.slow
-def test_only_the_last_days_failed_runs_are_reported_and_history_is_bounded(tmp_path: Path) -> None:
+def test_only_crashes_of_the_last_24_hours_are_reported_and_their_history_is_bounded(
+    tmp_path: Path,
+) -> None:
     now_ms = 10 * DAY_MS
     runs = DaemonRuns(tmp_path / "runs.json", lambda: now_ms)
     for number in range(RUNS_KEPT + 5):

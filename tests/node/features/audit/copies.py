@@ -24,7 +24,7 @@ Capture = pytest.CaptureFixture[str]
 
 
 class Market:
-    """A buyer and a seller with one trade, and Zoë, who has six entries and takes no part."""
+    """Sample chains: a buyer and a seller with one trade, and Zoë, a bystander with six entries."""
 
     def __init__(self) -> None:
         self.deal = Deal.between(Party("ben"), [Party("anna")]).agree()

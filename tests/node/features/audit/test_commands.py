@@ -62,6 +62,7 @@ class Town:
         return run(["--home", str(self.path), *words])
 
     def hold(self, *chains: Iterable[Any]) -> None:
+        """Store the given chains in this data directory's ledger."""
         store = SqliteStore.open(Home.open(self.path).database_path)
         try:
             for chain in chains:
@@ -89,7 +90,7 @@ def said(capsys: Capture) -> Any:
     return json.loads(capsys.readouterr().out)
 
 
-def test_the_json_of_an_audit_keeps_its_keys(town: Town, capsys: Capture) -> None:
+def test_the_json_output_of_audit_has_the_documented_keys(town: Town, capsys: Capture) -> None:
     assert town.run("audit", "--json") == 0
     told = said(capsys)
     assert set(told) >= KEYS

@@ -52,7 +52,9 @@ def test_a_complete_export_does_not_hide_the_truncation_of_a_later_one(
     assert report["findings"][0]["text"] == "the export is truncated: it has 2 of 3 chains"
 
 
-def test_an_export_in_an_older_format_passes_the_audit_with_a_note(capsys: Capture) -> None:
+def test_an_older_export_that_does_not_declare_its_size_passes_the_audit_with_a_caveat(
+    capsys: Capture,
+) -> None:
     code, output = passby(capsys, "audit", SAMPLE)
     assert (code, "worth knowing: this export does not record its extent" in output) == (0, True)
     assert "may be missing" not in passby(capsys, "ledger", "heads", "--from", SAMPLE)[1]

@@ -1,4 +1,4 @@
-"""An export is audited like a database, and every change to it is located."""
+"""An export is audited like a database, and the audit reports which line was altered."""
 
 from __future__ import annotations
 

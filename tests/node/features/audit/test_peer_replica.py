@@ -68,7 +68,9 @@ async def refusal(monkeypatch: pytest.MonkeyPatch) -> str:
     return raised.value.message
 
 
-async def test_an_older_peer_is_reported_as_too_old(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_comparison_with_a_peer_without_the_protocol_says_its_version_is_too_old(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(ReplicaServer, "__init__", lambda *_: None)
     assert "their passby version is too old" in await refusal(monkeypatch)
 

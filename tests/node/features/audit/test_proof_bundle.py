@@ -99,7 +99,7 @@ def test_a_listing_bundle_spans_from_the_offer_to_its_last_entry(
     assert seqs == [1, 3, 4, 6, 7]
 
 
-def test_an_entry_bundle_includes_the_payload_and_the_genesis() -> None:
+def test_a_bundle_for_one_entry_includes_its_payload_and_the_chains_first_entry() -> None:
     anna, _ = shop()
     shown = checked(held(anna), BundleSubject.ENTRY, anna.records[4].entry.id)
     records = [record for run in shown.bundle.runs for record in run]
@@ -203,7 +203,7 @@ def test_a_bundle_for_an_unknown_subject_is_refused() -> None:
             gather(store, about, subject)
 
 
-def test_a_store_with_gaps_cannot_produce_a_bundle() -> None:
+def test_building_a_bundle_fails_if_an_entry_of_the_listing_is_missing() -> None:
     anna, lot = shop()
     store = held(anna)
 
@@ -267,7 +267,9 @@ def test_every_flipped_bit_of_a_file_is_refused(name: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", list(SAMPLES))
-def test_every_flipped_bit_is_refused_even_with_a_recomputed_hash(name: str) -> None:
+def test_a_flipped_bit_outside_the_subject_type_is_refused_despite_a_recomputed_hash(
+    name: str,
+) -> None:
     data = SAMPLES[name][:-HASH_BYTES]
     for at in range(len(data)):
         for bit in range(8):
@@ -346,7 +348,7 @@ def test_reordered_or_omitted_entries_are_refused(
         check_bundle(encode_bundle(change(bundle)), T0)
 
 
-def test_a_bundle_missing_a_range_of_entries_is_refused_or_at_worst_reported_incomplete() -> None:
+def test_omitting_entries_from_a_bundle_is_detected_only_for_the_offer_or_a_stock_gap() -> None:
     anna, lot = shop()
     anna.adjust(lot, 1)
     bundle = gather(held(anna), BundleSubject.LOT, lot.entry.id)

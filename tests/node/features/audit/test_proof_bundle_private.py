@@ -88,7 +88,9 @@ def test_overselling_to_two_private_buyers_yields_a_proof(tmp_path: Path, capsys
     assert proven["kind"] == "STOCK"
 
 
-def test_a_forked_trade_chain_yields_a_proof(tmp_path: Path, capsys: Capture) -> None:
+def test_a_private_buyers_fork_yields_a_proof_that_does_not_identify_the_buyer(
+    tmp_path: Path, capsys: Capture
+) -> None:
     anna = Writer("Anna")
     sale = Purchase("Bo", anna, anna.offer_watch())
     sale.deal.agree()
@@ -101,7 +103,7 @@ def test_a_forked_trade_chain_yields_a_proof(tmp_path: Path, capsys: Capture) ->
 
 
 async def assert_clean_audit(bystander: Household, trade: bytes, *sellers: Household) -> None:
-    """Wait until the bystander has all steps of a private trade, and audit its ledger."""
+    """Wait until a third party has synced a private trade, and assert that its audit is clean."""
     chains, seller = bystander.participant.chains, sellers[0].participant.chains
     await eventually(lambda: chains.reader.record(trade) is not None)
     proposal = chains.reader.record(trade)
@@ -122,7 +124,9 @@ async def assert_clean_audit(bystander: Household, trade: bytes, *sellers: House
 
 
 @pytest.mark.parametrize("kind", ["settled", "cancelled", "loan"])
-async def test_a_bystanders_audit_has_no_findings(kind: str, tmp_path: Path) -> None:
+async def test_a_third_partys_audit_of_a_private_trade_has_no_findings(
+    kind: str, tmp_path: Path
+) -> None:
     async with street(MemoryMaker(), tmp_path) as lane:
         anna, ben, cleo = await lane.settle("Anna", "Ben", "Cleo")
         pair = Pair(Trader(anna), Trader(ben), lane)

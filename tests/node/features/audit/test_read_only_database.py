@@ -136,7 +136,7 @@ def test_audit_reports_an_unsupported_database_as_unsupported_rather_than_damage
     assert (code, message in output) == (78, True)
 
 
-def test_a_file_that_changes_while_it_is_read_gives_no_result(tmp_path: Path) -> None:
+def test_reading_a_database_file_fails_if_it_changes_meanwhile(tmp_path: Path) -> None:
     path = Market().write(tmp_path / "passby.db")
     with pytest.raises(LocalError, match="changed while it was being read"), open_database(path):
         alter(path, "CREATE TABLE grown (a)")

@@ -86,7 +86,7 @@ async def test_user_text_is_escaped_in_a_receipt_and_in_a_terminal(lane: Street)
     assert not any(mark in line for line in evidence_lines(told) for mark in "\x1b\u202e")
 
 
-async def test_dispute_evidence_shows_each_sides_signed_amounts_and_comments(lane: Street) -> None:
+async def test_dispute_evidence_shows_each_sides_signed_amount_and_the_chat(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await handed(ann, ben)
     await ben.participant.trading.trade_service.receive(trade, 100)

@@ -266,7 +266,7 @@ def fork_at(holder: Device, of: Device) -> None:
 
 
 @pytest.mark.e2e
-def test_a_harmless_fork_is_resolved_publicly_and_the_device_can_write_again(
+def test_resolving_a_fork_without_trades_unfreezes_the_device_locally_and_on_a_peer(
     phone: Device, tmp_path: Path, capsys: Capture
 ) -> None:
     give = ["give", "Old chairs", "--amount", "4 pieces", "--category", "furniture"]
@@ -308,7 +308,7 @@ def test_a_harmless_fork_is_resolved_publicly_and_the_device_can_write_again(
 
 
 def forked(phone: Device, *, binding: bool = False) -> list[str]:
-    """Give the phone one branch of its chain and proof of another. Return both ids."""
+    """Fork the phone's chain in its ledger, and return the ids of the two conflicting entries."""
     key, home = phone.home.ledger_key(), phone.home
     identity = Identity(key, "Anna", home.certificate, home.certificate_salt, bytes(32))
     cell = topic_cell(cell_at(52.375, 4.884))

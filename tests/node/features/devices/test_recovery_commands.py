@@ -20,7 +20,7 @@ pytestmark = pytest.mark.e2e
 
 
 class Again(Neighbour):
-    """A data directory that was created by a CLI command."""
+    """A `Neighbour` that skips `init`, so that a test can create or restore its data directory."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -156,7 +156,7 @@ def test_the_take_over_command_moves_a_lost_devices_listings_and_trades_to_the_n
     assert anna.says(capsys, "audit")["findings"] == []
 
 
-def test_a_buyers_replacement_device_renews_the_request_and_reimports_no_duplicates(
+def test_a_buyers_replacement_device_renews_the_trade_and_reimports_no_duplicate_listings(
     tmp_path: Path, capsys: Capture
 ) -> None:
     anna, lost = Neighbour(tmp_path / "a", "Anna", "52.377,4.884"), begun(tmp_path, "Bo")

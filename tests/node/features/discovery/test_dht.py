@@ -118,7 +118,7 @@ async def test_five_nodes_in_a_line_find_the_peers_in_their_cell() -> None:
 
 
 @pytest.mark.slow
-async def test_a_record_is_replicated_and_found_after_one_node_disconnects() -> None:
+async def test_a_provider_record_is_replicated_and_found_after_the_provider_disconnects() -> None:
     nodes = [make(str(n), AWAY) for n in range(4)]
     seeker, provider = make("seeker"), make("provider")
     async with chain(provider, *nodes, seeker):

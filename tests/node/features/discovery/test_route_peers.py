@@ -87,7 +87,7 @@ async def test_a_host_finds_peers_along_the_routes_of_its_guest(monkeypatch):
         assert list(guest.network.peers()) == [host.network.peer_id]
 
 
-async def test_an_area_without_nodes_costs_a_bounded_number_of_requests():
+async def test_searching_a_route_without_nodes_stops_after_a_bounded_number_of_requests():
     async with street(Libp2pMaker()) as lane:
         driver, _hub = await lane.settle("driver", "hub", home=HAARLEM)
         driver.participant.followed_chains.travel(

@@ -20,7 +20,7 @@ def offer(price):
 
 
 def notified(saved, checks):
-    """Return the prices that are reported for (time, offer) checks of a favourite."""
+    """Replay (time, offer) observations of a favourite, and return the prices reported as drops."""
     price = unit_price(saved, 0)
     watch, prices = PriceWatch(b"", 0, b"", saved.price, price, price), []
     for at_ms, current in checks:

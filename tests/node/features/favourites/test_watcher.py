@@ -1,4 +1,4 @@
-"""Favourites of a user who is never online together with the seller."""
+"""Price drops, availability and device sync of favourites, for users who are often offline."""
 
 from types import SimpleNamespace
 from unittest.mock import patch

@@ -235,7 +235,9 @@ def _is_paid(household: Household, trade: bytes) -> bool:
     return found is not None and found.legs[0].money_receipt is not None
 
 
-async def test_a_private_purchase_counts_for_its_parties_with_the_sum_paid(lane: Street) -> None:
+async def test_a_private_purchase_counts_in_the_totals_of_only_its_buyer_and_seller(
+    lane: Street,
+) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     trade = await agreed(ann, ben, await ann.list())
     await brought(ann, ben, trade)

@@ -108,7 +108,7 @@ class SimulatedDht:
         self.homes: dict[str, SimulatedHome] = {}
 
     def plant(self, key: bytes, records: dict[str, str]) -> None:
-        """Store records, given as peer id -> address, on the servers closest to a key."""
+        """Store provider records (peer id -> address) on the servers closest to a key."""
         servers = closest(self.servers, key)
         for peer, address in records.items():
             binary_id, packed = b58decode(peer), Multiaddr(address).to_bytes()
@@ -137,7 +137,7 @@ class _Stream:
 
 
 class SimulatedHome:
-    """The network, address source and participant of one node, as public discovery sees them."""
+    """A fake passby node that runs the real public discovery code against the simulated DHT."""
 
     state = "direct"
 

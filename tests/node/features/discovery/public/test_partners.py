@@ -49,7 +49,9 @@ async def test_searches_for_many_absent_partners_are_rate_limited(autojump_clock
         assert SEARCHES_BURST <= announcements <= SEARCHES_BURST + 900 * SEARCHES_PER_S
 
 
-async def test_a_seller_looks_up_the_buyer_only_after_accepting_and_until_they_connect() -> None:
+async def test_a_seller_looks_up_the_buyer_in_the_dht_only_between_accepting_and_connecting() -> (
+    None
+):
     async with street(MemoryMaker()) as lane:
         seller, shared, buyer = [await lane.open(name) for name in ("ann", "ben", "cleo")]
         await shared.join(seller, buyer)

@@ -86,7 +86,7 @@ async def test_a_node_that_has_been_alone_for_three_days_is_found_at_once_by_a_n
             assert ben.discovery.progress()["found"] == [ann.peer_id]
 
 
-async def test_only_the_home_cell_is_announced_and_it_is_looked_up_first(autojump_clock):
+async def test_route_cells_are_searched_after_the_home_cell_and_are_not_announced(autojump_clock):
     ann, ben = pair(SimulatedDht(4), ARNHEM)
     async with ben.running(), ann.running():
         await trio.sleep(20)
@@ -101,7 +101,9 @@ async def test_only_the_home_cell_is_announced_and_it_is_looked_up_first(autojum
         assert set(looked_up[7:]) == set(map(key_of, ann.routes))
 
 
-async def test_a_node_in_wide_mode_announces_only_the_centre_of_its_larger_cell(autojump_clock):
+async def test_a_node_with_a_coarsened_location_announces_only_the_centre_of_its_larger_cell(
+    autojump_clock,
+):
     cell = next(one for one in topics_around(HOME) if topics_around(one) != topics_around(HOME))
     ann = SimulatedHome(SimulatedDht(1), "ann", "90.1.0.2", cell=cell, wide=True)
     assert ann.topic != cell
@@ -157,7 +159,7 @@ async def test_manually_requested_searches_start_at_once_but_are_rate_limited(au
         assert EXTRA_ROUNDS_BURST <= rounds(ann) - before <= EXTRA_ROUNDS_BURST + 4 + 1
 
 
-async def test_neighbours_that_both_move_announce_again_and_meet_again(autojump_clock):
+async def test_peers_whose_ip_addresses_both_change_announce_again_and_reconnect(autojump_clock):
     ann, ben = pair(SimulatedDht(4))
     async with ann.running(), ben.running():
         await trio.sleep(300)
@@ -256,7 +258,9 @@ async def test_dialling_stops_with_enough_neighbours(autojump_clock):
 
 
 @pytest.mark.slow
-async def test_a_flood_causes_few_dials_and_does_not_hide_a_later_neighbour(autojump_clock):
+async def test_a_flood_of_fake_records_causes_few_dials_and_does_not_hide_a_later_peer(
+    autojump_clock,
+):
     dht = SimulatedDht(2)
     dht.plant(key_of(TOPIC), flood(1000))
     ann, ben = pair(dht)

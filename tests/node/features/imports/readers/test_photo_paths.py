@@ -1,4 +1,4 @@
-"""A table can only refer to photos inside its own directory."""
+"""An imported spreadsheet can only refer to photos inside its own directory."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from passby.node.features.imports.readers.photo_paths import photo_file, photos_
         ("", ()),
     ],
 )
-def test_photo_file_names_are_read_from_a_cell(cell: str, names: tuple[str, ...]) -> None:
+def test_photo_names_are_read_from_a_csv_cell(cell: str, names: tuple[str, ...]) -> None:
     assert photos_in(cell) == names
 
 

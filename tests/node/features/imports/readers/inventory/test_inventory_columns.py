@@ -96,7 +96,9 @@ def test_grocy_products_without_stock_data_are_refused(tmp_path: Path) -> None:
         read(tmp_path, json.dumps(PANTRY), "grocy.json")
 
 
-def test_a_sold_homebox_item_is_imported_as_handed_on(tmp_path: Path) -> None:
+def test_a_sold_homebox_item_is_imported_with_a_change_of_owner_in_its_history(
+    tmp_path: Path,
+) -> None:
     found = read(
         tmp_path,
         "HB.name,HB.location,HB.quantity,HB.sold_to,HB.sold_time,HB.sold_price\n"

@@ -26,7 +26,7 @@ FIRST = date(2020, 1, 1)
 
 
 class Had(NamedTuple):
-    """An item as one of the programs stores it."""
+    """The fields of an inventory item that an import must preserve."""
 
     name: str
     amount: int
@@ -59,7 +59,7 @@ def day_ms(day: date | None, *, is_end: bool = False) -> int | None:
 
 
 def seen(thing: ThingDraft) -> Had:
-    """Convert an imported item back to a `Had`, for comparison."""
+    """Return the fields of an imported item, for comparison with the expected ones."""
 
     def day(at_ms: int | None) -> date | None:
         return None if at_ms is None else datetime.fromtimestamp(at_ms / 1000, UTC).date()
