@@ -72,7 +72,7 @@ def own(one: Neighbour, capsys: Capture) -> dict[str, dict[str, Any]]:
 
 
 def asked(one: Neighbour, capsys: Capture, answer: str, *words: str) -> str:
-    """Run a command with the given answers on stdin, and return its output."""
+    """Run a CLI command with `answer` typed at its prompts, and return stdout and stderr."""
     capsys.readouterr()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Session, "can_ask", True)
@@ -129,7 +129,7 @@ def saved_in_one_column(table: str) -> str:
     return out.getvalue()
 
 
-def test_every_exported_table_round_trips(
+def test_exported_listings_can_be_reimported_on_the_same_node_and_on_a_new_node(
     anna: Neighbour, fresh: Neighbour, capsys: Capture, tmp_path: Path
 ) -> None:
     Image.new("RGB", (60, 40), "red").save(tmp_path / "saw.png")
@@ -216,7 +216,7 @@ def test_a_commute_is_learnt_from_gps_tracks_in_separate_files(
     assert learnt("--learn", tmp_path / "1.gpx", tmp_path / "2.gpx") == []
 
 
-def test_the_prompt_lists_the_photos_to_publish_and_skips_other_folders(
+def test_the_import_prompt_lists_the_photos_and_skips_those_outside_the_files_folder(
     fresh: Neighbour, capsys: Capture, tmp_path: Path
 ) -> None:
     folder = tmp_path / "shop"
@@ -259,7 +259,7 @@ def test_a_table_over_the_row_limit_is_refused_before_it_is_fully_read(
     anna.says(capsys, "import", "--undo")
 
 
-def test_renaming_a_sensor_keeps_its_item_and_its_key(
+def test_renaming_a_sensor_keeps_its_linked_item_and_its_public_key(
     anna: Neighbour, capsys: Capture, tmp_path: Path
 ) -> None:
     def said(*words: str) -> tuple[str, bool, bytes | None]:

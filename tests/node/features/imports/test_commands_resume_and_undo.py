@@ -34,7 +34,7 @@ def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Neighbour]:
 
 
 def on_offer(home: Home) -> int:
-    """Return the number of offers, checking that offers and rows correspond one to one."""
+    """Count the open offers, asserting that they match the imported rows one to one."""
     with closing(SqliteReader.open(home.database_path)) as reader:
         lots = sorted(place.id for place in reader.opened(0))
         assert lots == sorted(row.lot for row in reader.listed_rows().values())

@@ -32,7 +32,7 @@ def on_offer(anna: Neighbour, capsys: Capture) -> dict[str, tuple[int, int]]:
 
 
 def told(anna: Neighbour, capsys: Capture, *words: str) -> str:
-    """Run a command and return its stderr and stdout."""
+    """Run a CLI command, assert that it succeeds, and return its stderr and stdout."""
     capsys.readouterr()
     assert run([*words, "--home", str(anna.path)]) == 0
     shown = capsys.readouterr()
@@ -77,7 +77,9 @@ def test_successive_shop_files_add_change_and_close_listings(
     assert "Black kite" not in on_offer(anna, capsys)
 
 
-def test_all_own_offers_are_exported(anna: Neighbour, capsys: Capture, tmp_path: Path) -> None:
+def test_listing_export_includes_every_offer_when_there_are_over_a_thousand(
+    anna: Neighbour, capsys: Capture, tmp_path: Path
+) -> None:
     table = tmp_path / "jars.csv"
     table.write_text(HEAD + "".join(f"Jar {number},3,2 EUR\n" for number in range(1100)))
     anna.says(capsys, "import", str(table))

@@ -123,7 +123,7 @@ def test_exported_listings_round_trip_through_import(form: str, tmp_path: Path) 
 
 
 @pytest.mark.parametrize("form", ["jsonld", "csv"])
-def test_a_carriage_offer_keeps_its_destination_through_export_and_import(
+def test_a_transport_offer_keeps_its_destination_through_export_and_import(
     form: str, tmp_path: Path
 ) -> None:
     to = cell_text(cell_at(52.09, 5.12))

@@ -90,7 +90,7 @@ def offers(path: Path) -> list[LotDraft]:
 
 
 @pytest.mark.parametrize("name", sorted(path.name for path in SAVED.glob("*-*")))
-def test_a_saved_table_contains_the_exported_offers(name: str) -> None:
+def test_sample_exports_resaved_by_libreoffice_contain_the_original_offers(name: str) -> None:
     exported = offers(SAVED / "exported.csv")
     assert len(exported) == len(LOTS)
     assert offers(SAVED / name) == exported

@@ -182,7 +182,9 @@ async def test_nothing_is_listed_if_the_rows_exceed_the_tracking_limit(
     assert shop.on_offer() == {}
 
 
-async def test_listings_follow_the_file_in_a_watched_folder(shop: Shop, tmp_path: Path) -> None:
+async def test_listings_are_added_updated_and_closed_as_a_file_in_a_watched_folder_changes(
+    shop: Shop, tmp_path: Path
+) -> None:
     folder = tmp_path / "stock"
     folder.mkdir()
     shop.config = msgspec.structs.replace(shop.config, stock_folder=str(folder))
@@ -201,7 +203,9 @@ async def test_listings_follow_the_file_in_a_watched_folder(shop: Shop, tmp_path
 
 
 @pytest.mark.slow
-async def test_listings_follow_the_photos_in_a_watched_folder(shop: Shop, tmp_path: Path) -> None:
+async def test_a_listings_photos_are_updated_from_the_photo_column_of_a_watched_file(
+    shop: Shop, tmp_path: Path
+) -> None:
     shop.config = msgspec.structs.replace(shop.config, stock_folder=str(tmp_path))
 
     async def pictures(row: str, colour: str) -> tuple[bytes, ...]:

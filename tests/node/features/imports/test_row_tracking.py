@@ -90,7 +90,7 @@ async def bring(shop: Shop, lots: Sequence[dict[str, Any]], run: str = "") -> li
 
 
 def market(shop: Shop) -> Counter[tuple[str, int, int]]:
-    """Count the open listings by name, amount and price."""
+    """Return a counter of the shop's open listings, keyed by (name, amount, price)."""
     reader, found = shop.node.chains.reader, Counter[tuple[str, int, int]]()
     for lot in open_lots(reader.open_lots(shop.now_ms), Skipped()):
         found[lot.offer.name, lot.remaining, lot.offer.price.minor] += 1
@@ -101,7 +101,7 @@ def market(shop: Shop) -> Counter[tuple[str, int, int]]:
 
 
 async def written(path: Path, *files: Sequence[dict[str, Any]]) -> None:
-    """Write a ledger in which these files were imported in order."""
+    """Create a ledger database at `path` by importing each list of rows in turn."""
     shop, store = await opened(path, is_new=True)
     for number, lots in enumerate(files):
         await bring(shop, lots, run=str(number))

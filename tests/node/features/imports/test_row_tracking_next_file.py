@@ -26,7 +26,7 @@ async def shop() -> Shop:
 
 
 async def bring(shop: Shop, file: str, *lots: dict[str, Any]) -> list[dict[str, Any]]:
-    """Import a file as `passby listing import` does, checking that a dry run agrees."""
+    """Import rows as `passby listing import` does, asserting that a dry run agrees."""
     keys = keys_of(lots)
     begun = await shop.stock.begin(file, keys)
     rows = list(zip(keys, lots, strict=True))
@@ -82,7 +82,9 @@ async def test_importing_a_sold_out_row_does_not_close_a_listing_that_a_watched_
     assert market(shop) == {("Eggs", 6, 30): 1}
 
 
-async def test_a_manually_closed_listing_is_reported_as_closed(shop: Shop) -> None:
+async def test_an_import_reports_a_manually_closed_listing_instead_of_relisting_it(
+    shop: Shop,
+) -> None:
     await bring(shop, "monday.csv", EGGS)
     (lot,) = map(shop.node.chains.reader.record, shop.lots())
     assert lot is not None

@@ -109,7 +109,9 @@ def test_an_invitation_admits_one_guest_regardless_of_their_name(ada: Operator) 
 
 
 @pytest.mark.e2e
-def test_the_address_of_another_guest_host_must_use_https(ada: Operator) -> None:
+def test_the_signup_address_of_a_community_node_in_an_invitation_must_use_https(
+    ada: Operator,
+) -> None:
     owner = Browser(ada)
     assert owner.post("/invite/street", street="http://oak.example").status == 422
     for typed in (" Oak.example ", "https://oak.example/come"):
@@ -119,7 +121,7 @@ def test_the_address_of_another_guest_host_must_use_https(ada: Operator) -> None
     assert ada.get("/v1/invitation")["street"] is None
 
 
-async def test_every_release_package_is_found_and_served(
+async def test_packages_for_other_systems_in_the_downloads_folder_can_be_offered_to_invitees(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))

@@ -72,7 +72,7 @@ def test_an_item_is_added_and_used_up_with_free_text_commands(pair: Pair, capsys
         ("thing describe {} weighs 14 kg", "described"),
     ],
 )
-def test_an_event_is_recorded_by_the_items_name(
+def test_item_commands_find_an_item_by_name_and_add_an_event_to_its_history(
     pair: Pair, capsys: Capture, typed: str, kind: str
 ) -> None:
     anna, _ = pair

@@ -52,7 +52,9 @@ def test_the_same_stock_cannot_be_listed_twice(pair: Pair, capsys: Capture) -> N
     assert "is already listed" in refused(anna, capsys, "thing give 1 bricks")[0]
 
 
-def test_using_a_listed_item_suggests_reducing_the_listing(pair: Pair, capsys: Capture) -> None:
+def test_using_up_a_listed_item_prints_a_hint_to_reduce_or_remove_its_listing(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, _ = pair
     anna.says(capsys, "thing", "add", "10 candles")
     lot = anna.says(capsys, "thing", "give", "candles")["id"]
@@ -109,7 +111,7 @@ def test_the_garage_command_suggests_item_add_for_an_ordinary_household_item(
     assert "things" in anna.says(capsys, "thing")
 
 
-def test_half_of_an_amount_can_be_taken_but_not_half_of_one_piece(
+def test_half_of_a_liquid_can_be_used_or_split_off_but_a_single_piece_cannot_be_split(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, _ = pair

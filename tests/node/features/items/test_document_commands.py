@@ -11,7 +11,9 @@ from tests.node.cli.neighbours import Capture, Pair
 pytestmark = pytest.mark.e2e
 
 
-def test_an_item_moves_between_nodes_in_a_file(pair: Pair, tmp_path: Path, capsys: Capture) -> None:
+def test_an_item_exported_to_a_file_is_imported_with_its_history_on_another_node(
+    pair: Pair, tmp_path: Path, capsys: Capture
+) -> None:
     anna, bo = pair
     anna.says(capsys, "thing", "add", "cargo", "bicycle,", "serial", "98")
     anna.says(capsys, "thing", "mend", "bicycle", "new", "chain")

@@ -38,7 +38,7 @@ async def offered(giver: Household, thing: OwnThing) -> bytes:
 
 
 async def handed(giver: Household, taker: Household, lot: bytes, amount: int) -> bytes:
-    """Complete a handover for a listing and return the trade."""
+    """Trade `amount` of a listing up to the handover, and return the trade id."""
     await eventually(lambda: taker.has_lot(lot))
     trade = (await taker.participant.trading.trade_service.propose(lot, amount)).id
     await giver.sees(trade, TradeState.PROPOSED)

@@ -38,7 +38,9 @@ async def test_importing_an_export_again_adds_only_new_items(ann: Household) -> 
     assert not await imports.take(drafts("lamp", "saw"), now_ms + 2)
 
 
-async def test_undo_keeps_items_that_have_changed_since_the_import(ann: Household) -> None:
+async def test_undoing_an_import_keeps_items_that_were_changed_or_published_since(
+    ann: Household,
+) -> None:
     things = ann.things
     imports = ThingImports(things)
     now_ms = ann.participant.clock()

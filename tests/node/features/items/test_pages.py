@@ -15,7 +15,7 @@ from passby.node.web.http_base import make_environment
 
 
 def added(browser: Browser, what: str, **more: str) -> str:
-    """Add an item and return the path of its page."""
+    """Add an inventory item in the web app, assert success, and return its page's path."""
     answer = browser.post("/at-home/add", what=what, **more)
     assert (answer.status, "done=added" in answer.goes_to) == (303, True)
     return answer.goes_to.partition("?")[0]
@@ -150,7 +150,7 @@ def test_the_item_page_has_no_half_option_for_an_item_of_three_pieces(
 
 
 @pytest.mark.e2e
-def test_a_liquid_is_used_by_fill_level_and_can_be_split(
+def test_the_item_page_records_a_liquids_remaining_amount_and_splits_off_a_part(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, _ = both
@@ -306,7 +306,7 @@ def test_private_notes_are_not_part_of_the_item_name(both: tuple[Browser, Browse
 
 
 @pytest.mark.e2e
-def test_the_yearly_summary_has_an_image_and_a_list_for_each_figure(
+def test_the_yearly_summary_counts_and_lists_items_in_use_and_its_image_omits_their_names(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, _ = both

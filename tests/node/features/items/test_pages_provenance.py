@@ -23,7 +23,7 @@ def added(home: Browser, **new: Any) -> str:
     return f"/at-home/{thing['id']}"
 
 
-def test_a_verified_recall_needs_confirmation_and_an_unverified_one_only_warns(
+def test_listing_a_recalled_item_needs_confirmation_only_if_its_maker_is_verified(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both

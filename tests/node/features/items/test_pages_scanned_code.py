@@ -102,7 +102,9 @@ def test_a_scan_shows_only_the_fields_that_the_owner_chose(
     assert scanned(origin, link).status == 404  # the item is no longer hers
 
 
-def test_programs_can_request_a_linkset(both: tuple[Browser, Browser], origin: str) -> None:
+def test_an_items_qr_link_returns_a_gs1_linkset_by_query_parameter_or_accept_header(
+    both: tuple[Browser, Browser], origin: str
+) -> None:
     home = both[0].home
     thing = added(home, ["name", "recalls"], gtin=GTIN[1:], serial="L1")
     link = home.get(f"/v1/things/{thing}/label")["link"]

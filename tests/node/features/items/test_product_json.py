@@ -47,7 +47,7 @@ def test_the_literal_values_in_json_types_match_their_enums() -> None:
     assert set(get_args(battery_status)) == set(payloads.BatteryStatus)
 
 
-def test_keys_and_codes_are_in_hex_and_the_path_of_a_proof_is_in_base64() -> None:
+def test_product_json_encodes_keys_and_codes_in_hex_and_a_merkle_path_in_base64() -> None:
     proof = payloads.Minted(b"\x01" * 32, 3, (b"\xff" * 32,))
     product = payloads.Product(name="Oil", maker=b"\x02" * 32, minted=proof, code=b"\xab")
     assert json.loads(json.dumps(item_draft_json(ThingDraft(product=product))))["product"] == {

@@ -63,13 +63,13 @@ class OldMarket:
         )
 
     def read(self) -> int:
-        """Read new ledger entries into the history."""
+        """Add new ledger entries to the training data, and return how many were added."""
         names = shipped_names()
         return self.history.read(
             self.store, lambda side, name, category: kind_of(side, name, category, names)
         )
 
     def learnt(self, *own: str) -> Learned:
-        """Return what a user with these devices learns from the market."""
+        """Train on the market and return the result. `own` names the user's own devices."""
         self.read()
         return learn(self.history, NOW_MS, {self.key(one).public for one in own})[0]

@@ -45,7 +45,7 @@ def test_the_model_beats_every_baseline_on_demand_with_a_pattern() -> None:
 
 
 @pytest.mark.slow
-def test_the_model_is_not_used_on_pure_noise() -> None:
+def test_the_forecast_model_is_not_chosen_over_the_baselines_for_purely_random_demand() -> None:
     assert all(
         judged("model", expected_demand, GUESSES, noise(seed)).used != "model" for seed in range(5)
     )

@@ -61,7 +61,7 @@ def test_a_recommendation_with_a_zero_score_causes_no_notification() -> None:
     assert not any(hints.is_worth(0.0, day) for day in range(10))
 
 
-def test_a_product_type_is_recommended_once_a_week_and_future_dated_history_is_ignored() -> None:
+def test_a_product_type_is_recommended_once_a_week_despite_future_dated_notifications() -> None:
     hints = Hints([900.0, 901.0, 902.0])
     told = [hints.is_worth(0.9, day, "food/honey") for day in (10, 11, 16, 17.5)]
     assert told == [True, False, False, True]

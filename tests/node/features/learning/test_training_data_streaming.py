@@ -1,4 +1,4 @@
-"""Training in chunks from a file-backed history gives the same result."""
+"""Training from market history that stays in a file instead of being loaded into memory."""
 
 from __future__ import annotations
 

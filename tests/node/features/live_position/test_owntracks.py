@@ -25,7 +25,7 @@ HERE, ELSEWHERE = (52.1612345, 5.0612345), (48.85833, 2.29513)
 
 
 def post(url: str, authorization: str, body: bytes) -> tuple[int, bytes]:
-    """Post as the app does: without a cookie or an `Origin` header."""
+    """POST like OwnTracks, without a cookie or `Origin` header. Return status and body."""
     address = urlsplit(url)
     headers = {"Authorization": authorization, "Content-Type": "application/json", "X-Limit-U": "u"}
     connection = HTTPConnection(address.netloc, timeout=60)

@@ -21,7 +21,7 @@ def mailbox(node):
 
 
 @story
-async def test_a_community_member_publishes_its_mailbox_once_and_gets_no_backup_storage(
+async def test_a_member_announces_the_community_node_as_its_mailbox_once_and_gets_no_backup_storage(
     world, ann, ben, setup
 ):
     for _ in range(2):

@@ -86,7 +86,7 @@ async def test_a_message_is_stored_by_a_limited_number_of_peers_including_the_al
 
 
 @story
-async def test_a_holder_reaches_a_recipient_who_is_connected_only_to_its_peer(world, ann, ben):
+async def test_a_stored_message_reaches_its_recipient_through_an_intermediate_peer(world, ann, ben):
     lot = await listed(ann)
     async with visit(ben):
         write(ben, ann, lot)
@@ -235,7 +235,9 @@ async def test_a_community_node_that_refuses_to_store_a_message_is_redialled_wit
 
 
 @story
-async def test_a_request_on_a_dead_connection_is_not_shown_as_stored(world, ann, ben, monkeypatch):
+async def test_a_trade_request_sent_over_a_dead_connection_is_still_shown_as_waiting(
+    world, ann, ben, monkeypatch
+):
     lot = await listed(ann)
 
     async def discard(*_):

@@ -49,7 +49,7 @@ def states(who: Household, about: bytes) -> list[str]:
 
 
 def sealed_mail(holder: Household, owner: Household) -> list[bytes]:
-    """Return the mail held for `owner`. Background messages may have joined the one under test."""
+    """Return all encrypted mail that `holder` stores for `owner`, asserting there is some."""
     room = holder.participant.mailbox_server.room
     sealed = list(filter(None, map(room.sealed, room.held(owner.author))))
     assert sealed
@@ -57,7 +57,7 @@ def sealed_mail(holder: Household, owner: Household) -> list[bytes]:
 
 
 async def lend(holder: Household, owner: Household) -> None:
-    """Make `holder` store the mail of `owner`."""
+    """Make the node `holder` the mailbox of `owner`."""
     holder.participant.mailbox_server.serve(MailboxUsers("named", (owner.author.hex(),)))
     await owner.participant.mailbox_client.use(holder.network.peer_id)
 
@@ -67,7 +67,7 @@ def names_box(who: Household, owner: Household) -> bool:
 
 
 async def lent(here: Street) -> tuple[Household, Household, Household, bytes]:
-    """Set up Ann with a mailbox at Hal, and Ben, who trades with her and knows the mailbox."""
+    """Return a seller, a buyer, the seller's mailbox node, and the id of a confirmed trade."""
     ann, ben, hal = await here.settle("ann", "ben", "hal")
     trade = await confirmed(ann, ben)
     await lend(hal, ann)
@@ -210,7 +210,9 @@ async def test_stored_mail_is_also_delivered_directly_once_the_recipient_connect
     assert heard(ann, trade) == ["Two"]  # the first message was only in memory
 
 
-async def test_a_restarted_sender_still_delivers_stored_mail_directly(lane: Street) -> None:
+async def test_a_message_written_after_a_restart_is_delivered_directly_if_the_mailbox_goes_offline(
+    lane: Street,
+) -> None:
     ann, ben, hal, trade = await lent(lane)
     await ann.stop()
     await ben.restart(hal)
@@ -319,7 +321,9 @@ async def test_choosing_changing_and_leaving_a_mailbox_is_recorded_in_the_chain(
     assert ann.participant.chains.head_seq(ann.author) == head
 
 
-async def test_a_rejected_user_finds_another_mailbox(lane: Street) -> None:
+async def test_a_node_switches_to_another_mailbox_when_its_mailbox_stops_serving_it(
+    lane: Street,
+) -> None:
     ann, hal, joe = await lane.settle("ann", "hal", "joe")
     await lend(hal, ann)
     client = ann.participant.mailbox_client

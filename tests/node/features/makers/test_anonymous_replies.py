@@ -37,7 +37,7 @@ def test_the_noise_in_an_ownership_report_meets_the_differential_privacy_bound()
         assert math.exp(-COUNT_EPSILON) * 0.85 < likelier < math.exp(COUNT_EPSILON) * 1.15
 
 
-def test_the_error_of_the_sum_is_within_the_stated_margin() -> None:
+def test_the_total_noise_in_an_owner_count_is_within_the_reported_margin_of_error() -> None:
     draw = random.Random(2).randbytes
     drawn = [noise(draw) for _ in range(HOMES)]
     assert abs(sum(drawn)) <= HomesCounted(0, HOMES).off_by

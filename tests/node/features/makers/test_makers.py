@@ -36,7 +36,7 @@ async def lane() -> AsyncIterator[Street]:
 
 
 async def in_a_row(lane: Street, *names: str) -> list[Household]:
-    """Start nodes that each connect only to the previous one. The first is far away."""
+    """Start nodes that each connect only to the previous one. The first is in another area."""
     homes = [await lane.open(names[0], home=AWAY)]
     for name in names[1:]:
         homes.append(await lane.open(name))

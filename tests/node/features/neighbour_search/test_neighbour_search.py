@@ -23,7 +23,7 @@ def typed(node: LocalNode, *words: str) -> str:
 
 
 def explanations(node: LocalNode, browser: Browser) -> list[str]:
-    """Return the text of each place that must explain an empty market."""
+    """Return the text of each CLI command and web page that must explain an empty market."""
     return [
         *(typed(node, *line.split()) for line in ("status", "book", "book ladder", "matches")),
         *(browser.read("/"), browser.read("/near"), browser.read("/near", q="ladder")),

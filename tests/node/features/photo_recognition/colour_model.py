@@ -1,4 +1,4 @@
-"""A three-colour model with the real model's shape, in the hub and local file formats."""
+"""A tiny stand-in for the photo recognition model that classifies photos by their colour."""
 
 from __future__ import annotations
 

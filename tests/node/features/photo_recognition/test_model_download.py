@@ -27,7 +27,7 @@ SOURCE, WHOLE = at_the_hub()
 
 
 class Hub(HTTPServer):
-    """Redirects to the file like the real hub, and can truncate its responses."""
+    """A fake Hugging Face server that redirects to the model and can truncate responses."""
 
     data, most, status, knows_ranges, sent = WHOLE, len(WHOLE), 302, True, 0
     script: Iterator[int] = iter(())
@@ -146,7 +146,9 @@ def test_a_mirror_without_range_support_works(hub: Hub, file: Path) -> None:
     assert is_whole(file)
 
 
-def test_a_checksum_mismatch_restarts_the_download(hub: Hub, file: Path) -> None:
+def test_a_download_with_a_wrong_checksum_fails_and_the_next_attempt_starts_over(
+    hub: Hub, file: Path
+) -> None:
     hub.data = WHOLE[:-1] + b"\1"
     assert failure(file) is Failed.CHECKSUM
     hub.data = WHOLE
@@ -175,7 +177,7 @@ def test_a_disk_error_removes_the_partial_download(file: Path) -> None:
 
 
 @pytest.mark.slow
-def test_concurrent_downloads_fail_separately_and_fetch_the_model_once(
+def test_concurrent_downloads_both_reject_a_corrupt_model_and_fetch_a_valid_one_only_once(
     hub: Hub, file: Path
 ) -> None:
     hub.data = WHOLE[:-1] + b"\1"

@@ -82,7 +82,9 @@ async def test_configured_ntfy_credentials_are_sent_in_the_authorization_header(
     assert server.requests[0][1].get("Authorization") == header
 
 
-async def test_a_stored_topic_that_ntfy_rejects_is_explained(server: Server) -> None:
+async def test_an_invalid_ntfy_topic_name_is_reported_without_contacting_the_server(
+    server: Server,
+) -> None:
     assert "A-Z" in str(await tell_topic(f"http://127.0.0.1:{server.server_port}/küche", "Hi"))
     assert not server.requests
 

@@ -342,7 +342,7 @@ ON_THE_WAY = Notice(notice_id("way"), "route", "On your way: “Flour”, 2.00 E
 PRIVATE = Notice(notice_id("ask"), "ask", "Bo asks for “Ladder”.", 1)
 
 
-async def test_a_route_notification_is_pushed_with_its_text_and_others_are_not(
+async def test_a_route_notification_is_pushed_with_its_text_and_others_with_a_generic_text(
     home: Home, service: PushService
 ) -> None:
     phone = PushedBrowser(service, "phone")
@@ -399,7 +399,7 @@ async def test_the_vapid_token_is_reused_for_hours_but_not_until_it_expires(
     ("minutes_later", "text", "ttl_s"),
     [(10, "On your way", "3000"), (61, "You have a new notification", "86400")],
 )
-async def test_a_retry_keeps_the_text_across_a_restart_until_the_deadline(
+async def test_a_push_retried_after_a_restart_keeps_its_text_unless_the_notification_has_expired(
     home: Home, service: PushService, minutes_later: int, text: str, ttl_s: str
 ) -> None:
     phone = PushedBrowser(service, "phone")

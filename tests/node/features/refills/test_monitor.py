@@ -86,7 +86,7 @@ class Owner:
         return await self.subscriptions.subscribe(offer.draft.id, vehicle)
 
     async def texts(self) -> list[str]:
-        """Wait for the next check, and return all notifications so far, oldest first."""
+        """Wait for the next refill check, and return all notification texts, oldest first."""
         done = self._next_check_done
         await trio.sleep(RECHECK_S + 20)
         await done.wait()  # virtual time races ahead while a check searches in a worker thread
@@ -140,7 +140,7 @@ async def subscriber(lane: Street, **interval: int) -> tuple[Household, Owner, O
     return volt, owner, bottle, await offer_refills(volt, **interval)
 
 
-async def test_a_distant_maker_learns_nothing_until_the_owner_orders(
+async def test_a_refill_subscription_is_not_revealed_to_a_distant_maker_until_the_user_orders(
     lane: Street, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sent: dict[str, list[tuple[str, bytes]]] = {}

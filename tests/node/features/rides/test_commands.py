@@ -136,7 +136,7 @@ def test_reading_gps_positions_from_stdin_skips_invalid_lines(
     assert 20 < ride["speed_km_h"] < 28
 
 
-def test_a_seat_offer_and_a_request_for_the_same_route_match(
+def test_a_seat_offer_matches_only_the_ride_request_with_the_same_destination_and_time(
     ann: Neighbour, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     ben = Neighbour(tmp_path / "ben", "Ben", "52.375,4.890")

@@ -84,7 +84,9 @@ async def test_a_request_along_a_ride_is_matched_by_peers_until_it_is_withdrawn(
     assert await wayside(ben).take_back(ride) == len(ids)
 
 
-async def test_a_request_reveals_only_topic_cells_and_whole_hours(lane: Street) -> None:
+async def test_a_request_published_along_a_ride_reveals_only_coarse_cells_and_whole_hours(
+    lane: Street,
+) -> None:
     (ben,) = await lane.settle("ben")
     ride = await publish(ben, ride_from(ben), EGGS)
     for text in ride.listed:

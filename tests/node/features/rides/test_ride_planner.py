@@ -188,7 +188,7 @@ async def test_an_unknown_ride_cannot_be_stopped(ride_id: str) -> None:
         rides.stop(ride_id)
 
 
-async def test_a_recorded_track_matches_like_a_planned_route() -> None:
+async def test_listings_are_found_along_a_recorded_gps_track() -> None:
     passer = Passer()
     lot = await passer.lists(aside(3_000, 100))
     track = tuple((*aside(at), EPOCH_MS + HOUR_MS + at * 120) for at in range(0, 6_001, 100))
@@ -299,7 +299,7 @@ async def test_the_detour_uses_the_sellers_exact_location_once_it_is_known() -> 
     assert passer.rides.stops(ride, 10) == []
 
 
-async def test_a_finished_ride_withdraws_its_listings() -> None:
+async def test_a_finished_ride_with_listings_triggers_the_withdrawal_callback_once() -> None:
     passer = Passer()
     over: list[Ride] = []
 

@@ -1,4 +1,4 @@
-"""GPS track formats. Each file in `ways` records the same three mornings."""
+"""GPS track formats. Each sample file in the `ways` folder records the same three trips."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reading GPS tracks, and moving them elsewhere without distortion."""
+"""Reading GPS tracks, and shifting them to another start location and time."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def test_a_moved_track_starts_at_the_given_place_and_time() -> None:
     assert shift_track(real_trip(None), AMSTERDAM, NOON_MS)[0] == (*AMSTERDAM, NOON_MS)
 
 
-def test_trips_are_separated_and_may_be_gzipped(tmp_path: Path) -> None:
+def test_a_gzipped_csv_log_is_split_into_trips_by_its_trip_column(tmp_path: Path) -> None:
     path = tmp_path / "tracks.csv.gz"
     lines = "trip,lat,lon,time\na,1,2,2026-01-01T00:00:00Z\nb,3,4,2026-01-01 00:01:00Z\n"
     path.write_bytes(gzip.compress(lines.encode()))

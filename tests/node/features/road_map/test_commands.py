@@ -24,7 +24,7 @@ def lotte(tmp_path: Path) -> Iterator[Neighbour]:
     neighbour.down()
 
 
-def test_a_map_is_imported_with_consent_and_survives_a_bad_file(
+def test_a_map_download_needs_confirmation_and_a_failed_import_keeps_the_previous_map(
     lotte, capsys, origin, extract, tmp_path
 ):
     assert "estimated from straight lines" in told(lotte, capsys, "route map")

@@ -32,7 +32,7 @@ def test_a_closed_road_is_left_out(text):
     assert road_profile(tags(text)) is None
 
 
-def test_a_ferry_includes_the_wait_and_takes_cars_only_if_it_says_so():
+def test_a_ferrys_speed_includes_waiting_time_and_cars_need_the_motorcar_tag():
     assert ferry_profile(tags("duration=00:20"), 10_000).forward == (20, 20, 0)
     assert ferry_profile(tags("duration=50,motorcar=yes,foot=no"), 10_000).forward == (0, 10, 10)
 

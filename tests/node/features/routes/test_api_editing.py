@@ -45,7 +45,7 @@ async def test_editing_a_route_withdraws_only_the_requests_published_along_chang
 
 
 @story
-async def test_an_impossible_edit_changes_nothing(driver, seller):
+async def test_an_invalid_route_edit_is_refused_and_changes_nothing(driver, seller):
     route = await driver.add_route()
     before = await driver.get("/v1/routes")
     for changes in (

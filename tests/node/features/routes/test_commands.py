@@ -53,7 +53,7 @@ def public(node: Neighbour, capsys: Capture) -> Any:
 
 
 def printed(node: Neighbour, capsys: Capture, line: str) -> str:
-    """Run a line that must succeed, and return its notes followed by its output."""
+    """Run a CLI command line, assert that it succeeds, and return stderr followed by stdout."""
     capsys.readouterr()
     assert run([*line.split(), "--home", str(node.path)]) == 0
     output = capsys.readouterr()

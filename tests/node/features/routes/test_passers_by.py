@@ -13,7 +13,9 @@ REQUEST = {**FLUID, "side": "request", "price": price(2000)}
 
 @pytest.mark.parametrize("is_offer_first", [True, False])
 @story
-async def test_a_seller_on_the_route_is_notified_once(driver, seller, is_offer_first):
+async def test_a_seller_is_notified_once_of_a_matching_request_from_a_passing_driver(
+    driver, seller, is_offer_first
+):
     route = await driver.add_route()
     if is_offer_first:
         await seller.publish()

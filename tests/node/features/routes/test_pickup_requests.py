@@ -119,7 +119,9 @@ async def test_a_driver_can_request_a_pickup_on_a_later_trip_instead_of_the_next
 
 
 @story
-async def test_terms_that_the_driver_did_not_see_are_refused(driver, seller):
+async def test_a_pickup_request_is_refused_if_the_offer_has_changed_or_is_off_the_route(
+    driver, seller
+):
     lot = await offered(driver, seller)
     far = await seller.publish(**OFF_ROUTE)
     await seller.post(f"/v1/lots/{lot}/edit", changes={"price": price(900)})

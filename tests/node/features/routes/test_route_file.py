@@ -22,7 +22,7 @@ def after_move(tmp_path: Path, start: Waypoint, new_home: int, **changes: Any) -
     return RouteFile(tmp_path / "routes.json", new_home).read()[0]
 
 
-def test_after_moving_house_a_route_starts_at_the_new_home_and_drops_its_travel_time(
+def test_after_moving_house_a_route_starts_at_the_new_home_and_clears_its_custom_duration(
     tmp_path: Path,
 ) -> None:
     moved = after_move(tmp_path, HOME, BREDA)

@@ -23,7 +23,7 @@ def test_a_return_time_is_refused_if_it_allows_under_half_the_estimated_travel_t
         validated(back_after(0.4))
 
 
-def test_a_stored_return_time_does_not_block_unrelated_edits() -> None:
+def test_an_implausible_stored_return_time_does_not_block_unrelated_route_edits() -> None:
     stored = back_after(0.2)
     edited = replace(stored, limit_s=300, weekdays=(1,))
     assert validated(edited, stored) == edited

@@ -167,7 +167,7 @@ async def test_a_saved_search_never_buys_on_a_category_match_alone(
 
 
 @pytest.mark.parametrize("value", [price(200), {"name": "Coffee", "category": "food/coffee"}])
-async def test_a_saved_search_does_not_buy_a_listing_that_changed_since_it_matched(
+async def test_a_saved_search_does_not_buy_a_listing_that_no_longer_matches_after_an_edit(
     lane: Street, tmp_path: Path, value: dict[str, Any]
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
@@ -247,7 +247,7 @@ async def test_a_legacy_saved_search_buys_publicly_only_if_it_had_a_buying_rule_
     assert len(wisher.taken) == has_rule
 
 
-def test_a_category_rule_applies_only_to_confidently_classified_names() -> None:
+def test_a_buying_rule_matches_an_explicit_category_or_a_confidently_classified_name() -> None:
     meanings = NameClassifier()
     assert meanings.is_surely_in("Zorgle", "food/jam", "food")
     assert meanings.is_surely_in("Marmelade", "other", "food")
@@ -341,7 +341,7 @@ async def test_a_saved_search_stays_within_its_rules_daily_budget(
 async def bidding(
     lane: Street, folder: Path, *prices: int, amount: int = 1
 ) -> tuple[Household, list[Wisher], bytes]:
-    """Set up Ann's auction for tea, and bidders with the given maximum prices."""
+    """Start an auction with one bidder per maximum price. Return seller, bidders, listing id."""
     names = [f"bidder{number}" for number, _ in enumerate(prices)]
     ann, *others = await lane.settle("ann", *names)
     await with_rules(ann, folder, COLLECT, *others)
@@ -529,7 +529,7 @@ async def test_bids_are_not_stored_on_disk(lane: Street, tmp_path: Path) -> None
         '[[collect]]\nto = "vouched"\nminutes = 0',
     ],
 )
-def test_rules_without_limits_are_refused(text: str) -> None:
+def test_buying_and_auction_rules_with_missing_or_invalid_fields_are_refused(text: str) -> None:
     with pytest.raises(ConfigError):
         parse_rules(text, "rules.toml")
 

@@ -91,7 +91,7 @@ async def test_compatible_offers_are_notified_after_a_restart_or_once_the_applia
     assert (await news(mira))[0][1] == "Jonas is offering “bags”, which fits your Miele S5."
 
 
-async def test_a_listing_that_matched_a_saved_search_is_not_notified_again(
+async def test_a_listing_notified_by_a_saved_search_gets_no_compatibility_notification_later(
     autojump_clock: object, pair: Pair
 ) -> None:
     jonas, mira = pair

@@ -149,7 +149,7 @@ async def test_items_appear_in_home_assistant_until_publishing_is_turned_off(
 
 
 @pytest.mark.e2e
-async def test_items_removed_while_the_node_was_off_are_withdrawn_at_startup(
+async def test_items_deleted_while_the_node_was_off_are_removed_from_home_assistant_at_startup(
     lane: Street, tmp_path: Path
 ) -> None:
     (ann,) = await lane.settle("ann")

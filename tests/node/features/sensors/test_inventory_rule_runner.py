@@ -187,7 +187,9 @@ async def test_removing_a_rule_dismisses_the_pending_listings_that_it_drafted(la
     assert [one.state for one in drafts.every()] == ["no"]
 
 
-def test_every_preset_rule_is_valid() -> None:
+def test_preset_rules_are_valid_and_rules_without_a_condition_or_spending_limit_are_refused() -> (
+    None
+):
     assert len(READY) == 10
     for rule in READY.values():
         check_when(rule, "EUR")

@@ -52,7 +52,7 @@ async def send(broker: Mosquitto, *messages: tuple[str, Any], retain: bool = Fal
 
 
 def device(own_id: str, name: str, field: str = "level", **more: Any) -> tuple[str, Any]:
-    """Return an announcement whose `unique_id` is shared between devices, as in ESPHome."""
+    """Return an MQTT discovery message whose `unique_id` other devices share, as in ESPHome."""
     kind = "binary_sensor" if more else "sensor"
     return f"homeassistant/{kind}/{own_id}/{field}/config", {
         "unique_id": field,
@@ -98,7 +98,7 @@ async def test_a_device_is_identified_by_its_id_and_not_by_its_name(
 
 
 @pytest.mark.e2e
-async def test_a_door_contact_uses_its_announced_payload_values(
+async def test_a_door_sensors_state_uses_the_on_and_off_values_from_its_discovery_message(
     tmp_path: Path,
 ) -> None:
     sensors, door = Sensors(None, machine_clock), "zigbee2mqtt/door#contact"
@@ -141,7 +141,7 @@ async def test_a_refused_subscription_is_reported(tmp_path: Path) -> None:
 
 
 @pytest.mark.e2e
-async def test_a_wrong_password_is_reported_and_retried_on_request(
+async def test_a_wrong_broker_password_is_reported_and_adding_the_source_again_retries_the_login(
     tmp_path: Path,
 ) -> None:
     (tmp_path / "passwords").write_text("")

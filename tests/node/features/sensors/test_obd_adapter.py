@@ -107,7 +107,9 @@ class MockAdapter:
 
 
 @pytest.mark.parametrize("line", ["serial", "network"])
-async def test_a_car_is_polled_live(line: str) -> None:
+async def test_speed_fuel_and_odometer_are_read_from_an_obd_adapter_over_serial_and_tcp(
+    line: str,
+) -> None:
     adapter, heard = MockAdapter(), list[SensorReading]()
 
     async def take(readings: Sequence[SensorReading]) -> None:

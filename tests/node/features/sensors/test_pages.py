@@ -25,7 +25,7 @@ def says(file: Path, *readings: tuple[str, str, float, float]) -> None:
             lines.write(json.dumps([said]) + "\n")
 
 
-def test_low_stock_prompts_the_user_and_then_publishes_a_request(
+def test_low_stock_suggests_a_wanted_listing_that_is_published_when_the_user_approves(
     both: tuple[Browser, Browser], tmp_path: Path
 ) -> None:
     anna, bo = both
@@ -62,7 +62,7 @@ def test_low_stock_prompts_the_user_and_then_publishes_a_request(
     assert "post a wanted listing" not in anna.read("/")
 
 
-def test_an_implausible_reading_is_shown_on_its_items_page(
+def test_the_item_page_explains_an_ignored_reading_and_keeps_the_last_valid_value(
     both: tuple[Browser, Browser], tmp_path: Path
 ) -> None:
     anna, _ = both
@@ -87,7 +87,9 @@ def test_an_implausible_reading_is_shown_on_its_items_page(
     assert "60 l" not in anna.read(tank)
 
 
-def test_an_automatic_action_is_notified_and_can_be_undone(both: tuple[Browser, Browser]) -> None:
+def test_a_wanted_listing_that_a_rule_posts_automatically_is_notified_and_can_be_undone(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, _ = both
     flour = added(anna, "1 kg of flour")
     said = "when the flour is under 200 g, ask for more, without asking"

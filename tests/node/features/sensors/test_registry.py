@@ -171,7 +171,7 @@ async def test_a_clock_that_was_ahead_does_not_block_later_readings(
         assert (one.now("s").value, one.now("s").is_stale) == (10, False)
 
 
-async def test_a_frozen_sensor_is_still_detected_after_a_restart(
+async def test_a_sensor_stuck_at_one_value_is_still_flagged_after_a_restart(
     tmp_path: Path, clock: Clock
 ) -> None:
     sensors = await listening(clock, "temperature", tmp_path / "series.db")

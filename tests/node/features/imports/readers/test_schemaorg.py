@@ -118,7 +118,7 @@ def test_a_listing_expires_no_later_than_its_product() -> None:
     assert only(read(soon)).until_ms == NOW + 2 * DAY_MS
 
 
-def test_availability_start_and_end_become_the_window() -> None:
+def test_availability_start_and_end_become_the_pickup_window() -> None:
     draft = only(read(OFFER | {"availabilityStarts": "P1D", "availabilityEnds": "P3D"}))
     assert draft.payload.window is not None
     assert draft.payload.window.from_ms == NOW + DAY_MS
@@ -310,7 +310,7 @@ def test_the_sample_listings_are_in_one_neighbourhood() -> None:
         assert abs(row.at.lon - 4.884) < 0.022
 
 
-def test_the_sample_listings_never_expire() -> None:
+def test_the_sample_listings_are_still_valid_when_imported_decades_from_now() -> None:
     for year in (2027, 2041, 2080):
         later = ReadOptions(now_ms=to_ms(datetime(year, 2, 28, 23, 59, 59, tzinfo=UTC)))
         for row in read_file(SHIPPED, later):

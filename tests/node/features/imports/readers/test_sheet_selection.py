@@ -53,7 +53,7 @@ def test_cells_without_references_are_read_in_sequence(tmp_path: Path) -> None:
     assert (tea.line, tea.payload.name, tea.payload.price.minor) == (2, "Tea", 250)
 
 
-def test_a_cell_in_the_last_row_and_column_is_ignored(tmp_path: Path) -> None:
+def test_a_stray_cell_at_excels_maximum_row_and_column_is_ignored(tmp_path: Path) -> None:
     far = f'<row r="1048576">{cell("x", "XFD1048576")}</row>'
     path = workbook(tmp_path, f"{TITLES}<row>{cell('Tea')}<c><v>2.5</v></c></row>{far}")
     assert [row.line for row in read_file(path, READING)] == [2]

@@ -39,7 +39,7 @@ def test_the_price_with_tax_is_preferred_and_needs_no_warning(tmp_path: Path) ->
     assert (cup.payload.price.minor, lots.warning) == (240, "")
 
 
-def test_the_report_names_the_status_column_that_is_used(tmp_path: Path) -> None:
+def test_the_import_summary_names_the_column_used_for_availability(tmp_path: Path) -> None:
     lots = table(tmp_path, "Active (0/1);Name;Price;On sale (0/1)\n1;Cup;2;0\n")
     assert 'availability in "Active (0/1)"' in lots.understood
     assert lots.unused == ("On sale (0/1)",)
@@ -52,7 +52,9 @@ def test_a_two_word_unit_is_recognised(tmp_path: Path) -> None:
     assert syrup.payload.price.total_minor(syrup.amount, READING.now_ms) == 1200
 
 
-def test_a_description_that_serves_as_the_name_is_not_lost(tmp_path: Path) -> None:
+def test_a_long_description_is_kept_in_full_when_the_table_has_no_name_column(
+    tmp_path: Path,
+) -> None:
     text = "Oak table " + "with many fine details " * 8 + "and a drawer"
     (lot,) = table(tmp_path, f"description,price\n{text},20\n")
     assert isinstance(lot, LotDraft)

@@ -86,7 +86,7 @@ def test_out_of_range_fields_are_refused() -> None:
         decode_detail(encode_detail(odd), Product)
 
 
-def test_a_passport_round_trips_the_fields_its_reader_may_see_and_refuses_invalid_values() -> None:
+def test_a_passport_round_trips_the_fields_of_its_access_level_and_refuses_invalid_values() -> None:
     issuer = Issuer(bytes(32), "Anna")
     public = read_passport(product_passport(EBIKE, bytes(32), issuer, 0)).battery
     assert public is not None

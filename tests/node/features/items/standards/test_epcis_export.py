@@ -97,7 +97,7 @@ def test_an_altered_document_is_refused() -> None:
         read_epcis(document)
 
 
-def test_a_document_with_a_gap_is_refused() -> None:
+def test_an_exported_history_with_an_event_removed_is_refused_on_import() -> None:
     document = epcis_document(
         fluid_life((ItemEventKind.OPENED, 0), (ItemEventKind.USED, 1)), NOW_MS
     )
@@ -175,7 +175,7 @@ def test_every_item_imported_from_epcis_has_a_valid_history() -> None:
         ),
     ],
 )
-def test_an_event_without_an_item_is_refused_with_the_reason(
+def test_an_imported_event_with_an_invalid_time_item_or_quantity_is_refused_with_the_reason(
     field: str, value: Any, reason: str
 ) -> None:
     event = {
@@ -189,7 +189,7 @@ def test_an_event_without_an_item_is_refused_with_the_reason(
     assert reason in read.refused[0].reason
 
 
-def test_draft_standard_formats_and_query_responses_are_read() -> None:
+def test_an_epcis_query_response_with_single_values_instead_of_lists_is_imported() -> None:
     event = copy.deepcopy(WORKSHOP["epcisBody"]["eventList"][1])
     event["sourceList"], event["epcList"] = event["sourceList"][0], event["epcList"][0]
     results = {"queryResults": {"resultsBody": {"eventList": [event]}}}

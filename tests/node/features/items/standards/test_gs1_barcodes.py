@@ -169,7 +169,7 @@ def test_a_linkset_round_trips() -> None:
     assert read_linkset(document) == links
 
 
-def test_older_vocabulary_uris_are_accepted() -> None:
+def test_a_linkset_with_older_gs1_vocabulary_uris_is_read() -> None:
     target = [{"href": "https://x.example/r", "title": "Recalls"}]
     relations = ("https://gs1.org/voc/recallStatus", "gs1:recallStatus", "next")
     found = read_linkset({"linkset": [dict.fromkeys(relations, target)]})

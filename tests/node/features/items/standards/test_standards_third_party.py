@@ -84,7 +84,7 @@ def test_an_epcis_event_sets_the_batch_only_on_its_outputs_and_keeps_references_
     assert all(word in noted for word in ("kitchen", "order-5", "mill"))
 
 
-def test_both_formats_of_traceability_event_are_read() -> None:
+def test_older_and_newer_traceability_events_in_a_credential_are_imported_as_items() -> None:
     older = {
         "eventTime": "2026-03-01T10:00:00",
         "bizStep": "https://ref.gs1.org/cbv/BizStep-repairing",
@@ -109,7 +109,7 @@ def test_unmapped_passport_fields_go_into_the_notes() -> None:
     assert "Free of lead" in notes["Conformity claim"]
 
 
-def test_a_wrapped_passport_is_read_and_a_bad_signature_is_reported() -> None:
+def test_a_passport_wrapped_in_a_jwt_is_read_and_a_bad_signature_is_reported() -> None:
     whole = token(PASSPORT)
     envelope = {"type": "EnvelopedVerifiableCredential", "id": f"data:application/vc+jwt,{whole}"}
     for wrapped in (whole, envelope, {"verifiableCredential": envelope}):
