@@ -113,6 +113,8 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
         self.secured_conn = self._line = SecureLine(session, self._deliver_data_frames)
         self.log_level: Callable[[], int] = lambda: logging.INFO
         """Callback that returns the level at which to log that the peer is unresponsive."""
+        self.is_hosting_link: Callable[[], bool] = bool
+        """Callback that returns whether this connects a guest and its host on one machine."""
 
     async def _write_frame(self, data: bytes) -> None:
         await self._write_whole_frame(data)
@@ -193,6 +195,10 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
             self._nursery.start_soon(self._try_write, ping)
             with trio.move_on_after(PING_WITHIN_S):
                 await self._ping_event.wait()
+            if self.is_hosting_link():
+                # The kernel reports a local process's end. Silence means that the machine is busy,
+                # and reconnecting would add to its load.
+                return
             if not self._ping_event.is_set():
                 # If this process was stalled, the response may be waiting unread in the socket.
                 with trio.move_on_after(1):

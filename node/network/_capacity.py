@@ -18,6 +18,7 @@ class Capacity:
         scale: the factor for the limits on connections, relaying and witnessing.
         guests: the peer ids of hosted guests, which are served in addition.
         partners: the peer ids of the community's other nodes, which are never evicted.
+        is_guest: whether this is the node of a guest, whose peer is its host.
         on_changed: called after `scale` or `guests` has changed.
     """
 
@@ -25,6 +26,7 @@ class Capacity:
         self.scale = 1.0
         self.guests = frozenset[str]()
         self.partners = frozenset[str]()
+        self.is_guest = False
         self.on_changed = Callbacks[Callable[[], None]]()
 
     def update(self, *, scale: float | None = None, guests: frozenset[str] | None = None) -> None:

@@ -106,7 +106,7 @@ class ShortestPaths:
         if source is None:
             return None
         current_hops = 0 if source.author == author else source.session.hops.theirs.get(author)
-        if len(self._claims) >= CLAIMS_KEPT_MAX:
+        if current_hops == 0 or len(self._claims) >= CLAIMS_KEPT_MAX:
             return current_hops
         nearer = [
             (claimed_hops, link)

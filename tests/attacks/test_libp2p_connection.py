@@ -297,3 +297,19 @@ async def test_a_muted_peers_gossip_is_dropped_and_a_further_penalty_disconnects
         victim.penalise(attacker.peer_id, 60)
         await eventually(lambda: attacker.peer_id not in victim.peers())
         assert ear.data() == []
+
+
+async def test_a_host_does_not_drop_a_guest_that_leaves_a_ping_unanswered(monkeypatch):
+    async def lose(_frame):
+        pass
+
+    async with village() as here:
+        guest = here.attacker.peer_id
+        here.victim.gate.capacity.update(guests=frozenset({guest}))
+        (connection,) = here.victim._connections(guest)
+        with monkeypatch.context() as patch:
+            patch.setattr("passby.node.net_libp2p.hardening.PING_WITHIN_S", 0)
+            patch.setattr(connection.muxed_conn, "_try_write", lose)
+            await connection.muxed_conn._measure_rtt_loop()
+        await trio.sleep(0.2)
+        assert here.victim._connections(guest) == [connection]

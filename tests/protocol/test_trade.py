@@ -203,7 +203,7 @@ def test_a_buyer_may_cancel_a_reserved_but_unconfirmed_trade(deal: Deal) -> None
     assert may(trade, deal.party(1), EntryType.RELEASE)[0].automatic
 
 
-def test_a_trade_without_a_handover_by_the_deadline_becomes_a_no_show_without_a_fault(
+def test_a_trade_without_a_handover_by_the_deadline_is_a_no_show_but_no_violation(
     deal: Deal,
 ) -> None:
     deal.agree()

@@ -38,6 +38,8 @@ from passby.protocol.i18n import gettext as _
 
 _BIND_RETRY_S: Final = 2
 """Seconds between attempts to listen on port 443 while it is in use or not permitted."""
+_PAUSE_PER_GUEST_S: Final = 0.4
+"""Pause after introductions, because every guest's node then recomputes its web of trust."""
 _VOUCH_ATTEMPTS: Final = 5
 """Invites that a new guest tries, because a busy host may not answer in time."""
 _SETTLING_AT_ONCE: Final = 16
@@ -154,13 +156,14 @@ async def settle_guests(guests: Guests) -> None:
     logged: set[str] = set()
     active: list[str] = []
     version = None
+    introduced: list[str] = []
     limiter = trio.CapacityLimiter(_SETTLING_AT_ONCE)
 
     async def settle(name: str) -> None:
         try:
             # Abandon the thread on cancellation, so that a call to a node that is shutting down
             # cannot delay our own exit.
-            await trio.to_thread.run_sync(
+            is_new = await trio.to_thread.run_sync(
                 _introduce_guest, guests, name, abandon_on_cancel=True, limiter=limiter
             )
         except LocalError as error:  # one of the two nodes is still starting
@@ -169,6 +172,8 @@ async def settle_guests(guests: Guests) -> None:
             logged.add(name)
         else:
             settled.add(name)
+            if is_new:
+                introduced.append(name)
 
     while True:
         previous, version = version, _files.folder_version(guests)
@@ -179,22 +184,22 @@ async def settle_guests(guests: Guests) -> None:
         async with trio.open_nursery() as nursery:
             for name in pending:
                 nursery.start_soon(settle, name)
-        # While many nodes are starting, wait for a whole batch.
-        is_crowded = len(pending - settled) > _SETTLING_AT_ONCE
-        await trio.sleep(SETTLE_EVERY_S * (_SETTLING_AT_ONCE if is_crowded else 1))
+        pause_s = _PAUSE_PER_GUEST_S * len(active) if introduced else 0
+        introduced.clear()
+        await trio.sleep(max(pause_s, SETTLE_EVERY_S))
 
 
-def _introduce_guest(guests: Guests, name: str) -> None:
+def _introduce_guest(guests: Guests, name: str) -> bool:
     """Make a guest and the operator vouch for each other, and set up the guest's mailbox.
 
-    Does nothing if the guest already has a mailbox, which is the last step.
+    Returns False at once if the guest already has a mailbox, which is the last step.
 
     Raises:
         LocalError: one of the two nodes is not running or refuses a request.
     """
     guest = NodeTransport(guests.home(name))
     if guest.get("/v1/mailbox")["uses"] is not None:
-        return
+        return False
     operator = NodeTransport(Home(guests.operator))
     operator_identity = admin_endpoints.get_identity(operator)
     # The guest's node must connect over loopback, whichever addresses the invite contains.
@@ -211,3 +216,4 @@ def _introduce_guest(guests: Guests, name: str) -> None:
             if join(admin_endpoints.create_invite(operator)["link"]):
                 break
     guest.post("/v1/mailbox/use", {"at": operator_identity["peer_id"]})
+    return True

@@ -21,13 +21,14 @@ from passby.node.clock import machine_clock
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import memory_of
 from passby.node.home.data_directory import Home
+from passby.node.lab.bench._guest_sign_ups import sign_ups
 from passby.node.lab.bench.growth_ledger import Size, shop_records
 from passby.node.lab.bench.growth_nodes import Daemon, Release
 from passby.node.lab.bench.harness import children
 from passby.node.lab.bench.large_ledger_startup import CENTRE, UP_WITHIN_S
 from passby.node.lab.demo.local_cluster import free_ports, wait_for
 from passby.node.trust.own_device_identity import Identity
-from passby.protocol.entry import SALT_BYTES, encode_record
+from passby.protocol.entry import SALT_BYTES, Record, encode_record
 from passby.protocol.keys import Certificate, SigningKey
 
 LISTINGS: Final = 2_000
@@ -66,6 +67,7 @@ def running(release: Release, count: int) -> Iterator[Host]:
         template, home = Home(Path(folder) / "template"), Home(Path(folder) / "ada")
         _index_listings(release, template)
         guests = _create(release, home, count)
+        _ingest(release, template, sign_ups(home, [guest.home for guest in guests]))
         for target in (home, *(guest.home for guest in guests)):
             for path in (template.database_path, template.books_path, template.words_path):
                 shutil.copy(path, target.path)
@@ -81,13 +83,17 @@ def running(release: Release, count: int) -> Iterator[Host]:
 def _index_listings(release: Release, home: Home) -> None:
     """Create a node that has stored and indexed the listings, as an established guest's has."""
     _create(release, home, 0)
-    records = home.path.with_name("records")
-    records.write_bytes(_neighbours_records())
-    _run_script(release, "growth_ingest.py", records, home.database_path)
+    _ingest(release, home, _neighbours_records())
     with _daemon(release, home) as process:
         daemon = Daemon(release, home, process)
         daemon.wait_until_loaded(_SIZE)
         wait_for("the end of indexing", lambda: _is_idle(daemon), UP_WITHIN_S)
+
+
+def _ingest(release: Release, home: Home, records: list[Record]) -> None:
+    path = home.path.with_name("records")
+    path.write_bytes(b"".join(map(encode_record, records)))
+    _run_script(release, "growth_ingest.py", path, home.database_path)
 
 
 def _is_idle(daemon: Daemon) -> bool:
@@ -128,13 +134,12 @@ def _daemon(release: Release, home: Home) -> Iterator[subprocess.Popen[bytes]]:
         wait_for("the end of the guests' nodes", lambda: Guests(home.path).launcher() is None)
 
 
-def _neighbours_records() -> bytes:
+def _neighbours_records() -> list[Record]:
     now_ms = machine_clock()
     root, key = (SigningKey(secrets.token_bytes(32)) for _ in range(2))
     certificate = Certificate.issue(root, key.public, now_ms)
     first = Identity(key, "Ben", certificate.raw, secrets.token_bytes(SALT_BYTES), b"")
-    records = shop_records(first, _SIZE, now_ms, _per_neighbour=_LISTINGS_PER_NEIGHBOUR)
-    return b"".join(map(encode_record, records))
+    return shop_records(first, _SIZE, now_ms, _per_neighbour=_LISTINGS_PER_NEIGHBOUR)
 
 
 def _sample_memory(host: Host, stopped: threading.Event) -> None:

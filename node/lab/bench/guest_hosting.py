@@ -1,5 +1,7 @@
 """Benchmark of a node that hosts many guests (`passby dev bench guests`).
 
+The host is an established one that restarts, so its guests have signed up already.
+
 There are 2,000 listings of 100 neighbours nearby, which all nodes have already indexed. Every
 guest has an alert and a route, and has opened the app. Every tenth guest is *active*: it loads a
 page every few seconds through the gateway, and listens for live updates.

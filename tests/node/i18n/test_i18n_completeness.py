@@ -47,7 +47,7 @@ def test_untranslated_english_is_detected_in_every_position() -> None:
 
 
 @pytest.mark.e2e
-def test_no_command_or_page_contains_english(street: Street) -> None:
+def test_no_command_or_page_shows_english_in_the_german_locale(street: Street) -> None:
     faults = once_each([*street.faults_of_pages(), *street.faults_of_commands()])
     assert not faults, "\n".join(faults)
 

@@ -7,6 +7,8 @@ import os
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
 
 import trio
 
@@ -108,11 +110,25 @@ class GuestThread(threading.Thread):
         self.runtime = ThreadRuntime(home, meter)
         self.has_ended = False
         self.ran_out_of_memory = False
+        self._cpu_s = 0.0
         self._home = home
         self._operator_address = operator_address
         self._origin = origin
         self._logs = logs
         self._on_ended = on_ended
+
+    def is_starved(self, interval_s: float) -> bool:
+        """Return whether the thread has run a little since the last call, `interval_s` ago.
+
+        It is then waiting for a busy machine. A hung thread runs all the time, or not at all.
+        """
+        with suppress(OSError):  # the thread has ended
+            stat = Path(f"/proc/self/task/{self.native_id}/stat").read_bytes()
+            user_ticks, system_ticks = stat.rpartition(b")")[2].split()[11:13]
+            cpu_s = (int(user_ticks) + int(system_ticks)) / os.sysconf("SC_CLK_TCK")
+            used_s, self._cpu_s = cpu_s - self._cpu_s, cpu_s
+            return 0 < used_s < WORK_SHARE * interval_s
+        return False
 
     def run(self) -> None:
         try:

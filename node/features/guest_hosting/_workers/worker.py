@@ -146,7 +146,7 @@ class _Worker:
             is_stopping, busy_round = thread.runtime.is_stopping, thread.meter.busy_round
             if is_stopping or busy_round is not None:
                 stall = (thread, None if is_stopping else busy_round)
-                self._stalls[stall] = previous[stall] + 1
+                self._stalls[stall] = 0 if thread.is_starved(CHECK_EVERY_S) else previous[stall] + 1
                 if self._stalls[stall] >= STUCK_AFTER_CHECKS:
                     _log.error("%s's node does not respond; restarting its worker", name)
                     self._channel.send(Kind.STUCK, name)

@@ -159,7 +159,9 @@ def test_the_label_page_has_the_qr_code_and_sets_the_visible_fields(
     assert anna.home.get(f"/v1/things/{thing}")["notes"]["scan_shows"] == ["give_back"]
 
 
-def test_scans_are_rate_limited(both: tuple[Browser, Browser]) -> None:
+def test_anonymous_requests_for_an_items_qr_page_are_rate_limited(
+    both: tuple[Browser, Browser],
+) -> None:
     home = both[1].home
     origin = f"http://{home.get('/v1/passes')['home_address']}"
     thing = added(home, ["name"])

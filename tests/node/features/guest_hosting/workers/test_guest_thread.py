@@ -1,11 +1,13 @@
 """The CPU limit of a guest's event loop, on a simulated clock."""
 
+import os
 from types import SimpleNamespace
 
 import pytest
 
 from passby.node.features.guest_hosting._workers import guest_thread
 from passby.node.features.guest_hosting.limits import WORK_AT_ONCE_S, WORK_SHARE
+from passby.node.home.data_directory import Home
 
 
 @pytest.mark.parametrize(
@@ -29,3 +31,15 @@ def test_a_guest_in_a_busy_process_pauses_only_for_work_that_is_its_own(
     expected_s = (100 - WORK_AT_ONCE_S) / WORK_SHARE if is_throttled else 100
     assert clock.monotonic() == pytest.approx(expected_s, rel=0.02)
     assert max(pauses, default=0) <= 1
+
+
+@pytest.mark.parametrize(("cpu_s", "is_starved"), [(0, False), (0.05, True), (4, False)])
+def test_a_thread_that_gets_a_little_cpu_time_is_starved_and_not_hung(
+    tmp_path, monkeypatch, cpu_s, is_starved
+):
+    stat = tmp_path / "stat"
+    stat.write_text(f"7 (a b) R {'1 ' * 10}{round(cpu_s * os.sysconf('SC_CLK_TCK'))} 0 9")
+    monkeypatch.setattr(guest_thread, "Path", lambda _name: stat)
+    thread = guest_thread.GuestThread(Home(tmp_path), "", None, None, None, None)
+    assert thread.is_starved(5) == is_starved
+    assert not thread.is_starved(5)
