@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import msgspec
 from tests.fuzz.target import Target
 
 from passby.node.features.guest_hosting._tunnel.wire import Response
@@ -14,6 +15,7 @@ from passby.node.net_libp2p.kad_messages import (
     peer_text,
     public_address,
 )
+from passby.protocol import _community_messages as community
 from passby.protocol.codec import read_uvarint
 from passby.protocol.community_link import CommunityLink
 from passby.protocol.errors import UsageError
@@ -59,6 +61,18 @@ TARGETS = [
         ("protocol.community_link.parse",),
         refusal=UsageError,
         text=True,
+    ),
+    Target(
+        "community-request",
+        lambda data: community.parse(data, community.AnyRequest),
+        None,
+        tuple(
+            map(
+                msgspec.msgpack.encode,
+                (community.GetLink(), community.Users(((bytes(32), bytes(32)),), (bytes(32),))),
+            )
+        ),
+        ("protocol._community_messages.parse",),
     ),
     Target(
         "board-consent",

@@ -197,7 +197,8 @@ def test_a_node_reports_its_health_and_can_become_a_community_node(
     assert ann.get("/v1/street")["on"] is False
     served = ann.post("/v1/street", {"on": True})
     assert (served["on"], served["reach"]["ok"]) == (True, True)
-    assert served["most"] == {"relay": 96, "mailbox": 64, "witness": 128}
+    assert served["most"].pop("mailbox") in range(64, 513, 64)  # depends on the machine
+    assert served["most"] == {"relay": 96, "witness": 128}
     ben.post("/v1/mailbox/use", {"at": ann.get("/v1/id")["peer_id"]})
     wait_for("ben's mailbox", lambda: ben.get("/v1/mailbox")["uses"]["connected"])
     (guest,) = ann.get("/v1/street")["people"]

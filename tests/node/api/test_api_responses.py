@@ -58,6 +58,10 @@ NOT_ASKED: Final = {
     "POST /v1/hosting/check",
     "POST /v1/hosting/sign-in",  # `tests/browser/browser_hosting.py`
     "POST /v1/hosting/remove",
+    "GET /v1/street/nodes",  # `tests/node/features/community_node/town.py` has several nodes
+    "POST /v1/street/nodes",
+    "POST /v1/street/nodes/remove",
+    "POST /v1/hosting/pass-on",
     "GET /v1/tunnel",  # `tests/node/features/guest_hosting/tunnel/test_front.py`
     "POST /v1/tunnel",
     "GET /v1/tunnel/fronts",
