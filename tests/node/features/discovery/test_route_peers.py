@@ -77,8 +77,8 @@ async def test_a_host_finds_peers_along_the_routes_of_its_guest(monkeypatch):
         finder = RoutePeerFinder(host.participant)
         # Guests are the peers on loopback. In this test everyone is, so name the guest instead.
         monkeypatch.setattr(
-            "passby.node.features.discovery.route_peers._is_guest",
-            lambda _node, peer: peer == guest.network.peer_id,
+            "passby.node.features.discovery.route_peers._guests",
+            lambda _node: {guest.network.peer_id},
         )
         lane.nursery.start_soon(finder.run)
         lot = await seller.list()
