@@ -62,13 +62,10 @@ class ReverseProxy:
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
         # Each guest has its own pool, because a pool scans all its connections for each request.
+        # No connection is reused: the node may be closing it for being idle, and a node that is
+        # down must be detected before a form's body is consumed, so that it can be retried.
         self._pools: defaultdict[str, httpcore.AsyncConnectionPool] = defaultdict(
-            lambda: httpcore.AsyncConnectionPool(max_connections=None, max_keepalive_connections=2)
-        )
-        # POST requests never reuse a connection, so a node that is down is detected before any of
-        # the body is consumed, and the request can be retried.
-        self._post_pool = httpcore.AsyncConnectionPool(
-            max_connections=None, max_keepalive_connections=0
+            lambda: httpcore.AsyncConnectionPool(max_connections=None, max_keepalive_connections=0)
         )
         self._addresses: dict[str, str] = {}
         self._active_requests: dict[str, int] = {}
@@ -128,11 +125,7 @@ class ReverseProxy:
         Raises:
             NotRunningError: the node is not running, or the connection failed.
         """
-        pool, retry_for_s = (
-            (self._post_pool, FORM_WAITS_S)
-            if scope["method"] == "POST"
-            else (self._pools[guest], 0)
-        )
+        retry_for_s = FORM_WAITS_S if scope["method"] == "POST" else 0
         deadline_s = trio.current_time() + retry_for_s
         body_started = False
 
@@ -147,7 +140,7 @@ class ReverseProxy:
                     request = _build_request(
                         await self._address(guest), path, cookie, scope, receive_body
                     )
-                    return await pool.handle_async_request(request)
+                    return await self._pools[guest].handle_async_request(request)
             except NotRunningError:
                 if guest != OPERATOR:
                     _start_order.mark_waiting(self._guests, guest)
