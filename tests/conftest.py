@@ -68,11 +68,12 @@ def pytest_collection_finish() -> None:
     if "passby.node.lab.demo.local_cluster" in sys.modules:
         from passby.node.lab.demo import local_cluster
 
-        # Parallel workers draw from disjoint ports, because a port is free until its node starts.
+        # Give each parallel worker its own ports, because a chosen port looks free until its node
+        # starts.
         worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
         workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
         local_cluster._PORTS = local_cluster._PORTS[worker % workers :: workers]
-        local_cluster.Popen = start_node  # type: ignore[assignment, misc]  # as far as it is used there
+        local_cluster.Popen = start_node  # type: ignore[assignment, misc]  # compatible subset
         local_cluster.run = run_command
     # On Python 3.14, Hypothesis warns if it creates its generator after `gc.freeze`.
     with deterministic_PRNG():

@@ -261,7 +261,9 @@ async def test_removed_methods_still_emit_events_and_notifications(service: Any)
     assert "mailbox" in {notice.kind for notice in service.notices.unseen()}
 
 
-async def test_push_is_still_managed_through_the_admin_api(service: Any) -> None:
+async def test_the_deprecated_admin_api_methods_for_push_notifications_still_work(
+    service: Any,
+) -> None:
     assert service.phones.fault == ""
     assert service.admin.phones()["told"] == []
     with pytest.raises(LocalError):
@@ -270,7 +272,7 @@ async def test_push_is_still_managed_through_the_admin_api(service: Any) -> None
     assert "phones" in notifier(service.notices, service.home, service.config, service.phones).by
 
 
-async def test_the_former_class_for_answers_to_maker_notices_keeps_its_constructor_and_methods(
+async def test_the_deprecated_class_for_answers_to_maker_notices_keeps_its_constructor_and_methods(
     service: Any,
 ) -> None:
     node = service.participant
@@ -377,7 +379,7 @@ async def test_trade_components_accept_their_old_arguments(service: Any) -> None
     sensing.sensors.close()
 
 
-async def test_the_former_signing_wrappers_pass_requests_for_this_device_to_their_handler(
+async def test_deprecated_signing_wrappers_pass_requests_about_this_devices_entries_to_the_handler(
     service: Any,
 ) -> None:
     request = Request({"type": "http", "path_params": {"id": await open_offer(service)}})
@@ -419,7 +421,7 @@ def test_the_former_order_book_method_still_finds_the_categories_that_match_a_li
         assert book.categories_with(lot) == [numbers[index] for index in expected]
 
 
-async def test_a_relay_still_has_its_original_methods() -> None:
+async def test_the_deprecated_methods_of_the_relay_class_still_work() -> None:
     handled = []
 
     async def record(argument: object) -> None:
@@ -433,7 +435,7 @@ async def test_a_relay_still_has_its_original_methods() -> None:
     assert named("node.net_libp2p.relay:Circuit")(None)._left == math.inf
 
 
-def test_import_records_keep_their_original_fields() -> None:
+def test_deprecated_record_types_of_the_stock_import_keep_their_original_fields() -> None:
     assert named("node.watching:Rows")([], []) == ([], [])
     assert named("node.stock:Shelf")("ab", "digest", 3).amount == 3
 
@@ -457,7 +459,9 @@ def test_import_records_keep_their_original_fields() -> None:
         ("words", 2, "__name__"),
     ],
 )
-def test_feature_modules_are_found_by_old_names(name: str, count: int, attribute: str) -> None:
+def test_feature_modules_can_still_be_listed_by_their_deprecated_part_names(
+    name: str, count: int, attribute: str
+) -> None:
     modules = list(feature_files.parts(name))
     assert len(modules) >= count
     assert all(hasattr(module, attribute) for module in modules)

@@ -78,6 +78,8 @@ def test_each_optional_pinned_package_has_a_description_of_what_is_lost_without_
 @pytest.mark.parametrize(
     ("earlier", "expected"), [("", "coincurve==21.0.0"), ("Retrying (Retry(total=0, ...", None)]
 )
-def test_an_unreachable_index_is_not_mistaken_for_a_missing_wheel(earlier, expected):
+def test_pips_output_for_an_unreachable_index_is_not_mistaken_for_a_missing_wheel(
+    earlier, expected
+):
     errors = f"{earlier}\nERROR: No matching distribution found for coincurve==21.0.0\n"
     assert unavailable_pin(errors) == expected

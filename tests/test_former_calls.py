@@ -31,7 +31,7 @@ docs/reference/python-api.md lists the same classes.
 """
 
 
-def does_not_take(now: Any, said: list[str], *, has_self: bool) -> bool:
+def rejects_old_arguments(now: Any, said: list[str], *, has_self: bool) -> bool:
     """Return whether the current signature rejects the full or the minimal old argument list."""
     today = list(signature(now).parameters.values())[has_self:]
     placed = [one.rstrip("?") for one in said[: said.index("*") if "*" in said else None]]
@@ -79,8 +79,8 @@ def test_every_released_function_signature_still_works_or_has_an_adapter(snapsho
             continue
         has_self = bool(member) and not isinstance(now, staticmethod)
         now = getattr(now, "__func__", now)
-        if now is None or (callable(now) and does_not_take(now, said, has_self=has_self)):
-            if now is not None and not does_not_take(now, ["*", *said], has_self=has_self):
+        if now is None or (callable(now) and rejects_old_arguments(now, said, has_self=has_self)):
+            if now is not None and not rejects_old_arguments(now, ["*", *said], has_self=has_self):
                 reordered.add(place)
             else:
                 broken.append(place)

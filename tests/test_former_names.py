@@ -31,7 +31,7 @@ CONDITIONAL = {("passby", "follow_parent")}
 """Names that exist only in a node's child processes."""
 
 
-def offered(path: Path) -> list[tuple[str, str]]:
+def snapshot_names(path: Path) -> list[tuple[str, str]]:
     """Return (module, name) of each name in a list that `scripts/public_names.py` wrote."""
     lines = [line.partition(":") for line in path.read_text(encoding="utf-8").splitlines()]
     pairs = [(module, name) for module, _, names in lines for name in names.split()]
@@ -40,7 +40,7 @@ def offered(path: Path) -> list[tuple[str, str]]:
 
 @pytest.mark.parametrize("path", LISTS, ids=[path.stem for path in LISTS])
 def test_every_former_name_can_be_imported_from_its_old_module(path: Path) -> None:
-    names = offered(path)
+    names = snapshot_names(path)
     assert len(names) > 2000
     gone, silent = [], []
     for module, name in names:
@@ -67,7 +67,7 @@ def test_every_former_name_can_be_imported_from_its_old_module(path: Path) -> No
 @pytest.mark.parametrize("path", LISTS, ids=[path.stem for path in LISTS])
 def test_every_former_module_can_be_imported_from_its_package(path: Path) -> None:
     gone = set()
-    for module in {module for module, _ in offered(path)} - {"passby"}:
+    for module in {module for module, _ in snapshot_names(path)} - {"passby"}:
         package, _, name = module.rpartition(".")
         if not hasattr(__import__(package, fromlist=[name]), name):
             gone.add(module)
@@ -80,7 +80,7 @@ def test_every_moved_module_is_an_attribute_of_its_old_package(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     checked, missing = 0, []
-    for old in sorted({module for module, _ in offered(path)} - {"passby"}):
+    for old in sorted({module for module, _ in snapshot_names(path)} - {"passby"}):
         parent, _, name = old.rpartition(".")
         package, module = import_module(parent), import_module(old)
         if module.__name__ == f"{package.__name__}.{name}" and "__file__" in vars(module):
@@ -96,9 +96,11 @@ def test_every_moved_module_is_an_attribute_of_its_old_package(
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 @pytest.mark.parametrize("path", LISTS, ids=[path.stem for path in LISTS])
-def test_every_module_that_a_package_imported_is_still_its_attribute(path: Path) -> None:
+def test_every_module_that_a_package_used_to_import_is_still_an_attribute_of_the_package(
+    path: Path,
+) -> None:
     checked, missing = 0, []
-    for old, name in offered(path):
+    for old, name in snapshot_names(path):
         package = import_module(old)
         if not hasattr(package, "__path__") or not ismodule(getattr(package, name)):
             continue
@@ -114,7 +116,7 @@ def test_every_module_that_a_package_imported_is_still_its_attribute(path: Path)
     assert not missing
 
 
-def test_importing_former_names_from_passby_gives_import_aliases_with_a_warning() -> None:
+def test_the_former_names_module_is_a_deprecated_alias_of_the_import_aliases_module() -> None:
     with pytest.warns(DeprecationWarning, match="former_names is passby.node.import_aliases now"):
         from passby import former_names
     assert former_names is import_aliases
@@ -165,7 +167,7 @@ def test_a_former_request_body_class_still_has_its_fields() -> None:
     assert msgspec.json.encode(VouchBody("anna")) == b'{"author":"anna","stands":true}'
 
 
-def test_a_package_forwards_the_names_of_the_module_it_replaced() -> None:
+def test_a_package_that_replaced_a_module_still_exports_the_modules_names_with_a_warning() -> None:
     with pytest.warns(DeprecationWarning, match=" now") as said:
         from passby.node.home import Home
     assert "is passby.node.home.data_directory.Home now" in str(said[-1].message)

@@ -57,7 +57,7 @@ def is_lost(entry: Entry, current: set[Entry]) -> bool:
 def problems(current: set[Entry], promised: set[Entry], reviewed: set[Entry]) -> dict[str, str]:
     """Map the advice for each broken rule to the entries that break it."""
     re_exports = {entry for entry in current if entry.kind == "re-export"}
-    # A name that the module has already promised may be defined privately, after a review.
+    # An already released name may move to a private module and be re-exported, after a review.
     moved = {
         entry
         for entry in re_exports & reviewed

@@ -33,24 +33,24 @@ def test_all_bundled_dependencies_are_pinned_and_none_needs_gmp(system: tuple[st
 def test_the_single_file_release_installs_starts_and_upgrades(tmp_path: Path) -> None:
     home = tmp_path / "Marta’s home"
 
-    def ran(*words: str | Path) -> tuple[str, str]:
+    def run_release(*words: str | Path) -> tuple[str, str]:
         done = subprocess.run(
             words, env={"HOME": str(home)}, capture_output=True, text=True, check=False
         )
         return done.stdout.strip(), done.stderr
 
     old, new = (release.self_installing({HERE: parts(tmp_path, v)}, v, tmp_path) for v in "12")
-    said, remarks = ran(sys.executable, old)
+    said, remarks = run_release(sys.executable, old)
     assert said == "1 start"
     assert release.WAL_FAULT in remarks
-    assert ran(sys.executable, old, "open") == ("1 open", "")
-    assert ran(sys.executable, new)[0] == "2 start"
-    assert ran(home / ".local/bin/passby", "down")[0] == "2 down"
+    assert run_release(sys.executable, old, "open") == ("1 open", "")
+    assert run_release(sys.executable, new)[0] == "2 start"
+    assert run_release(home / ".local/bin/passby", "down")[0] == "2 down"
     assert [path.name for path in (home / ".local/lib").iterdir()] == ["passby"]
     assert "passby listing edit" in (home / ".local/share/man/man1/passby-listing.1").read_text()
     for other, why in ((HERE._replace(minor=99), "3.99"), (HERE._replace(machine="z80"), "z80")):
         wrong = release.self_installing({other: []}, "3", tmp_path)
-        assert why in ran(sys.executable, wrong)[1]
+        assert why in run_release(sys.executable, wrong)[1]
 
 
 @pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="needs dpkg")

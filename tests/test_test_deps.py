@@ -113,9 +113,10 @@ state | diff before -
     assert f"exit code {code}\n" in result.stdout
 
 
-def test_make_test_all_only_reports_a_missing_program_and_make_test_deps_tries_to_install_it(
+def test_only_make_test_deps_tries_to_install_a_missing_program(
     overlay: Path,
 ) -> None:
+    """`make test-all` only reports the missing program, without running apt-get."""
     script = f"""ENDING={_REPOSITORY}
 rm -f /usr/sbin/mosquitto /usr/local/sbin/mosquitto
 mkdir -p .venv/bin

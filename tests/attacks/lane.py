@@ -71,7 +71,7 @@ class Mallory:
                 self._reader.feed(await self.stream.receive_some(self._reader.room))
 
     async def is_cut_off(self) -> None:
-        """Wait until the victim has closed the stream."""
+        """Wait until the victim has closed the sync stream, if one is open."""
         if self.stream is not None:
             with trio.fail_after(60), suppress(RemoteError):
                 while await self.stream.receive_some():
@@ -141,8 +141,8 @@ async def lane(folder: Path) -> AsyncIterator[Lane]:
         await ann.vouch(ben)
         await ben.vouch(ann)
         mallory = new_mallory(ann.network.peer_id)
-        # Mallory never announces Ann's own head, so Ann would delay her appends. Act as if earlier
-        # strangers had used up that waiting time, which test_restored_backup covers.
+        # A node delays its appends until a new peer has announced the node's own chain head, which
+        # the attacker never does. Use up that waiting time here. test_restored_backup covers it.
         patience = ann.participant.replication.own_head._patience
         while patience.take(trio.current_time(), OWN_HEAD_WAIT_S):
             pass

@@ -84,7 +84,7 @@ class Pair:
         """Wait until the victim has disconnected every attacker."""
         ids = {attacker.peer_id for attacker in attackers}
         with trio.fail_after(120):
-            while ids & await trio.to_thread.run_sync(self.peers):  # noqa: ASYNC110  # by the API
+            while ids & await trio.to_thread.run_sync(self.peers):  # noqa: ASYNC110  # via the API
                 await trio.sleep(0.1)
 
     @asynccontextmanager

@@ -42,7 +42,7 @@ from passby.protocol.sync_messages import (
 )
 
 
-def carried(heal: ForkResolution) -> list[Draft]:
+def statement_drafts(heal: ForkResolution) -> list[Draft]:
     return [Draft(EntryType.STATEMENT, payload=encode_payload(Stated(heal.raw)))]
 
 
@@ -75,12 +75,12 @@ async def test_nodes_on_both_branches_of_a_resolved_fork_converge_on_the_chosen_
         assert entry is not None
         heal = ForkResolution.issue(anna.root, anna.author, entry.entry.seq, kept, anna.clock())
         await laptop.join(bo)
-        await laptop.participant.say(carried(heal))
+        await laptop.participant.say(statement_drafts(heal))
         await eventually(lambda: bo.has_lot(kept))
         # The forked device also learned of the fork, and appends nothing until it gets the
         # resolution.
         await eventually(lambda: not anna.participant.chains.is_frozen(anna.author))
-        # Once the kept branch is the longer one, nodes with the other branch are sent it.
+        # Once the kept branch is the longer one, nodes on the abandoned branch receive it.
         more = [await anna.list(name=f"And on {number}") for number in range(3)]
         await eventually(lambda: all(bo.has_lot(lot) for lot in more))
         await eventually(lambda: cleo.participant.chains.reader.record(given_up) is None)
@@ -90,7 +90,7 @@ async def test_nodes_on_both_branches_of_a_resolved_fork_converge_on_the_chosen_
             assert other.participant.chains.reader.frozen() == {}
 
 
-class ByHand:
+class ScriptedPeer:
     """A scripted peer that serves requests and sends other messages only when the test says so."""
 
     def __init__(self, stream: Stream, chains: Sequence[Sequence[Record]]) -> None:
@@ -99,7 +99,7 @@ class ByHand:
         self._reader = FrameReader()
         self._next: dict[bytes, int] = {}
 
-    async def say(self, *frames: bytes) -> None:
+    async def send(self, *frames: bytes) -> None:
         await self._stream.send_all(b"".join(frames))
 
     def head(self, author: bytes) -> bytes:
@@ -111,12 +111,12 @@ class ByHand:
         self._next[author] = first + len(records)
         return frame(FrameKind.ENTRIES, b"".join(map(encode_record, records)))
 
-    async def wants(self) -> Wants:
+    async def next_request(self) -> Wants:
         """Return the node's next request for entries, skipping other sync messages."""
         with trio.fail_after(60):
-            return await self._wants()
+            return await self._parse_requests()
 
-    async def _wants(self) -> Wants:
+    async def _parse_requests(self) -> Wants:
         while True:
             while (taken := self._reader.take()) is not None:
                 if taken[0] == FrameKind.WANT:
@@ -130,21 +130,21 @@ class ByHand:
         wanted: dict[bytes, Want] = {}
         waiting = True
         while True:
-            for want in (await self.wants()).wants:
+            for want in (await self.next_request()).next_request:
                 waiting = waiting and want.author != after
                 if not want.takes_back:
                     wanted[want.author] = want
                     self._next[want.author] = want.from_seq
                 else:
                     wanted.pop(want.author, None)
-                    await self.say(encode_message(End(want.author, self._next[want.author])))
+                    await self.send(encode_message(End(want.author, self._next[want.author])))
             while wanted and not waiting:
                 author, want = wanted.popitem()
-                await self.say(self.entries(author, want.from_seq, want.to_seq))
+                await self.send(self.entries(author, want.from_seq, want.to_seq))
 
 
-async def test_a_fork_resolution_that_arrives_with_a_conflicting_head_applies_at_once() -> None:
-    """The resolution deletes the conflicting entry before the node handles the conflict."""
+async def test_a_fork_resolution_sent_with_a_conflicting_chain_head_applies_at_once() -> None:
+    """Applying the resolution deletes the conflicting entry while the conflict is pending."""
     anna = Person("anna")
     kept, laptop = anna.device("phone"), anna.device("laptop")
     kept.note()
@@ -162,16 +162,16 @@ async def test_a_fork_resolution_that_arrives_with_a_conflicting_head_applies_at
         network = lane.maker.node("bo, by hand")
         async with network.run(), trio.open_nursery() as serving:
             await network.connect(cleo.address)
-            bo = ByHand(
+            bo = ScriptedPeer(
                 await network.open_stream(cleo.network.peer_id, SYNC_PROTOCOL),
                 [kept.records, laptop.records, fence.records],
             )
             hello = Hello(NETWORK_ID, at_ms=cleo.clock())
-            await bo.say(encode_message(hello), bo.head(laptop.public), encode_message(Listed()))
-            await bo.wants()
+            await bo.send(encode_message(hello), bo.head(laptop.public), encode_message(Listed()))
+            await bo.next_request()
             # Send both in one write, so that the conflict is noticed before the resolution is
             # stored.
-            await bo.say(
+            await bo.send(
                 bo.entries(laptop.public, 1, 2), bo.head(kept.public), bo.head(fence.public)
             )
             serving.start_soon(bo.serve, fence.public)
@@ -199,7 +199,7 @@ async def forked(lane: Street, *names: str) -> tuple[Household, list[Household],
 
 
 @pytest.mark.slow
-async def test_a_fork_resolution_spreads_although_the_forked_device_cannot_append_it() -> None:
+async def test_a_fork_resolution_spreads_although_the_forked_devices_chain_is_frozen() -> None:
     async with street(MemoryMaker()) as lane:
         anna, (bo, cleo), kept = await forked(lane, "bo", "cleo")
         await anna.network.disconnect(cleo.network.peer_id)
@@ -207,7 +207,7 @@ async def test_a_fork_resolution_spreads_although_the_forked_device_cannot_appen
             await anna.list(name="Too early")
         heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
         await anna.participant.replication.heals.heal(heal)
-        await anna.participant.say(carried(heal))
+        await anna.participant.say(statement_drafts(heal))
         after = await anna.list(name="And on")
         await eventually(lambda: bo.has_lot(after) and cleo.has_lot(after))
         for one in (anna, bo, cleo):
@@ -237,7 +237,7 @@ async def test_fork_resolutions_by_another_user_do_not_block_the_owners_resoluti
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
         for seq in (2, 3):
             forged = ForkResolution.issue(mallory.root, anna.author, seq, kept, anna.clock())
-            await mallory.participant.say(carried(forged))
+            await mallory.participant.say(statement_drafts(forged))
         fence = await mallory.list(name="Fence")
         await eventually(lambda: bo.has_lot(fence) and anna.has_lot(fence))
         for one in (anna, bo):
@@ -249,7 +249,7 @@ async def test_fork_resolutions_by_another_user_do_not_block_the_owners_resoluti
         assert bo.participant.replication.heals.known() == [heal.raw]
 
 
-async def test_a_fork_resolution_is_not_ready_to_forward_until_the_forked_chain_is_stored() -> None:
+async def test_a_node_shares_a_fork_resolution_only_once_it_stores_the_forked_chain() -> None:
     anna = Person("anna")
     phone, laptop = anna.device("phone"), anna.device("laptop")
     phone.note()
@@ -338,7 +338,7 @@ async def test_a_full_disk_does_not_crash_a_node_with_a_pending_revocation(
         assert replication.heals.known() == [seal.raw]
 
 
-async def test_a_truncated_forked_chain_is_refetched_up_to_the_fork() -> None:
+async def test_a_frozen_chain_that_was_truncated_is_refetched_only_up_to_its_fork() -> None:
     async with street(MemoryMaker()) as lane:
         anna, (bo, cleo), _ = await forked(lane, "bo", "cleo")
         await bo.network.disconnect(cleo.network.peer_id)

@@ -18,7 +18,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-async def promised(phone: Household, bo: Household) -> bytes:
+async def confirmed_trade(phone: Household, bo: Household) -> bytes:
     """Have `phone` list an item and accept Bo's request. Return the confirmed trade's id."""
     lot = await phone.list()
     await eventually(lambda: bo.has_lot(lot))
@@ -35,7 +35,7 @@ async def test_a_trade_stays_confirmed_for_the_buyer_after_the_seller_backdates_
     phone, bo = await lane.settle("phone", "bo")
     laptop = await lane.open("laptop", of=phone)
     await laptop.join(phone, bo)
-    trade = await promised(phone, bo)
+    trade = await confirmed_trade(phone, bo)
     await seal(phone, laptop, 2)
     await eventually(lambda: bo.participant.chains.is_closed(phone.author))
     await bo.sees(trade, TradeState.CONFIRMED)
@@ -47,7 +47,7 @@ async def test_a_node_that_gets_a_backdated_revocation_first_still_stores_the_se
     phone, bo = await lane.settle("phone", "bo")
     laptop = await lane.open("laptop", of=phone)
     await laptop.join(phone, bo)
-    trade = await promised(phone, bo)
+    trade = await confirmed_trade(phone, bo)
     await seal(phone, laptop, 2)
     reserve = next(
         record.entry
@@ -73,7 +73,7 @@ async def test_a_new_node_shows_no_offers_from_a_device_with_a_backdated_revocat
     await laptop.join(phone, bo)
     # The trade depends on earlier entries, so new nodes store this offer despite the revocation.
     earlier = await phone.list(name="Earlier")
-    await promised(phone, bo)
+    await confirmed_trade(phone, bo)
     later = await phone.list(name="Later")
     await eventually(lambda: bo.has_lot(earlier) and bo.has_lot(later))
     unaffected = await bo.list(name="Unaffected")

@@ -54,7 +54,7 @@ async def test_a_blocked_authors_listings_disappear_and_no_new_ones_are_stored(
     await eventually(lambda: bea.network.peer_id not in ann.network.peers())
     new = await bea.list(name="Clutch fluid")
     await eventually(lambda: cat.has_lot(new))
-    # Wait for a later listing from their one remaining shared peer, as a barrier.
+    # Barrier: wait for a later listing by Cat, the only peer that Ann and Bea still share.
     mark = await cat.list(name="Rags")
     await eventually(lambda: ann.has_lot(mark))
     assert not ann.has_lot(new)
@@ -65,7 +65,7 @@ async def test_a_blocked_authors_listings_disappear_and_no_new_ones_are_stored(
     await eventually(lambda: ann.has_lot(new) and ann.has_lot(old))
 
 
-async def test_a_book_snapshot_from_before_a_block_does_not_restore_blocked_listings(
+async def test_loading_an_order_book_snapshot_from_before_a_block_does_not_restore_blocked_listings(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, bea = await lane.settle("ann", "bea")

@@ -42,7 +42,7 @@ async def test_a_carrier_that_vanishes_with_the_goods_is_the_only_party_liable(
         # The handover contains Cyd's secret, which serves as Cyd's signature for the goods.
         assert held.by.author == ann.author
         assert not trade.faults
-        # It stays on both lists until the dispute ends.
+        # The trade stays in each party's open trades until the dispute ends.
         assert household.participant.trading.trade_service.open_trades() == [trade]
     assert ann.remaining(delivery.goods) == 473
     # Ben reports that nothing arrived, and owes nothing.

@@ -19,14 +19,14 @@ pytestmark = pytest.mark.slow
 LIARS = 6
 
 
-def lying(liar: Node, gang: list[str]) -> None:
+def advertise_accomplices(liar: Node, gang: list[str]) -> None:
     """Make a malicious peer return only its accomplices in peer exchange."""
 
-    async def lie(stream: Stream) -> None:
+    async def respond(stream: Stream) -> None:
         packed = encode_peers_told(gang)
         await stream.send_all(encode_uvarint(len(packed)) + packed)
 
-    liar.network.handle(EXCHANGE_PROTOCOL, lie)
+    liar.network.handle(EXCHANGE_PROTOCOL, respond)
 
 
 async def test_attackers_in_one_subnet_cannot_keep_a_node_from_honest_peers(
@@ -39,7 +39,7 @@ async def test_attackers_in_one_subnet_cannot_keep_a_node_from_honest_peers(
     async with up(victim, *gang, *honest):
         told = [node.address for node in gang]
         for liar in gang:
-            lying(liar, told)
+            advertise_accomplices(liar, told)
             await liar.network.connect(victim.address, keep=False)
         await eventually(lambda: len(victim.network.peers()) == LIARS)
         # The honest peers were seen once, long ago, and the attackers are advertised constantly.
@@ -64,10 +64,11 @@ async def test_a_node_restarted_among_attackers_reconnects_to_its_saved_honest_p
                 await victim.network.connect(node.address, keep=False)
             await victim.seeking.look()
             for liar in gang:
-                lying(liar, [node.address for node in gang])
+                advertise_accomplices(liar, [node.address for node in gang])
                 await victim.network.connect(liar.address, keep=False)
             await victim.seeking.look()
-        # No attacker became an anchor, because they came later and from one subnet.
+        # No attacker became an anchor (a peer saved for reconnecting after a restart), because the
+        # attackers came later and from one subnet.
         anchors = victim.known.anchors
         assert {one.peer for one in anchors} == {node.peer_id for node in honest}
         again = make("victim")

@@ -35,7 +35,7 @@ async def write_second_entry(buyer: Household, *others: Household) -> None:
     await eventually(lambda: all(house.has_lot(lot) for house in others))
 
 
-async def caught(liar: Household, *street_: Household) -> None:
+async def expose_fork(liar: Household, *street_: Household) -> None:
     """Give a conflicting branch to the last node, and wait until all nodes know of the fork."""
     await street_[-1].participant.chains.admit([other_second_entry(liar)], SignatureCheck.EACH)
     await eventually(
@@ -69,12 +69,13 @@ async def agreed() -> AsyncIterator[tuple[Household, Household, Household, bytes
 async def test_a_trade_confirmed_before_the_fork_is_finished_and_its_later_steps_are_marked(
     liar: str, request: pytest.FixtureRequest
 ) -> None:
-    if liar == "taker":  # only a public buyer's steps are in the chain that forks
+    # A buyer's trade steps are in the forking chain only if the trade is public.
+    if liar == "taker":
         request.getfixturevalue("public_trades")
     async with agreed() as (anna, bo, cleo, trade):
         false, honest = (anna, bo) if liar == "lister" else (bo, anna)
         told = honest.participant.events.listen()
-        await caught(false, anna, bo, cleo)
+        await expose_fork(false, anna, bo, cleo)
         with trio.fail_after(10):
             async for event in told:
                 if event["kind"] == "warning":
@@ -110,7 +111,7 @@ async def test_a_private_purchase_is_finished_after_the_buyers_device_forks() ->
     async with agreed() as (anna, bo, cleo, trade):
         await write_second_entry(bo, anna, cleo)
         told = anna.participant.events.listen()
-        await caught(bo, anna, bo, cleo)
+        await expose_fork(bo, anna, bo, cleo)
         with trio.fail_after(10):
             async for event in told:
                 if event["kind"] == "warning":
@@ -129,7 +130,7 @@ async def test_a_seller_whose_chain_forked_can_still_release_the_stock_of_an_exp
     None
 ):
     async with agreed() as (anna, bo, cleo, trade):
-        await caught(anna, anna, bo, cleo)
+        await expose_fork(anna, anna, bo, cleo)
         anna.street.pass_time(15 * 24 * 3600 * 1000)
         for house in (anna, bo):
             house.participant.chains.clock_guard.accept()
@@ -154,7 +155,7 @@ async def test_no_new_trade_is_accepted_with_an_author_who_forked() -> None:
         trade = (await bo.participant.trading.trade_service.propose(lot, 473)).id
         await anna.sees(trade, TradeState.PROPOSED)
         await write_second_entry(bo, anna, cleo)
-        await caught(bo, anna, bo, cleo)
+        await expose_fork(bo, anna, bo, cleo)
         with pytest.raises(RefusedError, match="signed conflicting records"):
             await anna.participant.trading.trade_service.accept(trade)
         # A cancel is accepted from any party that already has an entry in the trade.
@@ -164,7 +165,7 @@ async def test_no_new_trade_is_accepted_with_an_author_who_forked() -> None:
 
 async def test_after_a_fork_only_entries_that_end_open_trades_are_accepted() -> None:
     async with agreed() as (anna, bo, cleo, trade):
-        await caught(anna, anna, bo, cleo)
+        await expose_fork(anna, anna, bo, cleo)
         chains = bo.participant.chains
         head = chains.heads[anna.author]
         opened = bo.participant.trading.trade_service.trade(trade)
@@ -172,7 +173,7 @@ async def test_after_a_fork_only_entries_that_end_open_trades_are_accepted() -> 
         assert reserve is not None
         assert confirm is not None
 
-        def said(
+        def signed_record(
             kind: int, refs: tuple[bytes, ...], facts: tuple[int, ...] = (), prev: bytes = head.id
         ) -> Record:
             body = Body(anna.author, head.seq + 1, prev, head.at_ms, kind, refs=refs, facts=facts)
@@ -180,14 +181,14 @@ async def test_after_a_fork_only_entries_that_end_open_trades_are_accepted() -> 
 
         receipt = (int(EntryType.RECEIPT), (trade, confirm.id))
         for record in (
-            said(200, ()),
-            said(EntryType.COMMIT, (trade, confirm.id, reserve.id)),
-            # For a trade that is unknown here.
-            said(EntryType.RECEIPT, (b"t" * 32, confirm.id), facts=(2, 1)),
-            # Not linked to the stored branch.
-            said(*receipt, facts=(2, 1), prev=b"p" * 32),
+            signed_record(200, ()),
+            signed_record(EntryType.COMMIT, (trade, confirm.id, reserve.id)),
+            # This entry refers to a trade that the node does not know.
+            signed_record(EntryType.RECEIPT, (b"t" * 32, confirm.id), facts=(2, 1)),
+            # This entry does not link to the stored branch.
+            signed_record(*receipt, facts=(2, 1), prev=b"p" * 32),
         ):
             await chains.admit([record], SignatureCheck.EACH)
             assert chains.head_seq(anna.author) == head.seq
-        await chains.admit([said(*receipt, facts=(2, 1))], SignatureCheck.EACH)
+        await chains.admit([signed_record(*receipt, facts=(2, 1))], SignatureCheck.EACH)
         assert chains.head_seq(anna.author) == head.seq + 1

@@ -34,7 +34,7 @@ def signed(household: Household, records: list[Record]) -> bool:
     return all(held is not None and verify(held.entry.author, held.entry.raw) for held in found)
 
 
-async def hold(household: Household, records: list[Record]) -> None:
+async def store_records(household: Household, records: list[Record]) -> None:
     await household.participant.chains.admit(records, SignatureCheck.RUNS)
 
 
@@ -42,9 +42,9 @@ async def test_corrupt_signatures_are_detected_and_refetched_from_a_peer_with_va
     records = chain(9)
     async with street(MemoryMaker()) as here:
         ben, mallory, cleo = [await here.open(name) for name in ("ben", "mallory", "cleo")]
-        await hold(ben, records)
-        await hold(mallory, garbled(records))
-        await hold(cleo, garbled(records))
+        await store_records(ben, records)
+        await store_records(mallory, garbled(records))
+        await store_records(cleo, garbled(records))
         assert not signed(cleo, records)
         await cleo.join(mallory)
         links = cleo.participant.replication._links
@@ -60,7 +60,7 @@ async def test_corrupt_signatures_are_detected_and_refetched_from_a_peer_with_va
         assert reader.head(records[0].entry.author) is not None
 
 
-async def test_the_signature_of_another_entry_is_not_accepted_as_a_repair() -> None:
+async def test_a_corrupt_signature_is_not_repaired_with_the_signature_of_another_entry() -> None:
     records = chain(3)
     async with street(MemoryMaker()) as here:
         ben, cleo = await here.settle("ben", "cleo")
@@ -76,8 +76,8 @@ async def test_the_signature_of_another_entry_is_not_accepted_as_a_repair() -> N
             ]
 
         refill.copies = swapped  # type: ignore[method-assign,assignment]  # a liar
-        await hold(ben, records)
-        await hold(cleo, garbled(records))
+        await store_records(ben, records)
+        await store_records(cleo, garbled(records))
         await eventually(lambda: len(told) >= 2)
         asked = cleo.participant.replication._links[ben.network.peer_id].asked
         await eventually(lambda: len(asked.had_not) == 2)

@@ -25,7 +25,7 @@ from passby.protocol.limits import GOSSIP_BUNDLE_MAX, GOSSIP_RECORDS_MAX
 FORGER = SigningKey(b"forger" + bytes(26))
 
 
-async def until_heard(here: Lane, data: bytes, holds: str) -> None:
+async def gossip_until(here: Lane, data: bytes, holds: str) -> None:
     """Gossip `data` until the victim penalises the sender or stores the entry, as `holds` says.
 
     One attempt is not enough, because the gossip mesh takes a moment to form.
@@ -39,7 +39,7 @@ async def until_heard(here: Lane, data: bytes, holds: str) -> None:
                 return
 
 
-async def known_forger(here: Lane) -> None:
+async def store_forger_genesis(here: Lane) -> None:
     """Give the victim the first entry of the forger's chain, so that the next leaves no gap."""
     await here.ann.participant.chains.admit([FIRST], SignatureCheck.EACH)
 
@@ -51,8 +51,8 @@ FIRST = genesis(FORGER, machine_clock() - 60_000)
 @pytest.mark.parametrize("name", FORGERIES)
 async def test_a_forged_entry_is_rejected_and_penalised(tmp_path: Path, name: str) -> None:
     async with lane(tmp_path) as here:
-        await known_forger(here)
-        await until_heard(here, FORGERIES[name](FORGER, FIRST), "penalised")
+        await store_forger_genesis(here)
+        await gossip_until(here, FORGERIES[name](FORGER, FIRST), "penalised")
         assert here.holds(FORGER.public) == 1
 
 
@@ -73,8 +73,8 @@ async def test_a_malformed_gossip_message_is_not_stored_and_its_sender_is_penali
     tmp_path: Path, name: str
 ) -> None:
     async with lane(tmp_path) as here:
-        await known_forger(here)
-        await until_heard(here, BAD_MESSAGES[name], "penalised")
+        await store_forger_genesis(here)
+        await gossip_until(here, BAD_MESSAGES[name], "penalised")
         assert here.holds(FORGER.public) == 1
         assert here.holds(SMALL_ORDER) == 0
 
@@ -108,22 +108,24 @@ async def test_gossiped_entries_are_stored_with_their_signatures_checked_only_on
 @pytest.mark.slow
 async def test_replayed_gossip_is_ignored_without_a_penalty(tmp_path: Path) -> None:
     async with lane(tmp_path) as here:
-        await known_forger(here)
+        await store_forger_genesis(here)
         data = encode_record(offer(FORGER, FIRST, machine_clock()))
-        await until_heard(here, data, "held")
+        await gossip_until(here, data, "held")
         entries = here.ann.participant.chains.reader.counts().entries
         for _ in range(30):
             await here.mallory.network.publish(TOPIC, data)
         await here.lives_on()
         assert here.score == 0
-        # The only new entries are the lots that Ann and Ben have listed since.
+        # The only new entries are the two listings that the honest nodes have published since.
         assert here.ann.participant.chains.reader.counts().entries == entries + 2
 
 
 @pytest.mark.slow
-async def test_an_entry_from_the_future_is_not_stored_until_its_time(tmp_path: Path) -> None:
+async def test_an_entry_with_a_future_timestamp_is_stored_only_once_the_clock_reaches_it(
+    tmp_path: Path,
+) -> None:
     async with lane(tmp_path) as here:
-        await known_forger(here)
+        await store_forger_genesis(here)
         record = offer(FORGER, FIRST, machine_clock() + 3_600_000)
         for _ in range(30):
             await here.mallory.network.publish(TOPIC, encode_record(record))
@@ -133,7 +135,7 @@ async def test_an_entry_from_the_future_is_not_stored_until_its_time(tmp_path: P
         here.ann.street.clock.ahead_ms = 3_600_000
         here.ann.participant.chains.clock_guard.accept()
         here.ben.participant.chains.clock_guard.accept()
-        await until_heard(here, encode_record(record), "held")
+        await gossip_until(here, encode_record(record), "held")
 
 
 @pytest.mark.slow
@@ -151,7 +153,7 @@ async def test_a_gossip_flood_does_not_block_honest_peers(tmp_path: Path) -> Non
 async def test_fuzzed_gossip_does_not_crash_the_node(tmp_path: Path) -> None:
     dice = random.Random(33)
     async with lane(tmp_path) as here:
-        await known_forger(here)
+        await store_forger_genesis(here)
         for _ in range(200):
             data = bytearray(encode_record(offer(FORGER, FIRST, machine_clock())))
             for _ in range(dice.randrange(1, 5)):

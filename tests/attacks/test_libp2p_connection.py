@@ -103,7 +103,7 @@ async def test_idle_connections_are_limited_and_evicted_for_new_handshakes() -> 
         await eventually(lambda: not here.victim._swarm._shaking)
 
 
-async def test_a_peer_that_redials_while_cut_off_leaves_no_untracked_connection() -> None:
+async def test_a_penalised_peer_that_keeps_redialling_leaves_no_untracked_connection() -> None:
     async with village() as here:
         peer, address = here.attacker.peer_id, here.victim.addresses()[0]
         here.victim.penalise(peer, -SCORE_CUT)
@@ -157,7 +157,7 @@ async def test_redials_leak_no_connection_state() -> None:
             await here.attacker.connect(address)
             await eventually(lambda: here.attacker.peer_id in here.victim.peers())
         await eventually(lambda: len(here.victim._swarm.get_connections()) == 2)
-        # The peer appears just before its handshake slot is released.
+        # The peer is listed as connected just before its handshake slot is released.
         await eventually(lambda: not here.victim._swarm._shaking)
 
 

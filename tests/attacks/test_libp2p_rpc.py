@@ -130,14 +130,14 @@ async def test_many_senders_cannot_make_a_node_flood_its_peers() -> None:
         passed: list[bytes] = []
         publish, admit = here.victim._router.publish, here.victim._pubsub._admit
 
-        async def keep(_: ID, said: rpc_pb2.Message) -> None:
+        async def capture(_: ID, said: rpc_pb2.Message) -> None:
             signed.append(said)
 
         async def count(forwarder: ID, said: rpc_pb2.Message) -> None:
             passed.append(said.data)
             await publish(forwarder, said)
 
-        here.attacker._pubsub.push_msg = keep
+        here.attacker._pubsub.push_msg = capture
         for n in range(4 * GOSSIP_FORWARD_BURST):
             await here.attacker._pubsub.publish(TOPIC, b"crowd %d" % n)
         here.victim._router.publish = count
@@ -147,7 +147,7 @@ async def test_many_senders_cannot_make_a_node_flood_its_peers() -> None:
             await here.victim._pubsub.push_msg(here.attacker._host.get_id(), said)
         took_s = trio.current_time() - began_s
         here.victim._pubsub._admit = admit
-        # The fixture's initial message may have used one token of the burst.
+        # The fixture's initial message may have used one token of the rate limiter's burst.
         assert len(passed) >= GOSSIP_FORWARD_BURST - 1
         most = GOSSIP_FORWARD_BURST + GOSSIP_FORWARD_RATE_PER_S * took_s
         assert len(passed) <= most + 1

@@ -72,7 +72,7 @@ async def flood(world, number, victim):
     network.handle(PICTURE_PROTOCOL, serve_photo)
     async with network.run():
         holder = await network.connect(hub.network.addresses()[0], keep=False)
-        # The identity runs no sync session, so this stands in for its chain and its greeting.
+        # The fake identity runs no sync session, so store its chain and introduce it directly.
         await hub.chains.admit(author.records, SignatureCheck.EACH)
         hub.pictures._held.introduced(network.peer_id, author.key.public)
         if world.setup is Setup.COMMUNITY:

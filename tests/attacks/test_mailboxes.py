@@ -71,7 +71,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-async def box(here: Street) -> tuple[Household, Household, Household]:
+async def mailbox_nodes(here: Street) -> tuple[Household, Household, Household]:
     """Set up Ann (offline), Hal (her mailbox) and Mallory (a stranger)."""
     ann, hal = await here.settle("ann", "hal")
     hal.participant.mailbox_server.serve(MailboxUsers("named", (ann.author.hex(),)))
@@ -86,12 +86,12 @@ def junk(number: int, size: int = 200) -> bytes:
     return sha256(str(number).encode()).digest().ljust(size, b"\x00")
 
 
-async def says(who: Household, hal: Household, request: bytes) -> MailStatus:
+async def request_status(who: Household, hal: Household, request: bytes) -> MailStatus:
     answer = await ask(who.network, hal.network.peer_id, MAIL_PROTOCOL, request, ANSWER_MAX)
     return MailStatus(answer[0])
 
 
-async def knock(who: Household, hal: Household, owner: bytes, signature: bytes) -> bytes:
+async def fetch_mail(who: Household, hal: Household, owner: bytes, signature: bytes) -> bytes:
     """Fetch an owner's mail with the given signature. Return the response, or b"" on a reset."""
     stream = await who.network.open_stream(hal.network.peer_id, MAIL_PROTOCOL)
     await stream.send_all(encode_fetch(owner))
@@ -108,12 +108,14 @@ async def knock(who: Household, hal: Household, owner: bytes, signature: bytes) 
 @pytest.mark.parametrize("maker", MAKERS)
 async def test_nobody_can_fetch_another_users_mail(maker: type[Maker]) -> None:
     async with street(maker()) as here:
-        ann, hal, mallory = await box(here)
-        assert await says(mallory, hal, encode_put(ann.author, junk(1))) is MailStatus.HELD
+        ann, hal, mallory = await mailbox_nodes(here)
+        assert (
+            await request_status(mallory, hal, encode_put(ann.author, junk(1))) is MailStatus.HELD
+        )
         # Try a signature by another key, no signature, and one that Ann made for another stream.
         said = fetching(bytes(32), hal.network.peer_id, mallory.network.peer_id, ann.author)
         for signature in (mallory.key.sign(said), bytes(64), b"", ann.key.sign(said)):
-            assert await knock(mallory, hal, ann.author, signature) == b""
+            assert await fetch_mail(mallory, hal, ann.author, signature) == b""
         assert len(hal.participant.mailbox_server.room.held(ann.author)) == 1
         await eventually(lambda: hal.network.peer_id in mallory.network.peers())
 
@@ -121,9 +123,10 @@ async def test_nobody_can_fetch_another_users_mail(maker: type[Maker]) -> None:
 async def test_a_mailbox_cannot_reuse_a_users_signature_to_fetch_mail_from_another_mailbox(
     lane: Street,
 ) -> None:
-    ann, hal, mallory = await box(lane)
-    await says(mallory, hal, encode_put(ann.author, junk(1)))
-    # Mallory is also Ann's mailbox. She poses as Ann to Hal, and has Ann sign Hal's nonce.
+    ann, hal, mallory = await mailbox_nodes(lane)
+    await request_status(mallory, hal, encode_put(ann.author, junk(1)))
+    # The attacker is also one of Ann's mailboxes. She poses as Ann to the honest mailbox (Hal), and
+    # has Ann sign Hal's nonce.
     stream = await mallory.network.open_stream(hal.network.peer_id, MAIL_PROTOCOL)
     await stream.send_all(encode_fetch(ann.author))
     nonce = await read_framed(stream, NONCE_BYTES)
@@ -137,14 +140,15 @@ async def test_a_mailbox_cannot_reuse_a_users_signature_to_fetch_mail_from_anoth
 async def test_strangers_share_one_small_quota_and_a_vouched_sender_has_its_own(
     lane: Street,
 ) -> None:
-    ann, hal, mallory = await box(lane)
+    ann, hal, mallory = await mailbox_nodes(lane)
     ben = await lane.open("ben")
     await ben.join(hal)
     await hal.vouch(ben)
     hal.participant.mailbox_server._buckets = Buckets(1e6, 1e6, 64)
     # A single peer cannot fill the strangers' quota.
     answers = [
-        await says(mallory, hal, encode_put(ann.author, junk(n))) for n in range(MAIL_PEER_MAX + 2)
+        await request_status(mallory, hal, encode_put(ann.author, junk(n)))
+        for n in range(MAIL_PEER_MAX + 2)
     ]
     assert answers == [MailStatus.HELD] * MAIL_PEER_MAX + [MailStatus.CROWDED] * 2
     # Many peers can, and naming an unvouched author makes no difference.
@@ -153,21 +157,23 @@ async def test_strangers_share_one_small_quota_and_a_vouched_sender_has_its_own(
         await room.put(ann.author, junk(number), f"sybil-{number}", None)
     assert len(room.held(ann.author)) == MAIL_CROWD_MAX
     named = encode_named(ann.author, junk(1), mallory.key, hal.network.peer_id)
-    assert await says(mallory, hal, named) is MailStatus.HELD  # a duplicate of stored mail
+    assert (
+        await request_status(mallory, hal, named) is MailStatus.HELD
+    )  # a duplicate of stored mail
     named = encode_named(ann.author, junk(77), mallory.key, hal.network.peer_id)
-    assert await says(mallory, hal, named) is MailStatus.CROWDED
+    assert await request_status(mallory, hal, named) is MailStatus.CROWDED
     # A vouched sender gets through, up to a quota of its own.
-    assert await says(ben, hal, encode_put(ann.author, junk(88))) is MailStatus.CROWDED
+    assert await request_status(ben, hal, encode_put(ann.author, junk(88))) is MailStatus.CROWDED
     holder = hal.network.peer_id
     answers = [
-        await says(ben, hal, encode_named(ann.author, junk(2000 + n), ben.key, holder))
+        await request_status(ben, hal, encode_named(ann.author, junk(2000 + n), ben.key, holder))
         for n in range(MAIL_AUTHOR_MAX + 1)
     ]
     assert answers == [MailStatus.HELD] * MAIL_AUTHOR_MAX + [MailStatus.NOT_NOW]
 
 
 async def test_a_sender_cannot_use_another_authors_quota(lane: Street) -> None:
-    ann, hal, mallory = await box(lane)
+    ann, hal, mallory = await mailbox_nodes(lane)
     ben = SigningKey(sha256(b"ben").digest())
     for holder, owner, sealed in (
         ("another holder", ann.author, junk(1)),
@@ -185,16 +191,16 @@ async def test_a_sender_cannot_use_another_authors_quota(lane: Street) -> None:
 async def test_delivered_mail_is_not_delivered_again_when_replayed(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, hal, mallory = await box(lane)
+    ann, hal, mallory = await mailbox_nodes(lane)
     sealed = junk(1)
-    assert await says(mallory, hal, encode_put(ann.author, sealed)) is MailStatus.HELD
-    assert await says(mallory, hal, encode_put(ann.author, sealed)) is MailStatus.HELD
+    assert await request_status(mallory, hal, encode_put(ann.author, sealed)) is MailStatus.HELD
+    assert await request_status(mallory, hal, encode_put(ann.author, sealed)) is MailStatus.HELD
     room = hal.participant.mailbox_server.room
     assert len(room.held(ann.author)) == 1
     await ann.start()
     await ann.join(hal)
     await eventually(lambda: not room.held(ann.author))
-    assert await says(mallory, hal, encode_put(ann.author, sealed)) is MailStatus.REFUSED
+    assert await request_status(mallory, hal, encode_put(ann.author, sealed)) is MailStatus.REFUSED
     assert room.held(ann.author) == []
     # Replayed mail is not delivered after the mailbox restarts either.
     kept = MailboxStore(tmp_path / "mail", machine_clock)
@@ -229,8 +235,10 @@ async def test_a_mailbox_cannot_claim_that_mail_was_read(lane: Street) -> None:
     )
 
 
-async def test_a_mailbox_sees_only_the_recipient_and_the_length(lane: Street) -> None:
-    ann, hal, mallory = await box(lane)
+async def test_a_mail_request_reveals_neither_the_sender_nor_the_content_to_the_mailbox(
+    lane: Street,
+) -> None:
+    ann, hal, mallory = await mailbox_nodes(lane)
     about = os.urandom(32)
     message = compose(
         mallory.key, ann.author, 1, bytes(16), MessageKind.PLACE, about, MessageText("the red door")
@@ -248,7 +256,7 @@ async def test_a_mailbox_sees_only_the_recipient_and_the_length(lane: Street) ->
     # No two messages share an ephemeral key, which would link them.
     sealed = envelope(other, box_key, mallory.key)
     assert sealed[8:40] != first[8:40]
-    assert await says(mallory, hal, request) is MailStatus.HELD
+    assert await request_status(mallory, hal, request) is MailStatus.HELD
 
 
 async def test_a_mailbox_address_must_match_its_peer_id_and_is_not_redialled_right_after_a_failure(
@@ -313,7 +321,7 @@ async def test_an_author_can_switch_to_another_mailbox_only_a_limited_number_of_
 
 @pytest.mark.slow
 async def test_fetching_stops_if_a_mailbox_sends_endless_garbage(lane: Street) -> None:
-    ann, hal, _ = await box(lane)
+    ann, hal, _ = await mailbox_nodes(lane)
     handed = 0
 
     async def flood(stream: Stream) -> None:
@@ -337,22 +345,38 @@ async def test_fetching_stops_if_a_mailbox_sends_endless_garbage(lane: Street) -
 
 
 async def test_only_a_peer_that_knows_a_message_can_query_or_recall_it(lane: Street) -> None:
-    ann, hal, mallory = await box(lane)
-    await says(mallory, hal, encode_put(ann.author, junk(1)))
-    assert await says(mallory, hal, encode_ask(ann.author, junk(5)[:32])) is MailStatus.UNKNOWN
-    assert await says(mallory, hal, encode_ask(hal.author, junk(5)[:32])) is MailStatus.UNKNOWN
-    assert await says(mallory, hal, encode_back(ann.author, junk(5)[:32])) is MailStatus.UNKNOWN
+    ann, hal, mallory = await mailbox_nodes(lane)
+    await request_status(mallory, hal, encode_put(ann.author, junk(1)))
+    assert (
+        await request_status(mallory, hal, encode_ask(ann.author, junk(5)[:32]))
+        is MailStatus.UNKNOWN
+    )
+    assert (
+        await request_status(mallory, hal, encode_ask(hal.author, junk(5)[:32]))
+        is MailStatus.UNKNOWN
+    )
+    assert (
+        await request_status(mallory, hal, encode_back(ann.author, junk(5)[:32]))
+        is MailStatus.UNKNOWN
+    )
     held = mail_id(ann.author, junk(1))
-    assert await says(mallory, hal, encode_back(mallory.author, held)) is MailStatus.UNKNOWN
-    assert await says(mallory, hal, encode_ask(ann.author, held)) is MailStatus.HELD
-    assert await says(mallory, hal, encode_put(mallory.author, junk(1))) is MailStatus.NOT_SERVED
-    assert await says(mallory, hal, encode_back(ann.author, held)) is MailStatus.TAKEN_BACK
-    assert await says(mallory, hal, encode_ask(ann.author, held)) is MailStatus.UNKNOWN
+    assert (
+        await request_status(mallory, hal, encode_back(mallory.author, held)) is MailStatus.UNKNOWN
+    )
+    assert await request_status(mallory, hal, encode_ask(ann.author, held)) is MailStatus.HELD
+    assert (
+        await request_status(mallory, hal, encode_put(mallory.author, junk(1)))
+        is MailStatus.NOT_SERVED
+    )
+    assert (
+        await request_status(mallory, hal, encode_back(ann.author, held)) is MailStatus.TAKEN_BACK
+    )
+    assert await request_status(mallory, hal, encode_ask(ann.author, held)) is MailStatus.UNKNOWN
 
 
 async def test_mail_that_is_being_fetched_cannot_be_recalled(lane: Street) -> None:
-    ann, hal, mallory = await box(lane)
-    await says(mallory, hal, encode_put(ann.author, junk(1)))
+    ann, hal, mallory = await mailbox_nodes(lane)
+    await request_status(mallory, hal, encode_put(ann.author, junk(1)))
     held = mail_id(ann.author, junk(1))
     # Ann fetches over one of Mallory's connections.
     stream = await mallory.network.open_stream(hal.network.peer_id, MAIL_PROTOCOL)
@@ -363,11 +387,13 @@ async def test_mail_that_is_being_fetched_cannot_be_recalled(lane: Street) -> No
     await read_framed(stream, 4096)
     await stream.send_all(encode_uvarint(0))
     assert await read_framed(stream, 4096) == junk(1)
-    assert await says(mallory, hal, encode_back(ann.author, held)) is MailStatus.HELD
+    assert await request_status(mallory, hal, encode_back(ann.author, held)) is MailStatus.HELD
     # Without an acknowledgement, the mail does not count as read.
     await stream.reset()
     await eventually(lambda: not hal.participant.mailbox_server.room.in_hand)
-    assert await says(mallory, hal, encode_back(ann.author, held)) is MailStatus.TAKEN_BACK
+    assert (
+        await request_status(mallory, hal, encode_back(ann.author, held)) is MailStatus.TAKEN_BACK
+    )
 
 
 async def test_writing_mail_to_disk_does_not_block_the_event_loop(
@@ -398,16 +424,16 @@ async def test_writing_mail_to_disk_does_not_block_the_event_loop(
 
 
 async def test_a_peer_that_floods_a_mailbox_is_rate_limited(lane: Street) -> None:
-    ann, hal, mallory = await box(lane)
+    ann, hal, mallory = await mailbox_nodes(lane)
     answers = []
     while MailStatus.NOT_NOW not in answers:
         assert len(answers) < 100 * MAIL_PEER_BURST
-        answers.append(await says(mallory, hal, encode_ask(ann.author, bytes(32))))
+        answers.append(await request_status(mallory, hal, encode_ask(ann.author, bytes(32))))
     assert answers[:MAIL_PEER_BURST] == [MailStatus.UNKNOWN] * MAIL_PEER_BURST
 
 
 async def test_malformed_and_oversized_mail_is_refused_and_not_stored(lane: Street) -> None:
-    ann, hal, mallory = await box(lane)
+    ann, hal, mallory = await mailbox_nodes(lane)
     for request in (
         b"\x01\x00",
         b"\x00",
@@ -418,7 +444,7 @@ async def test_malformed_and_oversized_mail_is_refused_and_not_stored(lane: Stre
         encode_fetch(ann.author + b"x"),
     ):
         with pytest.raises(RemoteError):
-            await says(mallory, hal, request)
+            await request_status(mallory, hal, request)
     assert hal.participant.mailbox_server.room.all() == []
 
 
@@ -457,7 +483,9 @@ async def test_mail_storage_is_limited_in_total_per_mailbox_and_in_time(tmp_path
     assert (await room.put(owner, junk(1), "peer", None))[0] is MailStatus.HELD
 
 
-async def test_a_mailbox_keeps_only_the_newest_delivery_results(tmp_path, monkeypatch):
+async def test_a_mailbox_remembers_the_delivery_status_of_only_the_newest_messages(
+    tmp_path, monkeypatch
+):
     monkeypatch.setattr("passby.node.features.mailbox._mail_store.MAIL_TOLD_MAX", 8)
     assert MAIL_TOLD_MAX >= TALK_WAITING_MAX
     room, owner = MailboxStore(tmp_path, machine_clock), b"o" * 32

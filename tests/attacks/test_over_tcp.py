@@ -68,7 +68,7 @@ async def test_the_node_withstands_malformed_rpcs(both: Pair) -> None:
         await until_cut_off(mallory, both, [b"\xff" * 64])
 
 
-async def test_the_node_withstands_messages_with_an_invalid_key(both: Pair) -> None:
+async def test_the_node_withstands_gossip_messages_with_an_invalid_public_key(both: Pair) -> None:
     async with attacker(both, "no key") as mallory, both.withstands():
         bad = [
             rpc_pb2.RPC(publish=[message(b"x", n, key=b"\x08\x09garbage")]).SerializeToString()

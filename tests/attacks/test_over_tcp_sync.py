@@ -146,13 +146,13 @@ async def test_attack_18_a_peer_that_floods_tiny_sync_frames_is_disconnected(bot
 async def test_attack_18_a_peer_that_sends_an_endless_sync_stream_is_disconnected(
     both: Pair,
 ) -> None:
-    async def pour(mallory: Mallory) -> None:
+    async def send_endlessly(mallory: Mallory) -> None:
         await mallory.say(HELLO + LISTED + encode_uvarint(FRAME_MAX - 1) + bytes([99]))
         while await mallory.say(bytes(65_000)):
             pass
 
     async with attacker(both, "endless") as network, both.withstands():
-        await until_cut_off(network, both, pour)
+        await until_cut_off(network, both, send_endlessly)
 
 
 async def test_attack_18_the_node_withstands_a_peer_that_requests_entries_but_never_reads(
@@ -177,7 +177,7 @@ async def test_attack_22_a_peer_that_serves_a_corrupt_chain_in_bulk_is_disconnec
     raw = bytearray(b"".join(map(encode_record, author.records)))
     raw[-30] ^= 1
 
-    async def bring(mallory: Mallory) -> None:
+    async def send_chain(mallory: Mallory) -> None:
         await mallory.names(author.public, 10**6)
         if mallory.stream is None:
             return
@@ -185,7 +185,7 @@ async def test_attack_22_a_peer_that_serves_a_corrupt_chain_in_bulk_is_disconnec
         await mallory.say(frame(FrameKind.ENTRIES, bytes(raw)))
 
     async with attacker(both, "bulk") as network, both.withstands():
-        await until_cut_off(network, both, bring)
+        await until_cut_off(network, both, send_chain)
 
 
 async def test_attack_31_a_peer_that_sends_a_chain_beyond_its_storage_quota_is_disconnected(
@@ -197,7 +197,7 @@ async def test_attack_31_a_peer_that_sends_a_chain_beyond_its_storage_quota_is_d
         author.note()
     every = frame(FrameKind.ENTRIES, b"".join(map(encode_record, author.records)))
 
-    async def bring(mallory: Mallory) -> None:
+    async def send_chain(mallory: Mallory) -> None:
         await mallory.names(author.public, len(author.records), author.records[-1].entry.id[:8])
         if mallory.stream is None:
             return
@@ -205,6 +205,6 @@ async def test_attack_31_a_peer_that_sends_a_chain_beyond_its_storage_quota_is_d
         await mallory.say(every)
 
     async with attacker(both, "storage") as network, both.withstands():
-        await until_cut_off(network, both, bring)
+        await until_cut_off(network, both, send_chain)
     ledger = await trio.to_thread.run_sync(both.ann.audit)
     assert ledger["exit"] == 0

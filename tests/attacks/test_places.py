@@ -36,13 +36,13 @@ async def lane(tap: Tap) -> AsyncIterator[Street]:
         yield here
 
 
-def known(who: Household) -> set[str]:
+def received_addresses(who: Household) -> set[str]:
     """Return the street addresses that a test node has received in private messages."""
     bodies = (message.body for message in who.participant.messenger.heard(MessageKind.PLACE))
     return {body.text for body in bodies if isinstance(body, MessageText)}
 
 
-def told(who: Household) -> set[bytes]:
+def address_recipients(who: Household) -> set[bytes]:
     """Return the authors to whom a test node has sent or queued its user's street address."""
     return {message.to for message in who.participant.messenger.said(MessageKind.PLACE)}
 
@@ -66,13 +66,17 @@ async def test_delivery_addresses_go_only_to_the_carrier_and_only_after_confirma
         await eve.join(who)
     await ann.participant.trading.trade_service.accept(delivery.id)
     await ben.sees(delivery.id, TradeState.PROPOSED)
-    assert not any(map(told, delivery.all))
+    assert not any(map(address_recipients, delivery.all))
     await cyd.participant.trading.trade_service.accept(delivery.id)
     await delivery.all_see(TradeState.CONFIRMED)
     await eve.sees(delivery.id, TradeState.CONFIRMED)
-    await eventually(lambda: known(cyd) == {PLACES["ann"], PLACES["ben"]})
-    assert (told(ann), told(ben), told(cyd)) == ({cyd.author}, {cyd.author}, set())
-    assert not known(ann) | known(ben) | known(eve)
+    await eventually(lambda: received_addresses(cyd) == {PLACES["ann"], PLACES["ben"]})
+    assert (address_recipients(ann), address_recipients(ben), address_recipients(cyd)) == (
+        {cyd.author},
+        {cyd.author},
+        set(),
+    )
+    assert not received_addresses(ann) | received_addresses(ben) | received_addresses(eve)
     everything = b"".join(map(bytes, tap.said.values()))
     assert delivery.id in everything, "the tap hears nothing"
     for place in PLACES.values():
@@ -103,7 +107,7 @@ async def test_a_buyer_cannot_obtain_the_sellers_address_without_the_sellers_acc
     await eventually(lambda: ann.participant.chains.head_seq(eve.author) == head)
     ann.participant.trading.trade_service.look()
     await ann.sees(trade.id, TradeState.PROPOSED)
-    assert told(ann) == set()
+    assert address_recipients(ann) == set()
 
 
 @pytest.mark.slow
@@ -120,16 +124,16 @@ async def test_a_queued_address_is_withdrawn_when_the_trade_ends(lane: Street) -
     ben.network.handle(TALK_PROTOCOL, _later)
     await ann.participant.trading.trade_service.accept(trade.id)
     await ann.sees(trade.id, TradeState.CONFIRMED)
-    await eventually(lambda: told(ann) == {ben.author})
+    await eventually(lambda: address_recipients(ann) == {ben.author})
     for who in (ann, ben):
         who.participant.chains.clock_guard.accept()
     lane.pass_time(15 * 24 * 3_600_000, ann, ben)
-    await eventually(lambda: told(ann) == set())
+    await eventually(lambda: address_recipients(ann) == set())
     assert ann.participant.trading.trade_service.trade(trade.id).state not in (
         TradeState.CONFIRMED,
         TradeState.IN_CUSTODY,
     )
-    assert known(ben) == set()
+    assert received_addresses(ben) == set()
 
 
 async def _later(stream: Stream) -> None:

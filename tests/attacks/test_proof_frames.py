@@ -57,7 +57,7 @@ def fork(*elements: Element) -> Proof:
     return Proof(ProofKind.FORK, FORK_RULE, tuple(ordered))
 
 
-def shown(proof: Proof) -> bytes:
+def session_with_proof(proof: Proof) -> bytes:
     return HELLO + LISTED + b"".join(proof_frames(proof))
 
 
@@ -65,7 +65,7 @@ def unsigned(entry: Entry) -> Entry:
     return Entry(b"\x07" * SIGNATURE_BYTES + entry.raw[SIGNATURE_BYTES:], entry.id, entry.body)
 
 
-async def knows(here: Lane, records: list[Record]) -> None:
+async def store_and_sync(here: Lane, records: list[Record]) -> None:
     """Store a chain on the victim's node, and wait until it has synced to the honest peer."""
     author, seq = records[-1].entry.author, records[-1].entry.seq
     here.ben.participant.following.add(author, machine_clock())
@@ -99,8 +99,8 @@ async def test_a_forged_proof_is_rejected_and_its_sender_penalised(
     del name
     one, _ = carl()
     async with lane(tmp_path) as here:
-        await knows(here, one.records)
-        await here.mallory.say(shown(proof))
+        await store_and_sync(here, one.records)
+        await here.mallory.say(session_with_proof(proof))
         await here.is_penalised()
         await here.mallory.is_cut_off()
         for house in (here.ann, here.ben):
@@ -117,7 +117,7 @@ async def test_proofs_about_unknown_authors_are_ignored(tmp_path: Path) -> None:
             fork((one.records[2].entry,), (other.records[2].entry,)),
             fork((one.records[2].entry,), (unsigned(other.records[2].entry),)),
         ):
-            await here.mallory.say(shown(proof))
+            await here.mallory.say(session_with_proof(proof))
             await here.lives_on()
             assert here.mallory.network.peer_id in here.ann.participant.replication.synced_peers
             await here.mallory.hang_up()
@@ -129,8 +129,10 @@ async def test_proofs_about_unknown_authors_are_ignored(tmp_path: Path) -> None:
 async def test_a_fork_proof_goes_from_node_to_node_over_real_streams(tmp_path: Path) -> None:
     one, other = carl()
     async with lane(tmp_path) as here:
-        await knows(here, one.records)
-        await here.mallory.say(shown(fork((one.records[2].entry,), (other.records[2].entry,))))
+        await store_and_sync(here, one.records)
+        await here.mallory.say(
+            session_with_proof(fork((one.records[2].entry,), (other.records[2].entry,)))
+        )
         for house in (here.ann, here.ben):
             chains = house.participant.chains
             await eventually(lambda chains=chains: chains.is_frozen(one.public))
@@ -151,8 +153,8 @@ async def test_a_proof_of_conflicting_checkpoints_freezes_their_author_on_both_h
     roots = (b"\x01" * 32, b"\x02" * 32)
     proof = prove_claims(*(RootClaim(sign_checkpoint(one.key, 2, root).encode()) for root in roots))
     async with lane(tmp_path) as here:
-        await knows(here, one.records)
-        await here.mallory.say(shown(proof))
+        await store_and_sync(here, one.records)
+        await here.mallory.say(session_with_proof(proof))
         for house in (here.ann, here.ben):
             chains = house.participant.chains
             await eventually(lambda chains=chains: chains.false_from(one.public) == 2)
@@ -172,7 +174,7 @@ async def test_overselling_is_proven_even_if_a_relay_corrupts_the_inner_signatur
         for record in liar.records
     ]
     async with lane(tmp_path) as here:
-        await knows(here, liar.records[:1])
+        await store_and_sync(here, liar.records[:1])
         last = liar.records[-1].entry
         named = Heads((NamedHead(liar.public, last.seq, last.id[:8]),))
         await here.mallory.say(HELLO + encode_message(named) + LISTED)
@@ -185,6 +187,7 @@ async def test_overselling_is_proven_even_if_a_relay_corrupts_the_inner_signatur
             (evidence,) = chains.reader.evidence(liar.public)
             assert evidence.rule == rule
             assert prove_evidence(evidence) is not None
-        # The reserve has the last valid signature before the breach.
+        # The chain is stored up to the reserve entry, the last validly signed one before the
+        # breach.
         assert here.holds(liar.public) == 3
         assert here.score == 0

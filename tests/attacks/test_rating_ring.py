@@ -44,7 +44,8 @@ def test_a_sybil_ring_with_one_real_trade_gains_no_trust_from_its_internal_trade
     alone = view_of([*honest, edge])
     among = view_of([*honest, edge, *ring], dict.fromkeys(SYBILS, SYBILS))
     brought = alone.trust.get(SYBILS[0], 0)
-    # The key with the real trade gains nothing, the others rank lower, and nobody else changes.
+    # The Sybil with the real trade gains nothing from the ring, the other Sybils rank lower, and
+    # nobody else's trust changes.
     assert among.trust.get(SYBILS[0], 0) == brought
     others = [among.trust.get(sybil, 0) for sybil in SYBILS[1:]]
     assert max(others) <= brought // 2 if brought else not any(others)

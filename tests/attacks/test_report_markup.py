@@ -56,7 +56,7 @@ def ledger(name: str) -> MemoryStore:
     return store
 
 
-def shown(name: str) -> str:
+def render_report(name: str) -> str:
     store = ledger(name)
     report = audit(store, NOW_MS)
     (author,) = report.authors
@@ -67,7 +67,7 @@ def shown(name: str) -> str:
 
 @pytest.mark.parametrize("name", HOSTILE)
 def test_a_name_cannot_smuggle_markup_into_the_report(name: str) -> None:
-    harmless, text = Outline(shown("harmless")), shown(name)
+    harmless, text = Outline(render_report("harmless")), render_report(name)
     outline = Outline(text)
     assert outline.tags == harmless.tags
     assert outline.ids == harmless.ids
@@ -88,7 +88,7 @@ def test_arbitrary_text_adds_no_html_tags_to_the_audit_report(text: str) -> None
 
 
 def test_the_pages_content_security_policy_forbids_scripts_and_network_access() -> None:
-    text = shown("x")
+    text = render_report("x")
     policy = "default-src 'none'; style-src 'unsafe-inline'"
     assert f'http-equiv="Content-Security-Policy" content="{policy}' in text
     assert text.index("Content-Security-Policy") < text.index("<title>")

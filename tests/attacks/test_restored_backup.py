@@ -52,7 +52,7 @@ def made(path: Path) -> tuple[Home, str]:
     return create_home(path, CONFIG, now_ms=NOW_MS)
 
 
-async def say(home: Home, count: int = 1) -> list[Record]:
+async def append_entry(home: Home, count: int = 1) -> list[Record]:
     """Append to the chain of a data directory's device, as its daemon would."""
     key = home.ledger_key()
     identity = Identity(key, "Anna", home.certificate, home.certificate_salt, bytes(32))
@@ -65,15 +65,15 @@ async def say(home: Home, count: int = 1) -> list[Record]:
         return await storage.append(key.public, make)
 
 
-def keep(database: Path, folder: Path) -> None:
+def save_database(database: Path, folder: Path) -> None:
     """Copy a database and its write-ahead log into a folder."""
     folder.mkdir()
     for file in database.parent.glob(f"{database.name}*"):
         shutil.copy(file, folder)
 
 
-def put_back(database: Path, folder: Path) -> None:
-    """Replace the database with the copy made by `keep`, or delete it if there is none."""
+def restore_database(database: Path, folder: Path) -> None:
+    """Replace the database with the copy from `save_database`, or delete it if there is none."""
     for file in database.parent.glob(f"{database.name}*"):
         file.unlink()
     for file in folder.glob("*"):
@@ -83,10 +83,10 @@ def put_back(database: Path, folder: Path) -> None:
 # --- with passby backup and restore --------------------------------------------------------
 async def test_a_restore_creates_a_new_device_that_stores_the_old_chain(tmp_path: Path) -> None:
     home, words = made(tmp_path / "home")
-    records = await say(home, 300)
+    records = await append_entry(home, 300)
     root = root_from_words(words)
     data = Backup.of(home, ["/ip4/10.0.0.2/tcp/1/p2p/y"], NOW_MS).seal()
-    await say(home, 5)
+    await append_entry(home, 5)
     backup = Backup.open(data, root)
     again, count = backup.restore(tmp_path / "again", root, NOW_MS + 1)
     assert count == 301
@@ -102,12 +102,12 @@ async def test_a_restore_creates_a_new_device_that_stores_the_old_chain(tmp_path
     assert (old.seq, old.id) == (301, records[-1].entry.id)
     assert reader.person_of(home.ledger_key().public) == root.public
     reader.close()
-    (genesis, _) = await say(again)
+    (genesis, _) = await append_entry(again)
     assert genesis.entry.seq == 1
     assert genesis.entry.author == again.ledger_key().public
 
 
-async def test_a_backup_restores_the_followed_authors_the_witness_policy_and_the_rides(
+async def test_a_backup_restores_the_followed_authors_the_witness_policy_and_the_saved_routes(
     tmp_path: Path,
 ) -> None:
     home, words = made(tmp_path / "home")
@@ -141,7 +141,7 @@ async def test_a_backup_omits_the_ledger_key_the_transport_key_and_the_rollback_
     tmp_path: Path,
 ) -> None:
     home, words = made(tmp_path / "home")
-    await say(home)
+    await append_entry(home)
     data = Backup.of(home, [], NOW_MS).seal()
     plain = root_from_words(words).unseal(data[len(b"passby backup 1\n") :])
     assert plain is not None
@@ -156,7 +156,7 @@ async def test_the_restored_device_can_decrypt_what_was_encrypted_for_the_old_on
     tmp_path: Path,
 ) -> None:
     home, words = made(tmp_path / "home")
-    await say(home)
+    await append_entry(home)
     root = root_from_words(words)
     backup = Backup.open(Backup.of(home, [], NOW_MS).seal(), root)
     second, _ = backup.restore(tmp_path / "second", root, NOW_MS)
@@ -221,30 +221,34 @@ def test_backup_and_restore_from_the_command_line(tmp_path: Path, capsys: Captur
 # --- by copying the folder -----------------------------------------------------------------
 async def test_a_copied_data_directory_refuses_to_append_to_the_ledger(tmp_path: Path) -> None:
     home, _ = made(tmp_path / "home")
-    await say(home)
+    await append_entry(home)
     shutil.copytree(home.path, tmp_path / "copy")
     with pytest.raises(RefusedError, match="is a copy"):
-        await say(Home.open(tmp_path / "copy"))
-    await say(home)
+        await append_entry(Home.open(tmp_path / "copy"))
+    await append_entry(home)
 
 
-async def test_keys_without_their_ledger_do_not_start_a_second_chain(tmp_path: Path) -> None:
+async def test_a_device_whose_ledger_file_is_missing_refuses_to_start_a_second_chain(
+    tmp_path: Path,
+) -> None:
     home, _ = made(tmp_path / "home")
-    await say(home)
+    await append_entry(home)
     for gone in ("passby.db", "passby.db-wal", "passby.db-shm", "head.guard"):
         (home.path / gone).unlink(missing_ok=True)
     with pytest.raises(RefusedError, match="is missing"):
-        await say(home)
+        await append_entry(home)
 
 
-async def test_an_old_ledger_with_a_newer_rollback_guard_refuses_to_append(tmp_path: Path) -> None:
+async def test_a_ledger_that_is_older_than_its_rollback_guard_refuses_to_append(
+    tmp_path: Path,
+) -> None:
     home, _ = made(tmp_path / "home")
-    await say(home)
-    keep(home.database_path, tmp_path / "old")
-    await say(home, 3)
-    put_back(home.database_path, tmp_path / "old")
+    await append_entry(home)
+    save_database(home.database_path, tmp_path / "old")
+    await append_entry(home, 3)
+    restore_database(home.database_path, tmp_path / "old")
     with pytest.raises(RefusedError, match="ends at entry 2, but 5 entries were written"):
-        await say(home)
+        await append_entry(home)
 
 
 # --- recovery from peers ---------------------------------------------------------------------
@@ -257,14 +261,14 @@ async def test_a_node_that_lost_its_own_entries_appends_again_after_fetching_the
         await anna.list(name="Before")
         await anna.stop()
         database = tmp_path / "anna.db"
-        keep(database, tmp_path / "old")
+        save_database(database, tmp_path / "old")
         await anna.start()
         await anna.join(bo)
         after = [await anna.list(name=f"After {number}") for number in range(3)]
         await eventually(lambda: all(bo.has_lot(lot) for lot in after))
         await anna.stop()
         await bo.stop()  # or Anna would reconnect and fetch the entries before her first attempt
-        put_back(database, tmp_path / ("old" if lost == "some" else "nothing"))
+        restore_database(database, tmp_path / ("old" if lost == "some" else "nothing"))
         await anna.start()
         with pytest.raises(RefusedError, match="but 5 entries were written"):
             await anna.list(name="Too early")
@@ -278,12 +282,12 @@ async def test_a_node_that_lost_its_own_entries_appends_again_after_fetching_the
 
 
 # --- rollback of a whole disk or virtual machine, including the guard ---------------------------
-async def set_back(anna: Household, tmp_path: Path, *others: Household) -> list[bytes]:
+async def roll_back(anna: Household, tmp_path: Path, *others: Household) -> list[bytes]:
     """Roll a node's ledger and rollback guard back by three listings, and return their ids."""
     database, guard = tmp_path / "anna.db", tmp_path / "anna.guard"
     await anna.list(name="Before")
     await anna.stop()
-    keep(database, tmp_path / "old")
+    save_database(database, tmp_path / "old")
     then = guard.read_bytes()
     await anna.start()
     await anna.join(*others)
@@ -291,7 +295,7 @@ async def set_back(anna: Household, tmp_path: Path, *others: Household) -> list[
     await eventually(lambda: all(other.has_lot(lot) for other in others for lot in after))
     for one in (anna, *others):
         await one.stop()
-    put_back(database, tmp_path / "old")
+    restore_database(database, tmp_path / "old")
     # Overwrite in place, so that it is the same file on the same machine.
     guard.write_bytes(then)
     await anna.start()
@@ -299,12 +303,12 @@ async def set_back(anna: Household, tmp_path: Path, *others: Household) -> list[
     return after
 
 
-async def test_a_rolled_back_machine_continues_from_the_entries_that_a_peer_has(
+async def test_a_rolled_back_node_refetches_its_own_entries_from_a_peer_instead_of_forking(
     tmp_path: Path,
 ) -> None:
     async with street(MemoryMaker(), tmp_path) as lane:
         anna, bo = await lane.settle("anna", "bo")
-        await set_back(anna, tmp_path, bo)
+        await roll_back(anna, tmp_path, bo)
         await bo.start()
         await anna.join(bo)
         # Try immediately, before any entry has arrived.
@@ -322,7 +326,7 @@ async def test_nothing_is_appended_while_a_peer_announces_newer_entries_of_our_c
 ) -> None:
     async with street(MemoryMaker(), tmp_path) as lane:
         anna, bo = await lane.settle("anna", "bo")
-        await set_back(anna, tmp_path, bo)
+        await roll_back(anna, tmp_path, bo)
         by_hand = lane.maker.node("a neighbour by hand")
         async with by_hand.run():
             await by_hand.connect(anna.address)
@@ -347,7 +351,7 @@ async def test_nothing_is_appended_while_a_peer_announces_newer_entries_of_our_c
             await stream.reset()
 
 
-class Namer:
+class FalseHeadPeer:
     """A peer that announces entries of Anna's chain in each session, but never sends them."""
 
     def __init__(self, anna: Household, network: Network, seq: int = 9) -> None:
@@ -376,7 +380,7 @@ async def test_a_peer_that_lied_about_our_chain_head_cannot_block_appends_a_seco
         by_hand = lane.maker.node("a neighbour by hand")
         async with by_hand.run():
             await by_hand.connect(anna.address)
-            namer, own_head = Namer(anna, by_hand), anna.participant.replication.own_head
+            namer, own_head = FalseHeadPeer(anna, by_hand), anna.participant.replication.own_head
             stream = await namer.name(encode_message(End(anna.author, 2)))
             await eventually(lambda: own_head.has_lied(by_hand.peer_id))
             await anna.list(name="One lie")
@@ -395,7 +399,7 @@ async def test_reconnecting_does_not_extend_a_peers_time_to_deliver_announced_en
         by_hand = lane.maker.node("a neighbour by hand")
         async with by_hand.run():
             await by_hand.connect(anna.address)
-            namer, begun_s = Namer(anna, by_hand), trio.current_time()
+            namer, begun_s = FalseHeadPeer(anna, by_hand), trio.current_time()
             listed = False
             while not listed:
                 assert trio.current_time() - begun_s < 2 * OWN_HEAD_GIVEN_WITHIN_S
@@ -418,7 +422,7 @@ async def test_successive_sybils_block_appends_no_longer_than_a_single_one(
             sybil = lane.maker.node(f"a sybil {number}")
             async with sybil.run():
                 await sybil.connect(anna.address)
-                await Namer(anna, sybil, 10**6).name()
+                await FalseHeadPeer(anna, sybil, 10**6).name()
                 came_s = trio.current_time()
                 while trio.current_time() - came_s < OWN_HEAD_GIVEN_WITHIN_S / 3:
                     before_s = trio.current_time()
@@ -452,7 +456,7 @@ async def test_sixty_silent_peers_in_succession_delay_appends_by_about_a_minute_
         assert 0 < held_up_s <= OWN_HEAD_GIVEN_WITHIN_S + 10
 
 
-async def test_a_node_without_peers_appends_but_reports_its_head_as_unconfirmed(
+async def test_a_node_without_peers_can_append_but_its_chain_head_is_unconfirmed_until_a_peer_joins(
     tmp_path: Path,
 ) -> None:
     async with street(MemoryMaker(), tmp_path) as lane:

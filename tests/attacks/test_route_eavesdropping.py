@@ -21,14 +21,14 @@ PAST_THE_LOTS = ((LATITUDE, LONGITUDE - 0.01), (LATITUDE, LONGITUDE + 0.005))
 ELSEWHERE = ((LATITUDE, LONGITUDE - 0.06), (LATITUDE, LONGITUDE - 0.045))
 
 
-def overheard(
+def captured_traffic(
     places: tuple[tuple[float, float], ...], patch: pytest.MonkeyPatch
 ) -> tuple[list[bytes], int]:
     """Simulate a route. Return the traveller's outgoing traffic and how many offers it matched."""
     sent: list[bytes] = []
     send_all, publish = MemoryStream.send_all, MemoryNetwork.publish
 
-    async def story(dice: random.Random) -> int:
+    async def scenario(dice: random.Random) -> int:
         village = SimulatedCluster(MemoryWorld(3), dice, 3)
         passer, *others = village.villagers
 
@@ -37,13 +37,13 @@ def overheard(
                 sent.append(bytes(data))
             await send_all(stream, data)
 
-        async def hearing(network: MemoryNetwork, topic: str, data: bytes) -> None:
+        async def recording_publish(network: MemoryNetwork, topic: str, data: bytes) -> None:
             if network is passer.network:
                 sent.append(topic.encode() + data)
             await publish(network, topic, data)
 
         patch.setattr(MemoryStream, "send_all", listening)
-        patch.setattr(MemoryNetwork, "publish", hearing)
+        patch.setattr(MemoryNetwork, "publish", recording_publish)
         async with trio.open_nursery() as nursery:
             await village.settle(nursery, 2)
             participant = passer.participant
@@ -59,12 +59,12 @@ def overheard(
             nursery.cancel_scope.cancel()
         return found
 
-    found = simulate(9, story)
+    found = simulate(9, scenario)
     patch.undo()
     return sent, found
 
 
-def test_a_traveller_sends_identical_traffic_for_two_routes_through_the_same_gossip_topics(
+def test_two_routes_through_the_same_gossip_topics_produce_identical_outgoing_traffic(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     topics = [
@@ -73,8 +73,8 @@ def test_a_traveller_sends_identical_traffic_for_two_routes_through_the_same_gos
     ]
     assert topics[0] == topics[1]
     assert topic_cell(HOME) in topics[0]
-    one, stops = overheard(PAST_THE_LOTS, monkeypatch)
-    other, none = overheard(ELSEWHERE, monkeypatch)
+    one, stops = captured_traffic(PAST_THE_LOTS, monkeypatch)
+    other, none = captured_traffic(ELSEWHERE, monkeypatch)
     assert stops == 6
     assert none == 0
     assert len(one) > 10

@@ -45,12 +45,12 @@ async def test_only_the_traveller_who_asked_can_read_a_listings_exact_location(
         sent.append(bytes(data))
         await send_all(stream, data)
 
-    async def hearing(network: MemoryNetwork, topic: str, data: bytes) -> None:
+    async def recording_publish(network: MemoryNetwork, topic: str, data: bytes) -> None:
         sent.append(bytes(data))
         await publish(network, topic, data)
 
     monkeypatch.setattr(MemoryStream, "send_all", listening)
-    monkeypatch.setattr(MemoryNetwork, "publish", hearing)
+    monkeypatch.setattr(MemoryNetwork, "publish", recording_publish)
     async with street(MemoryMaker()) as here:
         ann, ben, eve = await here.settle("ann", "ben", "eve")
         lot = await ann.list(name="Eggs", category="food/eggs", unit="H87", amount=6, price=GIFT)

@@ -77,7 +77,7 @@ class Town:
             await one.sees(trade, TradeState.SETTLED)
 
     @asynccontextmanager
-    async def goes_on(self) -> AsyncIterator[None]:
+    async def keeps_trading(self) -> AsyncIterator[None]:
         """Assert that trades across the network settle during the attack in the block."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.trade, 0, TOWN // 2)
@@ -145,7 +145,7 @@ async def _is_rejected_and_scored(town: Town, forgery: str) -> None:
     first = genesis(FORGER, machine_clock() - 60_000)
     for one in town.folk:
         await one.participant.chains.admit([first], SignatureCheck.EACH)
-    async with stranger(town) as mallory, town.goes_on():
+    async with stranger(town) as mallory, town.keeps_trading():
         forged = FORGERIES[forgery](FORGER, first)
         with trio.fail_after(60):
             while not any(score < 0 for score in scores(town, mallory)):
@@ -186,7 +186,7 @@ async def test_attack_04_a_signature_with_a_torsion_component_is_rejected_by_eve
     verify_proof(fork((good.entry,), (branch,)))
     with pytest.raises(RemoteError, match="not covered by a signature"):
         verify_proof(fork((bad.entry,), (branch,)))
-    async with town.goes_on():
+    async with town.keeps_trading():
         for number, one in enumerate(town.folk):
             check = SignatureCheck.EACH if number % 2 else SignatureCheck.RUNS
             await one.participant.chains.admit([first], check)
@@ -203,7 +203,7 @@ async def test_attack_07_a_backdated_entry_is_proven_misbehaviour(town: Town) ->
     liar.say(200, at_ms=liar.records[-1].entry.at_ms - 1)
     for one in town.folk:
         one.participant.web_of_trust.follow([liar.public])
-    async with town.goes_on():
+    async with town.keeps_trading():
         await town.folk[2].participant.chains.admit(liar.records, SignatureCheck.RUNS)
         await eventually(
             lambda: all(one.participant.chains.is_frozen(liar.public) for one in town.folk)
@@ -220,7 +220,7 @@ async def test_attack_13_entries_that_one_peer_withholds_are_fetched_from_anothe
         author.note()
     victim, withholder, other = town.folk[0], town.folk[1], town.folk[3]
     victim.participant.web_of_trust.follow([author.public])
-    async with town.goes_on():
+    async with town.keeps_trading():
         await withholder.participant.chains.admit(author.records[:4], SignatureCheck.RUNS)
         await eventually(lambda: victim.participant.chains.head_seq(author.public) == 4)
         await other.participant.chains.admit(author.records, SignatureCheck.RUNS)
@@ -228,7 +228,7 @@ async def test_attack_13_entries_that_one_peer_withholds_are_fetched_from_anothe
 
 
 @pytest.mark.e2e
-def test_attack_26_no_web_page_reaches_the_local_api(tmp_path: Path) -> None:
+def test_attack_26_the_local_api_refuses_cross_origin_browser_requests(tmp_path: Path) -> None:
     with pair(tmp_path) as both:
         socket_path = both.ann.home.socket_path
         assert stat.S_IMODE(socket_path.stat().st_mode) & 0o077 == 0

@@ -33,7 +33,7 @@ SIZE = 9
 Story = Callable[[SimulatedCluster, trio.Nursery], Awaitable[None]]
 
 
-def in_a_row(story: Story, seed: int = 1, weather: NetworkFaults | None = None) -> None:
+def run_on_line_topology(story: Story, seed: int = 1, weather: NetworkFaults | None = None) -> None:
     """Run a scenario on a network in which the nodes are connected in a line."""
 
     async def run(dice: random.Random) -> None:
@@ -53,18 +53,18 @@ def in_a_row(story: Story, seed: int = 1, weather: NetworkFaults | None = None) 
 async def until(there: Callable[[], bool], within_s: float = 60) -> None:
     """Wait for a condition in virtual time."""
     with trio.fail_after(within_s):
-        while not there():  # noqa: ASYNC110  # nobody can tell of this; time is virtual
+        while not there():  # noqa: ASYNC110  # no event to wait on; virtual time
             await trio.sleep(0.25)
 
 
-async def show(villager: SimulatedNode, records: Sequence[Record]) -> None:
+async def deliver(villager: SimulatedNode, records: Sequence[Record]) -> None:
     """Deliver records to one node, as a peer would, and make all nodes follow their author."""
     for other in villager.village.villagers:
         other.following.add(records[0].entry.author, EPOCH_MS)
     await villager.participant.chains.admit(records, SignatureCheck.EACH)
 
 
-def holds(villagers: Sequence[SimulatedNode], author: bytes, seq: int) -> bool:
+def all_have_seq(villagers: Sequence[SimulatedNode], author: bytes, seq: int) -> bool:
     heads = [villager.participant.chains.head_seq(author) for villager in villagers]
     return min(heads) >= seq
 
@@ -85,7 +85,7 @@ def test_a_fork_shown_to_two_buyers_is_proven_to_all_nodes() -> None:
     begun = genesis(MALLORY, EPOCH_MS)
     one, other = (offer(MALLORY, begun, EPOCH_MS, name) for name in ("a bike", "the bike"))
 
-    async def story(village: SimulatedCluster, _: trio.Nursery) -> None:
+    async def scenario(village: SimulatedCluster, _: trio.Nursery) -> None:
         first, *_, last = village.villagers
         first.village.world.partition(
             [
@@ -93,9 +93,9 @@ def test_a_fork_shown_to_two_buyers_is_proven_to_all_nodes() -> None:
                 [one.name for one in village.villagers[4:]],
             ]
         )
-        await show(first, [begun, one])
-        await show(last, [begun, other])
-        await until(lambda: holds(village.villagers, MALLORY.public, 2))
+        await deliver(first, [begun, one])
+        await deliver(last, [begun, other])
+        await until(lambda: all_have_seq(village.villagers, MALLORY.public, 2))
         assert one.entry.id in first.participant.market.offers
         assert other.entry.id in last.participant.market.offers
         village.world.heal()
@@ -112,7 +112,7 @@ def test_a_fork_shown_to_two_buyers_is_proven_to_all_nodes() -> None:
             with pytest.raises(RefusedError, match="signed conflicting records"):
                 await villager.participant.trading.trade_service.propose(held.entry.id, 1)
 
-    in_a_row(story)
+    run_on_line_topology(scenario)
 
 
 def oversold() -> tuple[Author, str]:
@@ -148,11 +148,11 @@ def test_a_stock_rule_violation_seen_by_one_node_is_proven_to_all_nodes(
     mallory, rule = lie()
     honest = len(mallory.records) - 1
 
-    async def story(village: SimulatedCluster, _: trio.Nursery) -> None:
+    async def scenario(village: SimulatedCluster, _: trio.Nursery) -> None:
         middle = village.villagers[SIZE // 2]
-        await show(middle, mallory.records[:honest])
-        await until(lambda: holds(village.villagers, mallory.public, honest))
-        await show(middle, mallory.records)
+        await deliver(middle, mallory.records[:honest])
+        await until(lambda: all_have_seq(village.villagers, mallory.public, honest))
+        await deliver(middle, mallory.records)
         await until(lambda: frozen(village.villagers, mallory.public))
         for villager in village.villagers:
             found = evidence(villager, mallory.public)
@@ -160,7 +160,7 @@ def test_a_stock_rule_violation_seen_by_one_node_is_proven_to_all_nodes(
             # The invalid entry itself is not stored in any chain.
             assert villager.participant.chains.head_seq(mallory.public) == honest
 
-    in_a_row(story)
+    run_on_line_topology(scenario)
 
 
 def test_offline_nodes_and_new_nodes_get_the_fork_proof_when_they_connect() -> None:
@@ -170,15 +170,15 @@ def test_offline_nodes_and_new_nodes_get_the_fork_proof_when_they_connect() -> N
     other = mallory.fork(2)
     other.say(201)
 
-    async def story(village: SimulatedCluster, nursery: trio.Nursery) -> None:
+    async def scenario(village: SimulatedCluster, nursery: trio.Nursery) -> None:
         first, *_, last = village.villagers
-        await show(first, mallory.records)
-        await until(lambda: holds(village.villagers, mallory.public, 2))
+        await deliver(first, mallory.records)
+        await until(lambda: all_have_seq(village.villagers, mallory.public, 2))
         # One node has crashed, and another is only disconnected for a while.
         last.crash()
         lost = village.villagers[-2]
         await lost.network.disconnect(village.villagers[-3].network.peer_id)
-        await show(first, other.records[1:])
+        await deliver(first, other.records[1:])
         await until(lambda: frozen(village.villagers[:-2], mallory.public))
         await trio.sleep(5)
         assert not lost.participant.chains.is_frozen(mallory.public)
@@ -195,12 +195,10 @@ def test_offline_nodes_and_new_nodes_get_the_fork_proof_when_they_connect() -> N
         for villager in known:
             evidence(villager, mallory.public)
 
-    in_a_row(story)
+    run_on_line_topology(scenario)
 
 
-def test_proof_of_an_earlier_fork_makes_all_nodes_freeze_the_chain_from_that_earlier_entry() -> (
-    None
-):
+def test_proof_of_an_earlier_fork_moves_the_point_where_all_nodes_freeze_the_chain() -> None:
     mallory = Author("mallory")
     mallory.genesis()
     for _ in range(6):
@@ -209,19 +207,19 @@ def test_proof_of_an_earlier_fork_makes_all_nodes_freeze_the_chain_from_that_ear
     late.say(201)
     early.say(201)
 
-    async def story(village: SimulatedCluster, _: trio.Nursery) -> None:
+    async def scenario(village: SimulatedCluster, _: trio.Nursery) -> None:
         first, *_, last = village.villagers
-        await show(first, mallory.records)
-        await until(lambda: holds(village.villagers, mallory.public, 7))
-        await show(first, late.records[5:])
+        await deliver(first, mallory.records)
+        await until(lambda: all_have_seq(village.villagers, mallory.public, 7))
+        await deliver(first, late.records[5:])
         await until(lambda: frozen(village.villagers, mallory.public))
         assert {one.store.frozen()[mallory.public] for one in village.villagers} == {6}
-        await show(last, early.records[2:])
+        await deliver(last, early.records[2:])
         await until(
             lambda: all(one.store.frozen() == {mallory.public: 3} for one in village.villagers)
         )
 
-    in_a_row(story)
+    run_on_line_topology(scenario)
 
 
 @pytest.mark.slow
@@ -249,10 +247,10 @@ def test_every_fork_seen_by_honest_nodes_is_proven_to_all_on_a_lossy_network(
                     other.say(dice.randint(200, 250))
                 liars.append((liar.public, at))
                 one, two = dice.sample(village.villagers, 2)
-                await show(one, liar.records)
+                await deliver(one, liar.records)
                 if dice.random() < 0.5:
-                    await until(lambda liar=liar: holds(village.villagers, liar.public, 1))
-                await show(two, other.records)
+                    await until(lambda liar=liar: all_have_seq(village.villagers, liar.public, 1))
+                await deliver(two, other.records)
             await until(lambda: all(frozen(village.villagers, public) for public, _ in liars), 300)
             for villager in village.villagers:
                 assert villager.store.frozen() == dict(liars)

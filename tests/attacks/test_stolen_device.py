@@ -99,8 +99,8 @@ async def test_a_stranger_can_neither_revoke_an_anonymous_device_nor_reveal_its_
     await eventually(lambda: bo.has_lot(lot) and thief.has_lot(lot))
     genesis = thief.participant.chains.reader.record_at(phone.author, 1)
     assert genesis is not None
-    # The thief revokes with a certificate from their own root, or with what they saw of the
-    # owner's.
+    # The thief tries two proofs of ownership: a certificate from the thief's own root key, and the
+    # owner's certificate with a guessed salt.
     own = Opening(bytes(16), Certificate.issue(thief.root, phone.author, thief.clock()))
     seen = Opening(bytes(16), phone.certificate)
     sealed = [

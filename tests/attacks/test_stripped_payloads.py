@@ -36,7 +36,7 @@ async def test_gossip_without_its_payload_is_rejected_and_does_not_hide_the_list
         await eventually(lambda: ben.has_lot(lot))
 
 
-async def test_an_offer_without_its_payload_is_listed_once_gossip_delivers_the_payload() -> None:
+async def test_an_offer_stored_without_its_payload_is_listed_once_gossip_delivers_it() -> None:
     async with street(MemoryMaker()) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         lot = await ann.list()
@@ -58,7 +58,7 @@ async def test_an_offer_without_its_payload_is_listed_once_gossip_delivers_the_p
         assert ben.participant.names.of(ann.author) == "ann"
 
 
-async def hold(household: Household, *records: Record) -> None:
+async def store_records(household: Household, *records: Record) -> None:
     await household.participant.chains.admit(records, SignatureCheck.RUNS)
 
 
@@ -71,8 +71,8 @@ async def test_payloads_that_one_peer_stripped_are_fetched_from_another() -> Non
         lot = await ann.list()
         whole = [record_of(ann, 1), record_of(ann, 2)]
         stripped = [Record(record.entry) for record in whole]
-        await hold(ben, *whole)
-        await hold(mallory, *stripped)
+        await store_records(ben, *whole)
+        await store_records(mallory, *stripped)
         # The entries arrive by sync.
         await cleo.join(mallory)
         links = cleo.participant.replication._links
@@ -90,13 +90,13 @@ async def test_a_locally_erased_payload_is_neither_requested_nor_stored() -> Non
     async with street(MemoryMaker()) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         lot = await ann.list()
-        await hold(ben, record_of(ann, 1), record_of(ann, 2))
+        await store_records(ben, record_of(ann, 1), record_of(ann, 2))
         await ben.participant.chains.erase(lot)
         assert ben.participant.chains.reader.lacking(0, 99) == []
         await ben.join(ann)
         after = await ann.list()
         await eventually(lambda: ben.has_lot(after))
-        await hold(ben, record_of(ann, 2))
+        await store_records(ben, record_of(ann, 2))
         found = ben.participant.chains.reader.record(lot)
         assert found is not None
         assert found.payload is None
@@ -107,9 +107,9 @@ async def test_a_peer_that_erased_a_payload_responds_that_it_has_none() -> None:
     async with street(MemoryMaker()) as here:
         ann, ben, cleo = [await here.open(name) for name in ("ann", "ben", "cleo")]
         lot = await ann.list()
-        await hold(ben, record_of(ann, 1), record_of(ann, 2))
+        await store_records(ben, record_of(ann, 1), record_of(ann, 2))
         await ben.participant.chains.erase(lot)
-        await hold(cleo, record_of(ann, 1), Record(record_of(ann, 2).entry))
+        await store_records(cleo, record_of(ann, 1), Record(record_of(ann, 2).entry))
         await cleo.join(ben)
         links = cleo.participant.replication._links
         await eventually(lambda: ben.network.peer_id in links)
@@ -122,7 +122,7 @@ async def test_a_payload_that_does_not_match_its_hash_penalises_the_sender() -> 
     async with street(MemoryMaker()) as here:
         ann, mallory, cleo = [await here.open(name) for name in ("ann", "mallory", "cleo")]
         lot = await ann.list()
-        await hold(cleo, record_of(ann, 1), Record(record_of(ann, 2).entry))
+        await store_records(cleo, record_of(ann, 1), Record(record_of(ann, 2).entry))
         refill = mallory.participant.replication._refill
         refill.copies = lambda ids: [
             EntryCopy(each, bytes(64), b"s" * 16 + b"\x80") for each in ids

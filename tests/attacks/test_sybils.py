@@ -52,7 +52,7 @@ async def both(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[
 
 
 @pytest.fixture
-def small_room(monkeypatch: pytest.MonkeyPatch) -> int:
+def small_quota(monkeypatch: pytest.MonkeyPatch) -> int:
     """Limit the quota shared by a cell's unvouched authors to 64 chains."""
     monkeypatch.setattr(quotas_module, "CROWD_BYTES", ROOM)
     return ROOM
@@ -91,7 +91,7 @@ async def flood(through: Household, authors: Sequence[Author]) -> None:
         await through.participant.chains.admit(author.records, SignatureCheck.RUNS)
 
 
-def held(by: Household, authors: Sequence[Author]) -> list[int]:
+def stored_lengths(by: Household, authors: Sequence[Author]) -> list[int]:
     """Return the number of entries stored of each chain."""
     chains = by.participant.chains
     return [
@@ -106,7 +106,7 @@ def gossip(to: Household, record: Record, sender: str) -> GossipVerdict:
 
 @pytest.mark.slow
 async def test_a_flood_of_sybils_leaves_honest_listings_visible(
-    both: Street, small_room: int
+    both: Street, small_quota: int
 ) -> None:
     """Covers attack 15 in README.md: an attacker floods a cell with fake authors."""
     ann, ben, mallory = await both.settle("ann", "ben", "mallory")
@@ -116,27 +116,27 @@ async def test_a_flood_of_sybils_leaves_honest_listings_visible(
     sybils = [sybil(f"sybil {number}") for number in range(200)]
     await flood(mallory, sybils)
     quotas = ann.participant.quotas
-    await eventually(lambda: sum(held(mallory, sybils)) == 2 * len(sybils))
-    await eventually(lambda: sum(1 for seq in held(ann, sybils) if seq) > 30)
+    await eventually(lambda: sum(stored_lengths(mallory, sybils)) == 2 * len(sybils))
+    await eventually(lambda: sum(1 for seq in stored_lengths(ann, sybils) if seq) > 30)
     with trio.move_on_after(0.5):
         while True:
-            assert quotas.held(topic_cell(HOME)) <= 2 * small_room
+            assert quotas.held(topic_cell(HOME)) <= 2 * small_quota
             await trio.sleep(0.01)
-    await eventually(lambda: quotas.held(topic_cell(HOME)) <= small_room)
+    await eventually(lambda: quotas.held(topic_cell(HOME)) <= small_quota)
     assert ann.has_lot(lot)
     # New listings from honest users still arrive.
     another = await ben.list()
     await eventually(lambda: ann.has_lot(another))
 
-    def baits() -> int:
+    def count_fake_offers() -> int:
         return sum(found.author != ben.author for found in ann.participant.market.offers)
 
-    await eventually(lambda: baits() <= small_room // CHAIN_WEIGHT_MIN)
+    await eventually(lambda: count_fake_offers() <= small_quota // CHAIN_WEIGHT_MIN)
 
 
 @pytest.mark.slow
 async def test_a_flood_does_not_evict_an_author_known_for_a_day(
-    lane: Street, small_room: int
+    lane: Street, small_quota: int
 ) -> None:
     ann, ben, mallory = await lane.settle("ann", "ben", "mallory")
     lot = await ben.list()
@@ -145,7 +145,7 @@ async def test_a_flood_does_not_evict_an_author_known_for_a_day(
     sybils = [sybil(f"sybil {number}") for number in range(200)]
     await flood(mallory, sybils)
     quotas = ann.participant.quotas
-    await eventually(lambda: len(quotas._forgotten) > small_room // CHAIN_WEIGHT_MIN)
+    await eventually(lambda: len(quotas._forgotten) > small_quota // CHAIN_WEIGHT_MIN)
     assert ben.author not in quotas._forgotten
     another = await ben.list()
     await eventually(lambda: ann.has_lot(another))
@@ -153,7 +153,7 @@ async def test_a_flood_does_not_evict_an_author_known_for_a_day(
 
 
 @pytest.mark.slow
-async def test_a_flood_through_sync_cannot_fill_the_disk(both: Street, small_room: int) -> None:
+async def test_a_flood_through_sync_cannot_fill_the_disk(both: Street, small_quota: int) -> None:
     """Covers attack 31 in README.md: an attacker syncs many long chains of fake authors."""
     ann, mallory = await both.settle("ann", "mallory")
     before = peak_rss()
@@ -164,22 +164,22 @@ async def test_a_flood_through_sync_cannot_fill_the_disk(both: Street, small_roo
     ]
     await flood(mallory, sybils)
     reader, quotas = ann.participant.chains.reader, ann.participant.quotas
-    await eventually(lambda: sum(held(mallory, sybils)) == 101 * len(sybils))
-    await eventually(lambda: sum(1 for seq in held(ann, sybils) if seq) >= 2)
+    await eventually(lambda: sum(stored_lengths(mallory, sybils)) == 101 * len(sybils))
+    await eventually(lambda: sum(1 for seq in stored_lengths(ann, sybils) if seq) >= 2)
     with trio.move_on_after(2):
         while True:
             for author in sybils:
                 assert reader.footprint(author.public).size <= UNVOUCHED_BYTES
             await trio.sleep(0.05)
     for cell in (topic_cell(HOME), topic_cell(elsewhere)):
-        await eventually(lambda cell=cell: quotas.held(cell) <= small_room)
+        await eventually(lambda cell=cell: quotas.held(cell) <= small_quota)
     assert ann.participant.replication.synced_peers[mallory.network.peer_id]
     assert peak_rss() - before < 64 * MIB
 
 
 @pytest.mark.slow
 async def test_an_evicted_author_is_not_refetched_immediately(
-    lane: Street, small_room: int
+    lane: Street, small_quota: int
 ) -> None:
     ann, mallory = await lane.settle("ann", "mallory")
     sybils = [sybil(f"sybil {number}") for number in range(100)]
@@ -194,16 +194,16 @@ async def test_an_evicted_author_is_not_refetched_immediately(
     await eventually(lambda: ann.participant.replication.synced_peers)
     assert ann.participant.replication.counts.received - received < 2 * len(sybils)
     # The last arrivals are evicted a moment later.
-    await eventually(lambda: quotas.held(topic_cell(HOME)) <= small_room)
+    await eventually(lambda: quotas.held(topic_cell(HOME)) <= small_quota)
 
 
 @pytest.mark.slow
-async def test_a_full_quota_admits_only_a_limited_burst_of_new_strangers(
-    lane: Street, small_room: int
+async def test_a_full_quota_for_unvouched_authors_admits_only_a_limited_burst_of_new_ones(
+    lane: Street, small_quota: int
 ) -> None:
     ann = await lane.open("ann")
     quotas = ann.participant.quotas
-    for number in range(small_room // CHAIN_WEIGHT_MIN + 1):
+    for number in range(small_quota // CHAIN_WEIGHT_MIN + 1):
         await ann.participant.chains.admit(sybil(f"sybil {number}").records, SignatureCheck.RUNS)
     await eventually(lambda: quotas._forgotten)
     welcome = [author for n in range(1000) if quotas.wanted_to(author := b"%032d" % n)]
@@ -238,7 +238,9 @@ async def test_excess_gossip_from_a_vouched_author_is_ignored_but_not_rejected(
     assert said.count(GossipVerdict.IGNORE) > GOSSIP_AUTHOR_BURST
 
 
-async def test_forgeries_in_a_friends_name_do_not_use_up_its_rate_limit(lane: Street) -> None:
+async def test_forged_gossip_does_not_use_up_the_rate_limit_of_the_author_it_impersonates(
+    lane: Street,
+) -> None:
     ann = await lane.open("ann")
     friend = sybil("friend", 2)
     await ann.participant.web_of_trust.vouch(friend.public, stands=True)
@@ -261,13 +263,13 @@ async def test_an_attackers_vouches_stop_raising_sybil_quotas_once_our_vouch_for
     for author in sybils:
         await mallory.participant.web_of_trust.vouch(author.public, stands=True)
     await flood(mallory, sybils)
-    await eventually(lambda: held(ann, sybils) == [81] * 5)
+    await eventually(lambda: stored_lengths(ann, sybils) == [81] * 5)
     await ann.participant.web_of_trust.vouch(mallory.author, stands=False)
     await eventually(lambda: not any(ann.participant.web_of_trust.has(s.public) for s in sybils))
     late = sybil("late", 80)
     await mallory.participant.web_of_trust.vouch(late.public, stands=True)
     await flood(mallory, [*sybils, late])
-    await eventually(lambda: held(ann, [late]) == [UNVOUCHED_ENTRIES])
+    await eventually(lambda: stored_lengths(ann, [late]) == [UNVOUCHED_ENTRIES])
 
 
 async def test_a_buyer_gets_only_one_reservation_at_a_time_until_the_seller_vouches_for_them(
@@ -370,7 +372,7 @@ async def test_looking_up_a_name_shared_by_many_authors_fails_with_a_short_list_
         names.find("mallory", chains.heads)
 
 
-async def test_a_peer_that_forwards_part_of_a_chain_cannot_be_framed_by_its_author(
+async def test_an_author_cannot_get_an_honest_peer_penalised_for_forwarding_part_of_its_chain(
     lane: Street,
 ) -> None:
     """If only a chain's last signature is valid, a peer must not serve just its first part."""
@@ -383,9 +385,9 @@ async def test_a_peer_that_forwards_part_of_a_chain_cannot_be_framed_by_its_auth
     sly.records[:-1] = garbage
     honest = sybil("honest", 100)
     await flood(ben, [sly, honest])
-    await eventually(lambda: held(ann, [honest]) == [UNVOUCHED_ENTRIES])
-    assert held(ann, [sly]) == [0]
+    await eventually(lambda: stored_lengths(ann, [honest]) == [UNVOUCHED_ENTRIES])
+    assert stored_lengths(ann, [sly]) == [0]
     for one, other in ((ann, ben), (ben, ann)):
         assert one.network.peers()[other.network.peer_id].score == 0
     await ann.participant.web_of_trust.vouch(sly.public, stands=True)
-    await eventually(lambda: held(ann, [sly]) == [101])
+    await eventually(lambda: stored_lengths(ann, [sly]) == [101])

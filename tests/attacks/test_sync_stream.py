@@ -114,19 +114,20 @@ async def test_peers_that_announce_heads_but_never_send_them_block_nobody(
             for liar in liars:
                 await liar.names(ben.author, here.holds(ben.author) + lead)
             if lead < RUN_MAX:
-                # A single run is requested at once, so a liar becomes the chain's source.
+                # A short range is requested from one peer at once, so a liar is chosen as its
+                # source.
                 sources = ann.participant.replication.eager.at
                 liar_ids = {liar.network.peer_id for liar in liars}
                 await eventually(lambda: sources.get(ben.author) in liar_ids)
             else:
-                # A longer download starts at the announced head, which neither liar sends.
+                # A longer download starts with the announced head entry, which neither liar sends.
                 for liar in liars:
                     await liar.hear(FrameKind.WANT)
             await ben.start()
             lot = await ben.list()
             await ben.join(ann)
             await eventually(lambda: ann.has_lot(lot))
-            # Repeat, with whichever peer is now the chain's source.
+            # A second listing must arrive too, whichever peer the chain is now fetched from.
             lot = await ben.list()
             await eventually(lambda: ann.has_lot(lot))
 
@@ -165,7 +166,7 @@ async def test_a_peer_that_serves_a_corrupt_long_chain_is_disconnected_after_its
 async def test_a_forged_entry_is_rejected(tmp_path: Path, name: str) -> None:
     async with lane(tmp_path) as here:
         first = genesis(FORGER, machine_clock())
-        # Announce one entry at a time, because a run that ends below the head is not stored.
+        # Announce one entry at a time, because a batch that ends below the head is not stored.
         await here.mallory.names(FORGER.public, 1, first.entry.id[:8])
         await here.mallory.hear(FrameKind.WANT)
         await here.mallory.say(frame(FrameKind.ENTRIES, encode_record(first)))

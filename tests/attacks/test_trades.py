@@ -48,7 +48,7 @@ def propose(author: Author, lot: bytes, handover_until_ms: int) -> Record:
     )
 
 
-async def tell(household: Household, author: Author, *, since: int = 0) -> None:
+async def deliver_entries(household: Household, author: Author, *, since: int = 0) -> None:
     await household.participant.chains.admit(author.records[since:], SignatureCheck.RUNS)
 
 
@@ -57,7 +57,7 @@ async def test_a_proposal_with_an_unbounded_handover_deadline_is_not_accepted(la
     lot = await ann.list()
     taker = stranger()
     trade = propose(taker, lot, UINT64_MAX).entry.id
-    await tell(ann, taker)
+    await deliver_entries(ann, taker)
     with pytest.raises(RefusedError, match="more than a year"):
         await ann.participant.trading.trade_service.accept(trade)
     assert ann.remaining(lot) == 946
@@ -68,7 +68,7 @@ async def test_a_proposal_with_an_unbounded_handover_deadline_is_not_accepted(la
 async def test_a_handover_years_ahead_cannot_be_proposed(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
-    await tell(ben, _copy_of(ann))
+    await deliver_entries(ben, _copy_of(ann))
     with pytest.raises(UsageError, match="at most a year from now"):
         await ben.participant.trading.trade_service.propose(
             lot, 473, handover_until_ms=machine_clock() + 400 * DAY_MS
@@ -102,7 +102,7 @@ async def test_a_buyer_does_not_confirm_a_reservation_with_an_unbounded_deadline
         stock=(2, 0, 0, 5, 5, 0),
         facts=(topic_cell(HOME), machine_clock() + DAY_MS),
     )
-    await tell(ben, lister)
+    await deliver_entries(ben, lister)
     trade = (await ben.participant.trading.trade_service.propose(lot.entry.id, 1)).id
     lister.say(
         EntryType.RESERVE,
@@ -111,7 +111,7 @@ async def test_a_buyer_does_not_confirm_a_reservation_with_an_unbounded_deadline
         facts=(UINT64_MAX, named("secret")),
         at_ms=machine_clock(),
     )
-    await tell(ben, lister, since=2)
+    await deliver_entries(ben, lister, since=2)
     # Run the trade service's automatic steps once before the user's step.
     await ben.participant.trading.trade_service._advance(trade)
     assert ben.participant.trading.trade_service.trade(trade).confirm is None
@@ -123,14 +123,14 @@ async def test_a_buyer_does_not_confirm_a_reservation_with_an_unbounded_deadline
 async def test_proposals_by_strangers_do_not_crowd_out_a_confirmed_trade(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
-    await tell(ben, _copy_of(ann))
+    await deliver_entries(ben, _copy_of(ann))
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
     await ann.sees(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
     taker = stranger()
     for _ in range(TRADES_ASKED_MAX + 20):
         propose(taker, lot, machine_clock() + DAY_MS)
-    await tell(ann, taker)
+    await deliver_entries(ann, taker)
     open_trades = [found.id for found in ann.participant.trading.trade_service.open_trades()]
     assert len(open_trades) == TRADES_ASKED_MAX + 1
     assert trade in open_trades
@@ -161,7 +161,7 @@ async def test_a_flood_of_proposals_by_one_stranger_does_not_displace_those_of_o
     taker = stranger()
     for _ in range(2 * TRADES_ASKED_MAX):
         propose(taker, lot, machine_clock() + DAY_MS)
-    await tell(ann, taker)
+    await deliver_entries(ann, taker)
     assert len(waiting()) == TRADES_ASKED_MAX
     assert set(asked) <= set(waiting())
     await ann.participant.trading.trade_service.accept(asked[1])
@@ -171,7 +171,7 @@ async def test_a_flood_of_proposals_by_one_stranger_does_not_displace_those_of_o
         made_up = Author(f"made up {number}")
         made_up.genesis()
         propose(made_up, lot, machine_clock() + DAY_MS)
-        await tell(ann, made_up)
+        await deliver_entries(ann, made_up)
     assert asked[0] in waiting()
 
 
@@ -186,7 +186,7 @@ async def test_proposals_by_fake_keys_do_not_change_the_sync_scope(
     for taker in takers:
         taker.genesis()
         propose(taker, lot, machine_clock() + DAY_MS)
-        await tell(ann, taker)
+        await deliver_entries(ann, taker)
     assert ann.participant.followed_chains.scope() == told
     # A buyer whom she accepts is added to the scope, regardless of its cell.
     await eventually(lambda: ben.has_lot(lot))
@@ -214,23 +214,23 @@ async def test_a_batch_of_entries_about_one_trade_makes_the_node_check_that_trad
         looks.append(trade_id)
         return ask(trade_id)
 
-    desk._open.concerns_me = count  # type: ignore[method-assign]  # it still asks, and counts
-    await tell(ann, taker)
+    desk._open.concerns_me = count  # type: ignore[method-assign]  # counts the calls
+    await deliver_entries(ann, taker)
     assert looks == [trade]
-    # The proposal counts as the taker's first entry.
+    # The proposal counts towards the limit on the buyer's entries per trade.
     assert len(desk.trade(trade).cancels) == TRADE_STEPS_MAX - 1
 
 
 async def test_cancel_entries_from_a_stranger_do_not_affect_a_trade(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
-    await tell(ben, _copy_of(ann))
+    await deliver_entries(ben, _copy_of(ann))
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
     await ann.sees(trade, TradeState.PROPOSED)
     meddler = stranger()
     for _ in range(3):
         meddler.say(EntryType.CANCEL, refs=(trade,), facts=(1,), at_ms=machine_clock())
-    await tell(ann, meddler)
+    await deliver_entries(ann, meddler)
     read = ann.participant.chains.reader.steps(trade, meddler.public, TRADE_STEPS_MAX)
     assert len(read) == 3
     assert ann.participant.trading.trade_service.trade(trade).state is TradeState.PROPOSED

@@ -18,7 +18,7 @@ from passby.protocol.trade import TradeState
 MAKERS: list[type[MemoryMaker] | type[Libp2pMaker]] = [MemoryMaker, Libp2pMaker]
 
 
-def written(secret: bytes) -> Iterator[bytes]:
+def encodings_of(secret: bytes) -> Iterator[bytes]:
     """Yield a byte string in each binary and text encoding that it could appear in."""
     yield secret
     yield secret.hex().encode()
@@ -26,7 +26,7 @@ def written(secret: bytes) -> Iterator[bytes]:
     yield base64.urlsafe_b64encode(secret)[: len(secret) * 4 // 3]
 
 
-def marks(who: Household) -> Iterator[bytes]:
+def identifiers_of(who: Household) -> Iterator[bytes]:
     """Yield the byte strings that identify a device or its owner.
 
     The chain's key is excluded, because any peer that learns of a chain requests it by that key.
@@ -38,7 +38,7 @@ def marks(who: Household) -> Iterator[bytes]:
         identity.certificate[:64],
         bytes(identity.witness.verifier.public),
     ):
-        yield from written(secret)
+        yield from encodings_of(secret)
     yield who.network.peer_id.encode()
     for address in who.network.addresses():
         yield address.partition("/p2p/")[0].encode()
@@ -75,8 +75,8 @@ async def test_an_anonymous_devices_traffic_contains_nothing_that_identifies_its
         said = bytes(tap.said[road.network.peer_id])
         for own in (road.author, road.participant.identity.box.public):
             assert own in said, "the tap hears nothing"
-        assert [mark for mark in marks(ann) if mark in said] == []
-        # Its scope does not name its owner's chain, or the authors that the owner vouches for.
+        assert [mark for mark in identifiers_of(ann) if mark in said] == []
+        # Its sync scope names neither its owner's chain nor the authors that the owner vouches for.
         assert road.participant.followed_chains.scope().authors == frozenset()
         assert ann.author not in road.participant.web_of_trust.own
         assert not road.participant.web_of_trust.has(ben.author)
@@ -84,7 +84,7 @@ async def test_an_anonymous_devices_traffic_contains_nothing_that_identifies_its
         assert b"bench" not in said
 
 
-class Wire:
+class RecordingProxy:
     """A TCP proxy between two nodes that records the traffic."""
 
     def __init__(self) -> None:
@@ -125,12 +125,12 @@ async def test_a_network_eavesdropper_can_identify_neither_an_anonymous_device_n
         ann, eve = await here.settle("ann", "eve")
         await ann.list()
         road = await here.open("traveller", of=ann, trip=True)
-        wire = Wire()
+        wire = RecordingProxy()
         cable = await here.nursery.start(wire.lay, eve.network.addresses()[0])
         await road.network.connect(cable)
         await eventually(lambda: road.participant.chains.head_seq(ann.author) == 2)
         await eventually(lambda: eve.participant.chains.head_seq(road.author) == 1)
         assert b"/noise" in wire.seen
         for who in (ann, road):
-            assert [mark for mark in marks(who) if mark in wire.seen] == []
+            assert [mark for mark in identifiers_of(who) if mark in wire.seen] == []
             assert who.author not in wire.seen

@@ -101,9 +101,9 @@ async def test_two_conflicting_checkpoints_of_the_same_size_give_the_witness_a_f
     await eventually(lambda: carl.participant.chains.head_seq(liar.author) == 2)
     rows = carl.participant.chains.reader.tree(liar.author)
     told = sign_checkpoint(liar.key, 2, root_at(rows, 2))
-    assert isinstance(await asked(liar, carl, AddCheckpoint(0, (), told)), Cosigned)
+    assert isinstance(await request_cosignature(liar, carl, AddCheckpoint(0, (), told)), Cosigned)
     lie = sign_checkpoint(liar.key, 2, bytes(32))
-    refused = await asked(liar, carl, AddCheckpoint(2, (), lie))
+    refused = await request_cosignature(liar, carl, AddCheckpoint(2, (), lie))
     assert isinstance(refused, Refuse)
     assert refused.reason is WitnessRefusal.INCONSISTENT
     (evidence,) = carl.participant.chains.reader.evidence(liar.author)
@@ -111,7 +111,7 @@ async def test_two_conflicting_checkpoints_of_the_same_size_give_the_witness_a_f
     assert prove_evidence(evidence) is not None
     assert carl.participant.chains.is_frozen(liar.author)
     # The witness also refuses the first tree from now on, and responds with the proof.
-    again = await asked(liar, carl, AddCheckpoint(2, (), told))
+    again = await request_cosignature(liar, carl, AddCheckpoint(2, (), told))
     assert isinstance(again, Refuse)
     assert again.reason is WitnessRefusal.INCONSISTENT
     assert again.proof == refused.proof == prove_evidence(evidence)
@@ -123,12 +123,18 @@ async def test_a_witness_does_not_cosign_a_tree_that_does_not_match_its_stored_c
     liar, carl = await lane.settle("liar", "carl")
     await eventually(lambda: carl.participant.chains.head_seq(liar.author) == 1)
     lie = sign_checkpoint(liar.key, 1, bytes(32))
-    assert await asked(liar, carl, AddCheckpoint(0, (), lie)) == Refuse(WitnessRefusal.INCONSISTENT)
+    assert await request_cosignature(liar, carl, AddCheckpoint(0, (), lie)) == Refuse(
+        WitnessRefusal.INCONSISTENT
+    )
     ahead = sign_checkpoint(liar.key, 7, bytes(32))
-    assert await asked(liar, carl, AddCheckpoint(0, (), ahead)) == Refuse(WitnessRefusal.BUSY)
+    assert await request_cosignature(liar, carl, AddCheckpoint(0, (), ahead)) == Refuse(
+        WitnessRefusal.BUSY
+    )
     stranger = SigningKey(bytes(31) + b"\x07")
     unknown = sign_checkpoint(stranger, 1, bytes(32))
-    assert await asked(liar, carl, AddCheckpoint(0, (), unknown)) == Refuse(WitnessRefusal.UNKNOWN)
+    assert await request_cosignature(liar, carl, AddCheckpoint(0, (), unknown)) == Refuse(
+        WitnessRefusal.UNKNOWN
+    )
     assert carl.participant.chains.reader.all_witnessed() == []
 
 
@@ -141,11 +147,11 @@ async def test_a_witness_does_not_cosign_a_smaller_tree_than_before(
     await eventually(lambda: carl.participant.chains.head_seq(ann.author) == 3)
     rows = carl.participant.chains.reader.tree(ann.author)
     three, two = (sign_checkpoint(ann.key, size, root_at(rows, size)) for size in (3, 2))
-    assert isinstance(await asked(ann, carl, AddCheckpoint(0, (), three)), Cosigned)
+    assert isinstance(await request_cosignature(ann, carl, AddCheckpoint(0, (), three)), Cosigned)
     for old in (0, 1, 2):
         proof = consistency_proof(rows, old, 2)
-        assert await asked(ann, carl, AddCheckpoint(old, proof, two)) == Conflict(3)
-    backwards = await asked(ann, carl, AddCheckpoint(3, (), two))
+        assert await request_cosignature(ann, carl, AddCheckpoint(old, proof, two)) == Conflict(3)
+    backwards = await request_cosignature(ann, carl, AddCheckpoint(3, (), two))
     assert backwards == Refuse(WitnessRefusal.MALFORMED)
     assert carl.participant.chains.reader.witnessed(origin_of(ann.author)).size == 3
 
@@ -162,12 +168,12 @@ async def test_a_witness_killed_before_responding_refuses_a_conflicting_checkpoi
     swap = chains.swap_witnessed
 
     async def swap_and_die(*args: object) -> bool:
-        await swap(*args)  # type: ignore[arg-type]  # passed on as they are
+        await swap(*args)  # type: ignore[arg-type]  # arguments are forwarded unchanged
         carl.scope.cancel()
         await trio.sleep_forever()
         raise AssertionError
 
-    chains.swap_witnessed = swap_and_die  # type: ignore[method-assign]  # the moment to die at
+    chains.swap_witnessed = swap_and_die  # type: ignore[method-assign]  # injects the crash
     trade = await reserved(ann, ben)
     await carl.gone.wait()
     stored = carl.store.witnessed(origin_of(ann.author))
@@ -181,7 +187,7 @@ async def test_a_witness_killed_before_responding_refuses_a_conflicting_checkpoi
     assert carl.store.witnessed(origin_of(ann.author)) == stored
 
 
-async def test_a_restarted_witness_cosigns_from_the_tree_that_it_had_stored(lane: Street) -> None:
+async def test_a_witness_keeps_cosigning_a_growing_chain_after_a_restart(lane: Street) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
     ben.policy = policy(1, carl)
     await eventually(lambda: carl.participant.chains.head_seq(ann.author) == 1)
@@ -203,7 +209,7 @@ async def sybil(lane: Street, name: str, claimed: Household, answer: Answer) -> 
     """Start a peer that claims another's witness key and gives scripted add-checkpoint replies."""
     network = maker(lane).world.node(name)
 
-    async def tell_key(stream: Stream) -> None:
+    async def claim_key(stream: Stream) -> None:
         question = parse_question(await read_framed(stream, 1000))
         if isinstance(question, AskKey):
             await stream.send_all(encode_answer(claimed.participant.own_witness.verifier))
@@ -213,7 +219,7 @@ async def sybil(lane: Street, name: str, claimed: Household, answer: Answer) -> 
     async def add(stream: Stream) -> None:
         await answer(stream, await read_framed(stream, ADD_CHECKPOINT_MAX))
 
-    network.handle(CHECKPOINT_PROTOCOL, tell_key)
+    network.handle(CHECKPOINT_PROTOCOL, claim_key)
     network.handle(WITNESS_PROTOCOL, add)
 
     async def live(*, task_status: trio.TaskStatus[None]) -> None:
@@ -241,7 +247,7 @@ async def a_larger_tree(stream: Stream, _request: bytes) -> None:
     await stream.send_all(encode_reply(Conflict(2**62)))
 
 
-async def no_size_twice_the_same(stream: Stream, request: bytes) -> None:
+async def endless_size_conflicts(stream: Stream, request: bytes) -> None:
     await stream.send_all(encode_reply(Conflict(1 if b"old 0\n" in request else 0)))
 
 
@@ -278,7 +284,7 @@ async def test_a_buyer_with_only_malicious_peers_gets_no_quorum_and_does_not_con
         "much": too_much,
         "silent": silence,
         "larger": a_larger_tree,
-        "turning": no_size_twice_the_same,
+        "turning": endless_size_conflicts,
         "foreign": a_foreign_cosignature,
         "forged": forged_by(carl),
     }
@@ -327,7 +333,9 @@ async def test_a_witness_refusal_freezes_the_sellers_chain_only_if_its_fork_proo
     assert ben.participant.chains.is_frozen(ann.author) is is_true
 
 
-async def test_paying_in_advance_during_an_eclipse_fails_with_no_quorum(lane: Street) -> None:
+async def test_the_witness_check_before_payment_fails_with_no_quorum_if_the_witness_is_unreachable(
+    lane: Street,
+) -> None:
     ann, ben, carl = await lane.settle("ann", "ben", "carl")
     ben.policy = policy(1, carl)
     trade = await reserved(ann, ben)
@@ -359,11 +367,11 @@ async def test_a_cosigned_checkpoint_older_than_the_reservation_does_not_count_f
 
     network = await sybil(lane, "replay", carl, replay)
 
-    async def give_old(stream: Stream) -> None:
+    async def serve_old_checkpoint(stream: Stream) -> None:
         await read_framed(stream, 1000)
         await stream.send_all(encode_answer(old))
 
-    network.handle(CHECKPOINT_PROTOCOL, give_old)
+    network.handle(CHECKPOINT_PROTOCOL, serve_old_checkpoint)
     await ben.network.connect(network.addresses()[0])
     await ben.participant.chains.keep_checkpoint(old)
     trade = await reserved(ann, ben)
@@ -462,7 +470,7 @@ async def test_an_oversized_request_is_not_read(lane: Street) -> None:
         assert parse_reply(answer) == Refuse(WitnessRefusal.MALFORMED)
 
 
-async def asked(
+async def request_cosignature(
     asker: Household, carl: Household, request: AddCheckpoint
 ) -> Cosigned | Conflict | Refuse:
     """Ask the witness `carl` to cosign a checkpoint, and return its parsed reply."""

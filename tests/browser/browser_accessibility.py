@@ -201,7 +201,7 @@ def test_a_right_to_left_pseudolocale_with_longer_text_breaks_no_screen(
     assert faults == []
 
 
-def test_the_poster_fits_one_page_whatever_is_on_offer(
+def test_the_poster_fits_one_printed_page_whatever_listings_it_shows(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     price = {"minor": 350, "per_amount": 1, "currency": "EUR"}

@@ -1,4 +1,4 @@
-"""A cancellation, a sale to someone else and a block show on every screen of a phone."""
+"""A cancellation, a sale to someone else and a block are shown on every relevant phone screen."""
 
 import pytest
 from playwright.sync_api import expect
@@ -20,7 +20,7 @@ def people(browser, tmp_path_factory):
 
 
 def follow_bad_news(person, item, news, status):
-    """Assert that home and notifications show `news`, and the inbox and trade show `status`."""
+    """Assert that the home page and notifications show `news`, and the inbox and trade `status`."""
     person.sees(news)
     person.open("/messages")
     expect(person.page.locator(".places .count")).to_be_visible()

@@ -30,7 +30,7 @@ def test_a_user_without_neighbours_is_welcomed_and_sees_no_error(
         expect(page.locator(".state .bar")).to_have_count(0)
 
 
-def test_a_search_from_the_home_page_can_be_sorted_and_filtered(
+def test_search_results_opened_from_the_home_page_can_be_sorted_and_filtered(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street
@@ -92,7 +92,7 @@ def test_a_search_from_the_home_page_can_be_sorted_and_filtered(
         expect(names).to_have_text(["Ladder"])
 
 
-def test_listings_items_and_alerts_have_their_own_views(
+def test_own_listings_items_and_search_alerts_each_have_their_own_page(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, _bo = street

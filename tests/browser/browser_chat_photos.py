@@ -46,7 +46,7 @@ def test_photos_can_be_sent_in_a_chat_before_and_after_the_item_is_requested(
     anna.page.get_by_role("link", name="Guitar").click()
     send_photos(anna, 2, "Only this one")
     sees_photos(anna, "Your photo", 2)
-    sees_photos(bo, "Photo from Anna", 2)  # without a reload
+    sees_photos(bo, "Photo from Anna", 2)  # the photos appear without a reload
     bo.sees("Only this one")
 
     bo.press("Request item", "link")

@@ -10,7 +10,9 @@ from tests.browser.browser_settings import PHONE, is_sound
 from tests.browser.street import browsing, neighbours
 
 
-def test_the_poster_fits_one_sheet_and_a_member_can_leave(browser: Browser, tmp_path: Path) -> None:
+def test_the_community_poster_fits_one_sheet_of_paper_and_a_member_can_leave_the_community(
+    browser: Browser, tmp_path: Path
+) -> None:
     with neighbours(tmp_path, "Anna", "Bo") as (hub, bo):
         link = hub.post("/v1/street/link", {"addresses": ["127.0.0.1"]})["link"]
         bo.post("/v1/join", {"address": link})

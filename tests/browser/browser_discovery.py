@@ -54,7 +54,7 @@ def test_setup_requires_a_choice_about_public_discovery_and_settings_can_turn_it
         assert not Home.open(home).config().public_discovery
 
 
-def test_the_neighbour_search_status_updates_without_a_page_reload(
+def test_the_status_of_neighbour_discovery_updates_without_a_page_reload(
     browser: Browser, tmp_path: Path
 ) -> None:
     with (

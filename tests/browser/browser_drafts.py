@@ -120,7 +120,9 @@ def test_draft_of_a_prefilled_form_is_restored_and_can_be_discarded(
         assert page.evaluate(STORED) == []
 
 
-def test_wanted_form_keeps_its_draft(browser: Browser, street: list[LocalNode]) -> None:
+def test_the_form_for_a_wanted_listing_keeps_its_draft(
+    browser: Browser, street: list[LocalNode]
+) -> None:
     with browsing(browser, street[0], **PHONE) as page:
         go(page, "/look")
         page.get_by_label("What are you looking for?").fill("a wheelbarrow")

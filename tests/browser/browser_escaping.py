@@ -10,7 +10,7 @@ from passby.node.lab.demo.local_cluster import LocalNode
 MARKUP = "<img src=x onerror=\"document.title='mine'\"></title><script>alert(1)</script>{{ 7*7 }}"
 
 
-def test_markup_in_an_offer_is_text_on_every_page(
+def test_html_markup_in_an_offer_is_shown_as_plain_text_on_every_page(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street

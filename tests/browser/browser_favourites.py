@@ -6,7 +6,7 @@ from tests.browser.browser_terms import _listed, _traded, people
 __all__ = ["people"]
 
 
-def test_a_favourite_reports_its_price_drop_and_its_sale(people):
+def test_a_favourite_listing_shows_its_price_drop_and_then_its_sale(people):
     anna, bo = people
     bo.open("/profile")
     bo.press("Favourites", "link")

@@ -11,7 +11,7 @@ from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 PHONE = {"viewport": {"width": 390, "height": 844}}
 
 
-def test_an_owner_adds_her_car_is_notified_of_an_offer_and_turns_notifications_off(
+def test_a_user_who_adds_her_car_is_notified_of_a_matching_offer_and_can_turn_that_off(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna_home, bo_home = street

@@ -193,8 +193,8 @@ def test_a_guest_trades_in_the_browser_with_a_neighbour_on_another_node(
         words = move_in(page, ada.command("add", "Marta", "--anyway")["link"])
         expect(page.get_by_text("You haven't saved your recovery phrase yet.")).to_be_visible()
         offer(page, "Rocking horse")
-        trade = ask_for(bos, "Rocking horse")
-        say_yes(page, "The blue door")
+        trade = request_item(bos, "Rocking horse")
+        accept_request(page, "The blue door")
         bo.wait_for_state(trade, "CONFIRMED")
         expect(bos.get_by_text("The blue door").first).to_be_visible()
         go(bos, f"/trade/{trade}/words")
@@ -208,8 +208,8 @@ def test_a_guest_trades_in_the_browser_with_a_neighbour_on_another_node(
         bo.wait_for_state(trade, "SETTLED")
 
         offer(page, "Desk lamp")
-        trade = ask_for(bos, "Desk lamp")
-        say_yes(page)
+        trade = request_item(bos, "Desk lamp")
+        accept_request(page)
         bo.wait_for_state(trade, "CONFIRMED")
         assert_unsent(words, sent)
 
@@ -275,7 +275,8 @@ def test_every_browser_reminds_a_guest_until_the_recovery_phrase_is_confirmed(
         expect(app.get_by_text("The copy you wrote down is the only one.")).to_be_visible()
         assert_unsent(words, sent)
 
-        # The first browser deletes its copy only after a check of its own.
+        # The first browser deletes its copy of the phrase only after the user confirms it there
+        # too.
         go(safari, "/node/words")
         safari.get_by_role("button", name="written them down").click()
         for field in safari.locator("[data-number]").all():
@@ -286,7 +287,7 @@ def test_every_browser_reminds_a_guest_until_the_recovery_phrase_is_confirmed(
         expect(safari.get_by_text("The copy you wrote down is the only one.")).to_be_visible()
 
 
-def test_a_phrase_confirmed_at_sign_up_needs_no_reminder(
+def test_a_recovery_phrase_confirmed_at_sign_up_triggers_no_reminder(
     browser: Browser, hosts: tuple[Operator, Operator]
 ) -> None:
     with phone(browser) as (page, _):
@@ -299,8 +300,8 @@ def test_a_phrase_confirmed_at_sign_up_needs_no_reminder(
 def agreed(page: Page, bos: Page, bo: LocalNode, thing: str) -> None:
     """Have a guest offer an item and accept Bo's request for it."""
     offer(page, thing)
-    trade = ask_for(bos, thing)
-    say_yes(page, "The blue door")
+    trade = request_item(bos, thing)
+    accept_request(page, "The blue door")
     bo.wait_for_state(trade, "CONFIRMED")
 
 
@@ -353,7 +354,7 @@ def test_every_guest_continues_an_open_trade_on_a_new_host_when_the_old_one_is_g
         devices = {name: gone.node(name).call("GET", "/v1/id")["author"] for name in words}
         for name, device in devices.items():
             (last,) = gone.node(name).call("GET", "/v1/ledger/log", query={"limit": 1})["entries"]
-            wait_for(name, lambda last=last, device=device: is_held(eva, device, last["id"]))
+            wait_for(name, lambda last=last, device=device: is_chain_head(eva, device, last["id"]))
         gone.stop()
         shutil.rmtree(gone.home.path)
 
@@ -379,12 +380,12 @@ def test_every_guest_continues_an_open_trade_on_a_new_host_when_the_old_one_is_g
                 unwritten = new.get_by_text("You haven't saved your recovery phrase yet.")
                 expect(unwritten).to_be_visible(visible=name in {"Lea", "Cem"})
             again = eva.node(name).call("GET", "/v1/id")["author"]
-            wait_for("the seal", lambda device=devices[name]: is_sealed(bo, device))
+            wait_for("the seal", lambda device=devices[name]: is_revoked(bo, device))
             wait_for("the open trade", lambda again=again: has_agreed(bo, again))
         assert_unsent(words["Lea"].split(), sent)
 
 
-def is_held(home: LocalNode, device: str, entry: str) -> bool:
+def is_chain_head(home: LocalNode, device: str, entry: str) -> bool:
     """Return whether `entry` is the latest entry that a node stores of a device's chain."""
     return entry in str(home.get("/v1/ledger/log", author=device, limit=1))
 
@@ -395,7 +396,7 @@ def has_agreed(home: LocalNode, device: str) -> bool:
     return any(one["state"] == "CONFIRMED" and device in json.dumps(one) for one in trades)
 
 
-def ask_for(page: Page, thing: str) -> str:
+def request_item(page: Page, thing: str) -> str:
     """Find an item, request it, and return the trade."""
     page.get_by_role("link", name="Search").first.click()
     link = page.get_by_role("link", name=thing)
@@ -406,7 +407,7 @@ def ask_for(page: Page, thing: str) -> str:
     return page.url.rpartition("/")[2]
 
 
-def say_yes(page: Page, place: str = "") -> None:
+def accept_request(page: Page, place: str = "") -> None:
     go(page, "/")
     yes = page.get_by_role("button", name="Accept")
     expect(yes).to_be_visible()
@@ -415,12 +416,12 @@ def say_yes(page: Page, place: str = "") -> None:
     yes.click()
 
 
-def is_sealed(home: LocalNode, device: str) -> bool:
+def is_revoked(home: LocalNode, device: str) -> bool:
     """Return whether a node treats a device as revoked."""
     return home.get("/v1/ledger/log", author=device, limit=1)["sealed_at"] is not None
 
 
-def test_a_revocation_that_the_host_withholds_takes_effect_through_another_neighbour(
+def test_a_device_revocation_that_the_host_withholds_takes_effect_through_another_neighbour(
     browser: Browser, hosts: tuple[Operator, Operator], bo: LocalNode
 ) -> None:
     ada, eva = hosts
@@ -438,7 +439,7 @@ def test_a_revocation_that_the_host_withholds_takes_effect_through_another_neigh
         shown = page.get_by_label("Link", exact=True)
         expect(shown).to_have_value(re.compile("^passby://seal/.+"))
         link = shown.input_value()
-        assert not is_sealed(ada, device)
+        assert not is_revoked(ada, device)
 
         go(bos, "/people")
         bos.get_by_text("Block a neighbour’s old device").click()
@@ -447,7 +448,7 @@ def test_a_revocation_that_the_host_withholds_takes_effect_through_another_neigh
         expect(bos.get_by_text("This device has been removed")).to_be_visible()
         expect(bos.get_by_text("Listed Kettle")).to_be_visible()
         for each in (ada, eva):
-            wait_for("the seal", lambda each=each: is_sealed(each, device))
+            wait_for("the seal", lambda each=each: is_revoked(each, device))
         go(page, "/")
         expect(page.get_by_text("You've moved your account")).to_be_visible()
         page.evaluate("navigator.serviceWorker.ready.then(() => true)")

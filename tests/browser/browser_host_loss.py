@@ -11,7 +11,9 @@ WARNING = "No other server has a current backup of your account"
 KNOWS_THE_WAY = "async () => (await savedTrades.read())?.fallback.includes('/recover')"
 
 
-def test_a_guest_moves_with_her_phrase_and_her_old_address_points_to_the_new(browser, tmp_path):
+def test_a_guest_moves_to_another_host_by_recovery_phrase_and_the_old_host_links_to_the_new_one(
+    browser, tmp_path
+):
     elm, oak = Operator(tmp_path / "elm"), Operator(tmp_path / "oak")
     with ExitStack() as stack, phone(browser) as (page, sent):
         for host in (elm, oak):

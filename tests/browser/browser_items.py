@@ -13,7 +13,7 @@ from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 
 @pytest.mark.parametrize("way", ["clicks", "keys", "no script"])
-def test_half_a_bottle_appears_in_the_recipients_items_with_its_history(
+def test_half_a_bottle_given_to_a_neighbour_appears_in_their_items_with_its_history(
     browser: Browser, street: list[LocalNode], way: str
 ) -> None:
     anna_home, bo_home = street

@@ -28,7 +28,7 @@ def check(page: Page) -> None:
     assert page.evaluate("document.documentElement.scrollWidth") <= 390
 
 
-def test_apples_are_listed_per_kg_requested_with_a_total_and_edited(
+def test_a_listing_priced_per_kg_can_be_published_requested_with_a_total_and_edited(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     with browsing(browser, street[0], **PHONE) as anna, browsing(browser, street[1], **PHONE) as bo:

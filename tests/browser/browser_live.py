@@ -45,7 +45,7 @@ def test_a_new_offer_appears_on_a_neighbours_page_without_a_reload(
 
 
 @pytest.mark.parametrize("where", ["the only tab", "a tab that waits", "a page that still loads"])
-def test_an_acceptance_appears_without_a_reload(
+def test_a_sellers_acceptance_appears_on_the_buyers_page_without_a_reload(
     browser: Browser, street: list[LocalNode], where: str
 ) -> None:
     anna, bo = street

@@ -210,7 +210,7 @@ def test_a_guest_collects_an_item_offline_and_is_then_signed_out(
             assert_revocation_wipes(
                 page, lambda session: guest.call("POST", f"/v1/passes/{session}/take-back")
             )
-            # The encrypted backup may be the guest's only one, so it stays.
+            # The encrypted backup may be the guest's only copy, so signing out keeps it.
             network.set_signal("none")
             reload(page)
             expect(page.get_by_role("button", name="Download backup")).to_be_visible()
@@ -219,7 +219,7 @@ def test_a_guest_collects_an_item_offline_and_is_then_signed_out(
         host.stop()
 
 
-def test_a_push_message_caches_an_accepted_trade_so_it_opens_on_a_stalled_connection(
+def test_a_push_message_makes_the_app_cache_an_accepted_trade_for_use_on_a_stalled_connection(
     full_browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street

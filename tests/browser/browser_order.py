@@ -45,7 +45,7 @@ def test_a_set_of_chairs_can_only_be_requested_whole_until_the_seller_allows_spl
     anna.check_page()
 
 
-def test_a_price_typed_over_a_suggested_total_is_a_total_until_per_kg_is_selected(
+def test_a_typed_price_is_treated_as_the_total_until_per_kg_is_selected(
     people: tuple[Person, Person],  # noqa: F811
 ) -> None:
     page = people[0].page

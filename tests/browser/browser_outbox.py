@@ -23,7 +23,7 @@ def test_a_message_that_keeps_failing_shows_the_error_and_does_not_block_later_m
     with neighbours(tmp_path, "Anna", "Bo") as (anna, bo), browsing(browser, bo) as first:
         anna.post("/v1/settings", {"key": "place", "value": "Egelantiersgracht 12"})
         trade = agreed(anna, bo, "Kettle")
-        page = first.context.new_page()  # its failed requests are expected
+        page = first.context.new_page()  # the page's failed requests are expected
         page.goto(first.url)
         first.goto("about:blank")
         page.route("**/outbox", fail_first)

@@ -147,7 +147,8 @@ def test_the_web_app_tutorial_can_be_followed_and_its_screenshots_are_captured(
         click(bo, "Cast-iron frying pan")
         expect(bo.get_by_role("button", name="Send request")).to_be_visible()
         capture(bo, images / "request.png")
-        bo.get_by_role("button", name="Send request").click(trial=True)  # nothing covers it
+        # A trial click checks that no element covers the button.
+        bo.get_by_role("button", name="Send request").click(trial=True)
 
         bo.get_by_text("Make an offer", exact=True).click()
         bo.get_by_label("Your offer").fill("8")

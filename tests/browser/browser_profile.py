@@ -16,7 +16,7 @@ from tests.shell import run_passby
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 
-def test_the_first_screen_explains_passby_and_the_recovery_phrase_can_wait(
+def test_the_welcome_screen_explains_passby_and_setup_defers_saving_the_recovery_phrase(
     browser: Browser, tmp_path: Path
 ) -> None:
     with ExitStack() as cleanup:

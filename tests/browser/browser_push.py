@@ -116,13 +116,14 @@ def test_a_subscribed_browser_shows_a_push_notification(
         assert anna.get("/v1/phones")["told"] == []
 
 
-def test_safari_is_told_why_its_subscription_is_refused(
+def test_safari_users_see_why_push_notifications_cannot_be_turned_on(
     full_browser: Browser, street: list[LocalNode]
 ) -> None:
     with push_service() as service, browsing(full_browser, street[0]) as page:
         keys = PushedBrowser(service, "mac").address.keys
         address = {
-            "endpoint": "https://web.push.apple.com/mac",  # refused, and never called
+            # The node refuses this endpoint and never contacts it.
+            "endpoint": "https://web.push.apple.com/mac",
             "keys": {"p256dh": keys.p256dh, "auth": keys.auth},
         }
         # Use a separate page, because the refusal logs a console error.

@@ -55,6 +55,6 @@ def test_a_buyer_sees_a_product_recall_warning_before_buying_and_before_pickup(
         page.goto(f"{origin}/trade/{trade}")
         expect(page.locator("#pickup-code")).to_be_visible()
         jam.recall()
-        _assert_warning_above(page, page.locator("#slip"))  # without a reload
+        _assert_warning_above(page, page.locator("#slip"))  # the warning appears without a reload
         page.get_by_role("button", name="Cancel trade").click()
         anna.wait_for_state(trade, "CANCELLED")

@@ -17,7 +17,7 @@ def assert_fits_the_screen(page: Page) -> None:
     assert page.evaluate("document.documentElement.scrollWidth") <= 390
 
 
-def test_an_owner_subscribes_with_one_tap_and_orders_when_the_mileage_is_reached(
+def test_an_item_owner_subscribes_to_refills_with_one_tap_and_orders_when_the_mileage_is_reached(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna_home, bo_home = street

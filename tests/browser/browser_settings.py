@@ -89,7 +89,7 @@ def test_one_tap_switches_pages_commands_and_notifications_to_german(
         expect(page.get_by_role("heading", name="Settings")).to_be_visible()
 
 
-def test_a_new_iban_reaches_a_buyer_who_already_owes_money(
+def test_a_sellers_new_iban_reaches_the_buyer_of_an_already_confirmed_trade(
     browser: Browser, pair: tuple[Person, LocalNode]
 ) -> None:
     (anna, _), bo = pair
@@ -150,7 +150,7 @@ def test_phone_access_is_turned_on_and_off_again(
             other.request.get(phone.url)  # a reload would show the service worker's offline page
 
 
-def saved_copy(page: Page, folder: Path) -> Path:
+def download_backup(page: Page, folder: Path) -> Path:
     """Download a backup from Settings, and check that the page updates without a reload."""
     missing = page.get_by_role("heading", name="You don’t have a recent backup")
     expect(missing).to_be_visible()
@@ -162,13 +162,13 @@ def saved_copy(page: Page, folder: Path) -> Path:
     return folder / download.value.suggested_filename
 
 
-def bring_back(page: Page, file: Path, words: str) -> None:
+def restore_backup(page: Page, file: Path, words: str) -> None:
     page.get_by_label("Backup file").set_input_files(file)
     page.get_by_label("Your recovery phrase").fill(words)
     page.get_by_role("button", name="Restore backup").click()
 
 
-def go_on(page: Page, *names: str) -> None:
+def finish_restore(page: Page, *names: str) -> None:
     """Finish the restore by replacing the old computer, without retyping the recovery phrase."""
     expect(page.get_by_role("heading", name="Welcome back, Anna")).to_be_visible()
     page.get_by_role("button", name="Move them to this device").click()
@@ -188,8 +188,9 @@ def test_a_backup_restores_a_lost_node_on_a_new_computer(browser: Browser, tmp_p
     with two(tmp_path) as ((anna, words), bo), ExitStack() as ends:
         listed(anna, lot("Old bike"))
         with settings(browser, anna) as page:
-            file = saved_copy(page, tmp_path)
-        bo.wait_for_offer(*listed(anna, lot("Lamp")))  # not in the backup, so only a peer has it
+            file = download_backup(page, tmp_path)
+        # This listing is not in the backup, so only a peer has it.
+        bo.wait_for_offer(*listed(anna, lot("Lamp")))
         lost = anna.get("/v1/id")["author"]
         anna.kill()
 
@@ -204,10 +205,10 @@ def test_a_backup_restores_a_lost_node_on_a_new_computer(browser: Browser, tmp_p
         is_sound(page, "begin-restore")
         page.get_by_label("No, not now").check()
         numbered = [f"{at}. {word.title()}," for at, word in enumerate(words.split(), 1)]
-        bring_back(page, file, " ".join([*numbered[:6], "7. Tomatoe", *numbered[7:]]))
+        restore_backup(page, file, " ".join([*numbered[:6], "7. Tomatoe", *numbered[7:]]))
         expect(page.get_by_role("alert")).to_contain_text("Word 7 (“tomatoe”) isn’t a valid")
-        bring_back(page, file, "\n".join(numbered))
-        go_on(page, "Old bike", "Lamp")
+        restore_backup(page, file, "\n".join(numbered))
+        finish_restore(page, "Old bike", "Lamp")
         wait_for("both", lambda: len(now := offers_at(bo)) == 2 and lost not in now.values())
 
 
@@ -217,17 +218,17 @@ def test_restoring_a_backup_in_settings_replaces_a_running_nodes_data_and_keeps_
     with two(tmp_path) as ((anna, words), bo), browsing(browser, anna, **PHONE) as page:
         anna.post("/v1/things", {"things": [{"product": {"name": "Drill"}, "amount": 1}]})
         open_settings(page)
-        file = saved_copy(page, tmp_path)
+        file = download_backup(page, tmp_path)
         anna.post(f"/v1/things/{anna.get('/v1/things')['things'][0]['id']}/forget")
         bo.wait_for_offer(*listed(anna, lot("Lamp")))
         before = anna.get("/v1/id")["author"]
         page.get_by_role("link", name="Restore a backup").click()
-        bring_back(page, Path(__file__), words)
+        restore_backup(page, Path(__file__), words)
         expect(page.get_by_role("alert")).to_contain_text("This file isn’t a passby backup.")
         is_sound(page, "restore")
-        bring_back(page, file, words)
+        restore_backup(page, file, words)
         is_sound(page, "restored")
-        go_on(page, "Lamp")
+        finish_restore(page, "Lamp")
         page.get_by_role("main").get_by_role("link", name="Home").click()
         for link in ("Profile", "My items"):
             page.get_by_role("link", name=link, exact=True).click()

@@ -36,7 +36,7 @@ def tiles(street: list[LocalNode]) -> Iterator[LocalTiles]:
 def offer(street: list[LocalNode], name: str, at: tuple[float, float] = EAST) -> str:
     price = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     lot = {"side": "offer", "name": name, "unit": "H87", "amount": 1, "price": price}
-    lot["radius_m"] = 10_000  # reaches Anna from the edge of her map
+    lot["radius_m"] = 10_000  # wide enough to reach Anna's home from the edge of her map
     added = street[1].post("/v1/lots", {"lots": [{**lot, "lat": at[0], "lon": at[1]}]})
     lot_id: str = added["results"][0]["id"]
     street[0].wait_for_offer(lot_id)
@@ -171,7 +171,7 @@ def test_the_routes_page_and_the_listing_page_each_show_a_street_map(
 
 
 @pytest.mark.usefixtures("tiles")
-def test_the_hexagon_map_and_the_street_map_both_show_the_outermost_results_in_full(
+def test_the_hexagon_map_and_the_street_map_both_fit_the_outermost_results_without_clipping(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     home = parse_cell(street[0].get("/v1/places")["places"][0]["cell"])
@@ -208,7 +208,7 @@ def test_the_hexagon_map_stays_usable_if_the_tile_server_fails_or_javascript_is_
 
     tiles.status = 500
     with browsing(browser, street[0], viewport=PHONE) as first:
-        page = first.context.new_page()  # its failed requests are expected
+        page = first.context.new_page()  # the page's failed requests are expected
         page.goto(urljoin(first.url, MAP))
         expect(page.get_by_text("The street map isn't available right now.")).to_be_visible()
         check(page, "map-unavailable")

@@ -120,7 +120,7 @@ def test_the_page_of_a_request_accepted_at_a_new_price_leads_to_the_replacement_
     anna.sees("Bo offered €40")
     anna.press("Accept €40")
     anna.sees("You accepted at €40")
-    bo.sees("Anna accepted at €40")  # on the page that was open all along
+    bo.sees("Anna accepted at €40")  # shown without a reload
     bo.open(f"/trade/{request}")
     live = bo.trade
     assert live != request
@@ -135,7 +135,9 @@ def test_the_page_of_a_request_accepted_at_a_new_price_leads_to_the_replacement_
         expect(bo.page.locator(f'a[href*="{request}"]')).to_have_count(0)
 
 
-def test_a_deposit_is_shown_agreed_paid_and_paid_back(people: tuple[Person, Person]) -> None:
+def test_a_deposit_is_displayed_and_can_be_agreed_paid_and_refunded(
+    people: tuple[Person, Person],
+) -> None:
     anna, bo = people
     anna.open("/offer?what=Lend drill for 2 days, free, 20 euro deposit")
     expect(anna.page.get_by_label("Deposit in")).to_have_value("20.00")
@@ -203,7 +205,9 @@ def test_a_damaged_item_is_returned_and_refunded(people: tuple[Person, Person]) 
     assert bo.node.get(f"/v1/trades/{trade}")["debts"] == []
 
 
-def test_a_doorstep_gift_is_marked_as_collected(people: tuple[Person, Person]) -> None:
+def test_a_gift_left_on_the_doorstep_can_be_marked_as_collected(
+    people: tuple[Person, Person],
+) -> None:
     anna, bo = people
     trade = _traded(anna, bo, _listed(anna, bo, "Box of clothes", 0), "accept")
     anna.press("Mark as collected")

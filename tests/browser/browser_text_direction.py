@@ -31,7 +31,7 @@ _FOLLOWERS = """(phrase) => {
 }"""
 
 
-def test_text_after_a_right_to_left_name_stays_after_it(
+def test_text_that_follows_a_right_to_left_name_is_rendered_after_the_name(
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(PLACES, NAME, (52.383, 4.884))

@@ -72,7 +72,7 @@ def test_an_item_is_offered_requested_handed_over_paid_and_rated(
         anna.press("button", "Accept")
 
         bo_home.wait_for_state(trade, "CONFIRMED")
-        words = _words_of_the_door(bo_page)
+        words = _pickup_code_words(bo_page)
 
         anna_home.wait_for_state(trade, "CONFIRMED")
         reload(anna_page)
@@ -106,7 +106,7 @@ def test_an_item_is_offered_requested_handed_over_paid_and_rated(
         assert 5 in [one["stars"] for one in bo_home.get(f"/v1/trades/{trade}")["ratings"]]
 
 
-def _words_of_the_door(page: Page) -> list[str]:
+def _pickup_code_words(page: Page) -> list[str]:
     """Return the four words of the pickup code."""
     reload(page)
     words = page.locator("#slip").inner_text().split()

@@ -60,7 +60,7 @@ class Phone(NamedTuple):
         self.page.goto("/".join(self.page.url.split("/")[:3]))
         self.tap(*names)
 
-    def is_faultless(self) -> None:
+    def assert_accessible(self) -> None:
         assert self.page.evaluate(OVER) == 0
         faults = run_axe(self.page).response["violations"]
         assert [(one["id"], one["nodes"][0]["html"][:200]) for one in faults] == []
@@ -83,7 +83,7 @@ def both(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Iterator
 
 
 @pytest.fixture(autouse=True)
-def nothing_waits(both: list[Phone]) -> Iterator[None]:
+def finish_open_trades(both: list[Phone]) -> Iterator[None]:
     """Finish the trades that a test left open, since the home page shows one task at a time."""
     yield
     wait_for("the end", lambda: not sum(_end_trades(one.home) for one in both))
@@ -103,7 +103,7 @@ def _meet(anna: LocalNode, bo: LocalNode) -> None:
     bo.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
 
 
-def _offered(giver: Phone, words: str) -> str:
+def _publish_offer(giver: Phone, words: str) -> str:
     """Publish an offer and return its id."""
     giver.begin()
     giver.page.get_by_role("navigation").get_by_role("link", name="Add").click()
@@ -112,14 +112,14 @@ def _offered(giver: Phone, words: str) -> str:
     return giver.page.url.partition("?")[0].rpartition("/")[2]
 
 
-def _found(taker: Phone, lot: str) -> None:
+def _open_from_search(taker: Phone, lot: str) -> None:
     """Open a listing from the search results."""
     taker.home.wait_for_offer(lot)
     taker.begin("Search")
     taker.page.locator(f'a[href="/thing/{lot}"]').first.click()
 
 
-def _asked(giver: Phone, taker: Phone) -> str:
+def _request_listing(giver: Phone, taker: Phone) -> str:
     """Request the open listing, and return the trade once it has reached the seller."""
     taker.page.locator("#ask .act .main").click()
     taker.sees("to accept or decline")
@@ -136,7 +136,7 @@ def _words(shower: Phone) -> str:
 
 def _handed_over(giver: Phone, taker: Phone) -> str:
     """Request, accept and hand over the open listing. Both phones end on the trade page."""
-    trade = _asked(giver, taker)
+    trade = _request_listing(giver, taker)
     giver.begin("Accept")
     giver.write("four-word code", _words(taker))
     giver.tap("Confirm handover")
@@ -145,7 +145,7 @@ def _handed_over(giver: Phone, taker: Phone) -> str:
 
 
 def _sold(giver: Phone, taker: Phone, words: str) -> str:
-    _found(taker, _offered(giver, words))
+    _open_from_search(taker, _publish_offer(giver, words))
     return _handed_over(giver, taker)
 
 
@@ -153,20 +153,20 @@ def test_a_listing_is_edited_sold_paid_by_transfer_and_rated(
     both: list[Phone], tmp_path: Path
 ) -> None:
     anna, bo = both
-    lot = _offered(anna, "Garden bench for 30 euro")
+    lot = _publish_offer(anna, "Garden bench for 30 euro")
     anna.tap("Edit listing")
     anna.write("Price in €", "18")
     anna.tap("Save changes")
     anna.sees("Changes saved.")
     bo.home.wait_for_offer(lot)
     wait_for("the price", lambda: bo.home.get(f"/v1/lots/{lot}")["total_minor"] == 1800)
-    _found(bo, lot)
+    _open_from_search(bo, lot)
     bo.lacks("book")
     trade = _handed_over(anna, bo)
     bo.sees("You owe Anna €18", "You can also pay in cash")
     anna.sees("Bo owes you €18")
     expect(bo.page.locator(".code")).to_be_hidden()
-    bo.is_faultless()
+    bo.assert_accessible()
     for label, value in (("IBAN", IBAN), ("Amount to pay", "18.00")):
         bo.tap(f"Copy {label}")
         expect(bo.page.get_by_role("button", name=f"Copied {label}")).to_be_visible()
@@ -188,13 +188,13 @@ def test_a_listing_is_edited_sold_paid_by_transfer_and_rated(
     bo.tap("Submit review")
     bo.sees("Your review")
     anna.sees("Bo’s review")
-    bo.is_faultless()
+    bo.assert_accessible()
 
 
-def test_a_pickup_is_moved_to_sunday_at_eleven(both: list[Phone]) -> None:
+def test_a_pickup_can_be_rescheduled_to_another_day_and_time(both: list[Phone]) -> None:
     anna, bo = both
-    _found(bo, _offered(anna, "Rocking chair, free"))
-    trade = _asked(anna, bo)
+    _open_from_search(bo, _publish_offer(anna, "Rocking chair, free"))
+    trade = _request_listing(anna, bo)
     anna.begin("Accept")
     bo.home.wait_for_state(trade, "CONFIRMED")
     bo.tap("Change pickup time")
@@ -213,7 +213,7 @@ def test_a_pickup_is_moved_to_sunday_at_eleven(both: list[Phone]) -> None:
 
 def test_a_question_about_a_listing_is_asked_and_answered(both: list[Phone]) -> None:
     anna, bo = both
-    _found(bo, _offered(anna, "Curtains for 8 euro"))
+    _open_from_search(bo, _publish_offer(anna, "Curtains for 8 euro"))
     bo.write("Message Anna", "Which colour are they?")
     bo.tap("Send message")
     anna.begin("Inbox")
@@ -223,27 +223,27 @@ def test_a_question_about_a_listing_is_asked_and_answered(both: list[Phone]) -> 
     bubble = anna.page.locator("#talk li:not(.day)").first
     expect(bubble).to_contain_text("Which colour are they?")
     assert bubble.evaluate("one => one.offsetHeight") < 80
-    anna.is_faultless()
+    anna.assert_accessible()
     anna.page.set_viewport_size(PHONE)
     anna.tap("Curtains")
     anna.write("Message Bo", "Dark green.")
     anna.tap("Send")
     bo.sees("Dark green.")
-    bo.is_faultless()
+    bo.assert_accessible()
 
 
 def test_a_seller_cannot_accept_a_request_from_a_buyer_who_has_reached_the_per_person_limit(
     both: list[Phone],
 ) -> None:
     anna, bo = both
-    lot = _offered(anna, "5 kg tomatoes, free, a kilo a person")
-    _found(bo, lot)
+    lot = _publish_offer(anna, "5 kg tomatoes, free, a kilo a person")
+    _open_from_search(bo, lot)
     bo.sees("Max. 1 kg per person")
     _handed_over(anna, bo)
     anna.begin("Profile", "My listings")
     anna.sees("4 kg left")
-    _found(bo, lot)
-    _asked(anna, bo)
+    _open_from_search(bo, lot)
+    _request_listing(anna, bo)
     anna.begin()
     anna.sees("Decline")
     anna.lacks("Accept")
@@ -251,8 +251,8 @@ def test_a_seller_cannot_accept_a_request_from_a_buyer_who_has_reached_the_per_p
 
 def test_a_loan_is_returned_and_relisted(both: list[Phone]) -> None:
     anna, bo = both
-    lot = _offered(anna, "I lend my ladder for 3 days")
-    _found(bo, lot)
+    lot = _publish_offer(anna, "I lend my ladder for 3 days")
+    _open_from_search(bo, lot)
     _handed_over(anna, bo)
     bo.sees("Returning the item?")
     anna.sees("Getting the item back?")
@@ -260,15 +260,15 @@ def test_a_loan_is_returned_and_relisted(both: list[Phone]) -> None:
     bo.tap("Confirm return")
     anna.tap("Relist item")
     anna.sees("The item has been returned.")
-    _found(bo, lot)
+    _open_from_search(bo, lot)
     bo.sees("Ask to borrow")
 
 
 def test_a_request_shows_the_buyers_message_and_trade_record(both: list[Phone]) -> None:
     anna, bo = both
-    _found(bo, _offered(anna, "Plum jam, free"))
+    _open_from_search(bo, _publish_offer(anna, "Plum jam, free"))
     bo.write("Add a message", "I will bring the jar back.")
-    _asked(anna, bo)
+    _request_listing(anna, bo)
     anna.begin()
     anna.sees("Bo: “I will bring the jar back.”", "Please reply by")
     record = anna.page.locator(".turn .who .soft").inner_text()
@@ -278,7 +278,7 @@ def test_a_request_shows_the_buyers_message_and_trade_record(both: list[Phone]) 
         record,
     )
     assert summary, record
-    anna.is_faultless()
+    anna.assert_accessible()
     anna.page.get_by_role("link", name="Bo", exact=True).click()
     expect(anna.page.locator(".profile-head")).to_contain_text(re.compile(r"Bo\s*No reviews yet"))
     trades = summary[1]
@@ -291,9 +291,9 @@ def test_editing_a_listings_title_updates_its_category_and_keeps_its_price(
     both: list[Phone],
 ) -> None:
     anna, bo = both
-    lot = _offered(anna, "Tbale for 20 euro")
+    lot = _publish_offer(anna, "Tbale for 20 euro")
     anna.tap("Edit listing")
-    anna.is_faultless()
+    anna.assert_accessible()
     anna.write("Title", "Oak table")
     anna.write("Description", "Seats six.")
     anna.tap("Save changes")
@@ -307,14 +307,14 @@ def test_holiday_mode_hides_listings_from_neighbours_until_it_is_turned_off(
     both: list[Phone],
 ) -> None:
     anna, bo = both
-    lots = {_offered(anna, words) for words in ("Tent for 40 euro", "Sledge for 5 euro")}
+    lots = {_publish_offer(anna, words) for words in ("Tent for 40 euro", "Sledge for 5 euro")}
 
     def near() -> set[str]:
         return {one["id"] for one in bo.home.get("/v1/book", own=0)["lots"]}
 
     wait_for("both", lambda: lots <= near())
     anna.begin("Profile", "Holiday mode")
-    anna.is_faultless()
+    anna.assert_accessible()
     back = date.today() + timedelta(days=10)  # noqa: DTZ011  # the node has the same clock
     anna.page.get_by_label("Last day away").fill(back.isoformat())
     anna.tap("Turn on holiday mode")
@@ -322,7 +322,7 @@ def test_holiday_mode_hides_listings_from_neighbours_until_it_is_turned_off(
     wait_for("nothing", lambda: not near())
     anna.begin()
     anna.sees("Holiday mode is on")
-    anna.is_faultless()
+    anna.assert_accessible()
     anna.tap("Manage", "Turn off holiday mode")
     anna.sees("Holiday mode is off.")
     wait_for("both again", lambda: lots <= near())
@@ -336,7 +336,7 @@ def test_the_money_page_shows_debts_in_both_directions(both: list[Phone]) -> Non
     anna.sees("You owe Bo €2.50", "Pay in cash")
     anna.begin("Profile", "Money")
     anna.sees("You owe €2.50 and you’re owed €4", "Bread tin", "Road atlas")
-    anna.is_faultless()
+    anna.assert_accessible()
     anna.tap("You owe Bo", "Mark as paid")
     bo.begin("Profile", "Money", "Anna marked €2.50 as paid", "Confirm payment")
     bo.tap("View payments", "You owe Anna", "I paid in cash")
@@ -356,13 +356,13 @@ def test_the_money_page_shows_this_months_earnings(both: list[Phone]) -> None:
     month = anna.page.get_by_role("region", name="This month")
     expect(month).to_contain_text(re.compile(rf"earned\s*€{before + 7}(?![.,])"))
     anna.sees(f"€{before + 7} earned", "Garden hose", "€7 from Bo")
-    anna.is_faultless()
+    anna.assert_accessible()
 
 
 def test_blocking_a_rude_neighbour_declines_their_request(both: list[Phone]) -> None:
     anna, bo = both
-    _found(bo, _offered(anna, "Toaster for 6 euro"))
-    trade = _asked(anna, bo)
+    _open_from_search(bo, _publish_offer(anna, "Toaster for 6 euro"))
+    trade = _request_listing(anna, bo)
     bo.write("Message Anna", "Hurry up with that junk.")
     bo.tap("Send")
     anna.begin("Inbox")
@@ -370,7 +370,7 @@ def test_blocking_a_rude_neighbour_declines_their_request(both: list[Phone]) -> 
     anna.tap("Toaster", "View profile", "Block or stop trusting", "Block Bo")
     anna.sees("Blocked")
     anna.lacks("People you trust")
-    anna.is_faultless()
+    anna.assert_accessible()
     anna.begin()
     anna.lacks("Toaster")
     anna.tap("Inbox")

@@ -80,7 +80,10 @@ def browsing(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page
     faults: list[str] = []
     page = context.new_page()
     page.on("pageerror", lambda error: faults.append(str(error)))
-    page.on("console", lambda line: faults.append(_told(line)) if _is_fault(line) else None)
+    page.on(
+        "console",
+        lambda line: faults.append(_describe_message(line)) if _is_page_error(line) else None,
+    )
     try:
         page.goto(home.post("/v1/page")["link"])
         yield page
@@ -112,11 +115,11 @@ def discard_draft(page: Page) -> None:
         page.get_by_role("button", name="Discard draft").click()
 
 
-def _told(line: ConsoleMessage) -> str:
+def _describe_message(line: ConsoleMessage) -> str:
     return f"{line.text} {line.location['url']}"
 
 
-def _is_fault(line: ConsoleMessage) -> bool:
+def _is_page_error(line: ConsoleMessage) -> bool:
     """Return whether a console message indicates a bug in the page.
 
     An unreachable node, a removed listing and a rejected form do not count.

@@ -59,7 +59,7 @@ def _classify(line: str, inventory: dict[str, Any]) -> _Step:
         return _Step(line, "setup", "")
     if action.startswith(("GET ", "POST ")):
         request = " ".join(action.split()[:2]).partition("?")[0]
-        # Sorted order puts /things/account before /things/{id}.
+        # Routes are sorted, so /things/account is tried before /things/{id}.
         for route in inventory["routes"]:
             if re.fullmatch(re.sub(r"{\w+}", "[^/]+", route), request):
                 return _Step(line, "routes", route)

@@ -17,7 +17,7 @@ try:
     from passby.node.cli.command_suggestions import ALIASES
     from passby.node.cli.command_tree import _MOVES, internal_path
     from passby.node.cli.root_group import COMMANDS, UNLISTED, passby
-except ModuleNotFoundError:  # 104725b2, in which each command has only one path
+except ModuleNotFoundError:  # commit 104725b2, in which each command has only one path
     from passby.node.api.asked import routes
     from passby.node.cli.instead import ALIASES
     from passby.node.cli.program import COMMANDS, UNLISTED, passby

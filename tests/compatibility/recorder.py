@@ -184,7 +184,7 @@ def _play(step: str, variables: dict[str, Any]) -> Outcome | None:
     deadline = time.monotonic() + _WAIT_S
     outcome = _perform(node, action, modifiers)
     while "until" in modifiers and not _holds(modifiers["until"], outcome):
-        if time.monotonic() > deadline or "$" in rest:  # an earlier step has set no variable
+        if time.monotonic() > deadline or "$" in rest:  # "$" means a variable is still unset
             outcome["succeeded"] = False
             break
         time.sleep(_POLL_S)

@@ -101,7 +101,7 @@ def build(folder: Path, text: str) -> Image:
             case "RUN":
                 image.run(rest)
             case "COPY":
-                _take(stages, image, rest.split())
+                _run_copy_step(stages, image, rest.split())
             case "ENV":
                 for one in shlex.split(rest):
                     key, _, value = one.partition("=")
@@ -127,7 +127,7 @@ def _copy(source: Path, target: Path) -> None:
     _run("cp", "-a", "--reflink=auto", str(source), str(target))
 
 
-def _take(stages: dict[str, Image], image: Image, words: list[str]) -> None:
+def _run_copy_step(stages: dict[str, Image], image: Image, words: list[str]) -> None:
     """Run COPY, from another stage or from this checkout with .dockerignore applied."""
     if words[0].startswith("--from="):
         source = stages[words[0].removeprefix("--from=")].root / words[1].lstrip("/")

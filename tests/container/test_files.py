@@ -49,7 +49,9 @@ def test_compose_repeats_the_dockerfiles_health_check() -> None:
         assert f"{name.replace('-', '_')}: {value}" in compose
 
 
-def test_a_domain_in_the_environment_turns_hosting_on(tmp_path: Path) -> None:
+def test_setting_a_domain_in_the_container_environment_turns_guest_hosting_on(
+    tmp_path: Path,
+) -> None:
     (tmp_path / "passby").write_text('#!/bin/sh\necho "$@"\n')
     (tmp_path / "passby").chmod(0o755)
     (tmp_path / "config.toml").touch()

@@ -70,7 +70,7 @@ async def others(storage: SqliteStorage) -> None:
 async def sync(chains: Chains, descriptor: int) -> None:
     """Sync with the process at the other end of a socket."""
     network = PipeNetwork(*reversed(IDS), descriptor)
-    replication = Replication(network, chains, NETWORK_ID)  # type: ignore[arg-type]  # a part
+    replication = Replication(network, chains, NETWORK_ID)  # type: ignore[arg-type]  # a fake
     async with trio.open_nursery() as nursery:
         nursery.start_soon(replication.watch)
         await network.serve()

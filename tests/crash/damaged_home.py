@@ -81,7 +81,8 @@ class DamagedHome:
             assert node.stop() == 0
         shutil.rmtree(self.whole)
         self.folder.rename(self.whole)
-        # Each start then migrates damaged files. test_state_recovery.py damages the database.
+        # Convert to the older JSON files, so that each start has to migrate damaged files.
+        # test_state_recovery.py covers damage to the database.
         to_files(self.whole)
         shutil.rmtree(self.whole / "before")
         self.files = sorted(

@@ -29,7 +29,7 @@ def _link(path: Path, to: str) -> None:
     path.symlink_to(to)
 
 
-def _future(path: Path) -> None:
+def _newer_version(path: Path) -> None:
     """Make the file look as if a later version of passby had written it."""
     data = path.read_bytes()
     if data.startswith(b"SQLite"):
@@ -45,14 +45,14 @@ def _future(path: Path) -> None:
         _put(path, json.dumps({"format": 999, "held": found}).encode())
 
 
-def _other_value(path: Path) -> None:
+def _invalid_values(path: Path) -> None:
     """Keep the file's structure, but make every value invalid."""
     data = path.read_bytes()
     if data.startswith(b"SQLite"):
         with closing(sqlite3.connect(path)) as db:
             for table, column in _VALUES.items():
                 with suppress(sqlite3.OperationalError):  # the table belongs to another database
-                    db.execute(f"UPDATE {table} SET {column}=x'3f'")  # noqa: S608  # names from here
+                    db.execute(f"UPDATE {table} SET {column}=x'3f'")  # noqa: S608  # constant names
             db.commit()
         return
     try:
@@ -78,29 +78,29 @@ def _wrong(value: Any) -> Any:
     return value
 
 
-def _other_shape(path: Path) -> None:
+def _wrong_types(path: Path) -> None:
     """Change the type of every value. A file that is not JSON is replaced with JSON."""
     data = path.read_bytes()
     try:
         found = json.loads(data)
     except ValueError:
         found = {"a": [1]}
-    _put(path, json.dumps(_turned(found)).encode())
+    _put(path, json.dumps(_retyped(found)).encode())
 
 
-def _turned(value: Any) -> Any:
+def _retyped(value: Any) -> Any:
     match value:
         case dict():
-            return {name: _turned(each) for name, each in value.items()} or [1]
+            return {name: _retyped(each) for name, each in value.items()} or [1]
         case list():
-            return [_turned(each) for each in value] or {"a": 1}
+            return [_retyped(each) for each in value] or {"a": 1}
         case str():
             return len(value)
         case _:
             return "other"
 
 
-def _far(path: Path) -> None:
+def _scale_numbers(path: Path) -> None:
     """Multiply every number in a JSON file by 100,000, which puts times in the far future."""
     lines = [json.loads(line) for line in _lines(path)]
     _put(path, b"".join(json.dumps(_enlarged(line)).encode() + b"\n" for line in lines))
@@ -122,7 +122,7 @@ def _lines(path: Path) -> list[bytes]:
     return data.splitlines() if path.stem == "talk" else [data]
 
 
-def _other_head(path: Path) -> None:
+def _advance_head(path: Path) -> None:
     """Advance the head of another author's chain beyond the stored entries."""
     with closing(sqlite3.connect(path)) as db:
         db.execute("UPDATE authors SET seq=seq+1 WHERE number=(SELECT max(number) FROM authors)")
@@ -136,11 +136,11 @@ DAMAGES: Final[dict[str, Callable[[Path], None]]] = {
     "zeros": lambda path: _put(path, bytes(max(path.stat().st_size, 1))),
     "cut": lambda path: _put(path, path.read_bytes()[: path.stat().st_size // 2]),
     "noise": lambda path: _put(path, Random(path.name).randbytes(300)),
-    "value": _other_value,
-    "shape": _other_shape,
-    "future": _future,
+    "value": _invalid_values,
+    "shape": _wrong_types,
+    "future": _newer_version,
     "folder": _folder,
     "dangling": lambda path: _link(path, "/nowhere/at/all"),
 }
-OF_SOME: Final = {"head": _other_head, "far": _far}
+OF_SOME: Final = {"head": _advance_head, "far": _scale_numbers}
 """Damage that applies only to the ledger or only to JSON files, by name."""

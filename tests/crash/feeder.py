@@ -29,7 +29,7 @@ NETWORK_ID = named("network")
 ENTRIES = 20
 
 
-async def make_news(chains: Chains) -> None:
+async def generate_chains(chains: Chains) -> None:
     """Store chains of new authors forever."""
     for number in itertools.count():
         author = Author(f"{os.getpid()} {number}")
@@ -48,8 +48,8 @@ async def main(path: Path, descriptor: int) -> None:
     async with open_storage(path, KEY.public) as storage, trio.open_nursery() as nursery:
         chains = Chains(storage, KEY, machine_clock, os.urandom)
         network = PipeNetwork(*IDS, descriptor)
-        replication = Replication(network, chains, NETWORK_ID)  # type: ignore[arg-type]  # a part
-        nursery.start_soon(make_news, chains)
+        replication = Replication(network, chains, NETWORK_ID)  # type: ignore[arg-type]  # a fake
+        nursery.start_soon(generate_chains, chains)
         nursery.start_soon(replication.watch)
         await replication.keep(IDS[1])
 

@@ -58,7 +58,7 @@ def check(case: Case, seed: int) -> tuple[str, str, int]:
     """Damage, audit, repair and re-sync. Return the damage, verdict and entries fetched."""
     path = case.killed(f"case-{seed}")
     done = damage(path, random.Random(seed))
-    verdict = "found" if findings(path) != case.said else _unseen(case, path)
+    verdict = "found" if findings(path) != case.said else _check_undetected_damage(case, path)
     salvaged = mend(path).salvaged
     healing = Healing(path, case.own)
     try:
@@ -76,7 +76,7 @@ def check(case: Case, seed: int) -> tuple[str, str, int]:
     return done, verdict, fetched
 
 
-def _unseen(case: Case, path: Path) -> str:
+def _check_undetected_damage(case: Case, path: Path) -> str:
     """Assert that a damaged ledger that passed the audit is intact or a valid earlier state.
 
     Return "harmless" or "older", respectively.

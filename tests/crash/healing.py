@@ -85,7 +85,8 @@ class Case:
                         batch = admit(store.view(part), part, SignatureCheck.RUNS)
                         store.commit([batch], durable=True)
             if not second:
-                # Erase now, because that empties the log. The rest stays in it, as after a kill.
+                # Erase the payload now, because erasing empties the write-ahead log. Later commits
+                # stay in the log, as after a kill.
                 for store in (peer, killed):
                     store.erase_payload(authors[2].records[1].entry.id)
         self.whole = contents(killed)
@@ -190,8 +191,8 @@ class Healing:
             right = Chains(mended, STRANGER, machine_clock, os.urandom)
             feeding = PipeNetwork(*IDS, ours.detach())
             fed = PipeNetwork(*reversed(IDS), theirs.detach())
-            feeder = Replication(feeding, left, NETWORK)  # type: ignore[arg-type]  # a part
-            Replication(fed, right, NETWORK)  # type: ignore[arg-type]  # a part
+            feeder = Replication(feeding, left, NETWORK)  # type: ignore[arg-type]  # a fake
+            Replication(fed, right, NETWORK)  # type: ignore[arg-type]  # a fake
             nursery.start_soon(feeder.keep, IDS[1])
             nursery.start_soon(fed.serve)
             done = trio.Event()

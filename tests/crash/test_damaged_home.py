@@ -13,11 +13,11 @@ from passby.node.home.corrupt_files import all_aside
 from passby.node.lab.demo.local_cluster import wait_for
 
 UNSEEN = {
-    # Damage that can leave a file valid: no messages or rules, part of a number, or one of two
-    # redundant records.
+    # For each kind of damage, the files that stay valid and so are not reported. Examples: an empty
+    # list of messages or rules, a truncated number, or one of two redundant records.
     "empty": {"talk.json", "rules.toml"},
     "value": {
-        # Has no value that this damage changes.
+        # These files have no value that this kind of damage changes.
         *("policy.txt", "queue.json", "rules.toml", "unwritten"),
         "recalls.json",  # only a list of ids, like queue.json
         "left-communities.json",  # also a list of ids
@@ -40,10 +40,12 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> DamagedHome:
 
 
 @pytest.mark.slow
-def test_the_sample_directory_has_every_file_that_a_node_looks_for(home: DamagedHome) -> None:
+def test_the_sample_data_directory_has_every_file_that_a_node_tries_to_open(
+    home: DamagedHome,
+) -> None:
     looked_for = {name for name in home.looked_for if "/" not in name and name[0] != "."}
     there = {name.partition("/")[0] for name in home.files}
-    there.add("garage.json")  # the first start moved it into the inventory
+    there.add("garage.json")  # the first start migrated this file into the inventory
     assert looked_for <= there, "`used_home.py` has to bring about what is missing"
 
 
@@ -109,7 +111,9 @@ def test_a_missing_key_is_reported_with_its_file_and_a_fix(home: DamagedHome, na
 
 
 @pytest.mark.e2e
-def test_the_last_working_settings_apply_until_the_config_is_fixed(home: DamagedHome) -> None:
+def test_a_node_with_a_truncated_config_file_starts_with_its_last_working_settings(
+    home: DamagedHome,
+) -> None:
     with home.start({"config.toml": "cut"}) as node:
         assert node.is_up(), node.said()
         settings = {one["key"]: one["value"] for one in node.get("/v1/settings")["settings"]}

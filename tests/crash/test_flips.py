@@ -20,7 +20,7 @@ def case(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Case]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1000, 1020))
-def test_a_ledger_damaged_anywhere_is_repaired_from_a_peer(case: Case, seed: int) -> None:
+def test_a_ledger_damaged_at_a_random_place_is_repaired_from_a_peer(case: Case, seed: int) -> None:
     check(case, seed)
 
 
@@ -43,7 +43,7 @@ def test_a_repair_keeps_an_unchanged_copy_of_the_damaged_database(case: Case) ->
     assert second.kept != first.kept
 
 
-def test_a_truncated_own_chain_refuses_appends_until_it_is_resynced(case: Case) -> None:
+def test_a_node_that_lost_its_own_chain_refuses_appends_until_it_is_resynced(case: Case) -> None:
     path = case.killed("alone")
     path.write_bytes(b"")
     path.with_name(path.name + "-wal").unlink()

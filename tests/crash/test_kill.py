@@ -22,7 +22,7 @@ def rounds() -> int:
     return int(os.environ.get("CRASH_ROUNDS", "6"))
 
 
-def test_nothing_acknowledged_is_lost_to_kill_9_while_appending_and_syncing(
+def test_no_acknowledged_entry_is_lost_to_sigkill_while_appending_and_syncing(
     tmp_path: Path, rounds: int
 ) -> None:
     victim = Victim(tmp_path, random.Random())
@@ -38,10 +38,10 @@ def test_derived_tables_after_a_kill_equal_those_rebuilt_from_the_entries(tmp_pa
     store = SqliteStore(path)
     tables = ("lots", "reserves", "requests", "proposes", "trades", "vouches", "authors")
 
-    def folds() -> list[object]:
+    def derived_tables() -> list[object]:
         return [store._all(f"SELECT * FROM {table} ORDER BY 1, 2") for table in tables]  # noqa: S608
 
-    left = folds()
+    left = derived_tables()
     store.rebuild()
-    assert folds() == left
+    assert derived_tables() == left
     store.close()

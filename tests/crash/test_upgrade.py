@@ -49,7 +49,9 @@ def left_by_kills(home: Path, *words: str) -> list[Path]:
 
 
 @pytest.mark.e2e
-def test_an_upgrade_killed_at_each_step_opens_again_with_nothing_lost(home: Path) -> None:
+def test_a_data_directory_opens_without_loss_after_its_upgrade_is_killed_at_any_step(
+    home: Path,
+) -> None:
     shutil.copytree(home, home.parent / "whole")
     held = entries(home.parent / "whole")
     assert held
@@ -65,7 +67,9 @@ def test_an_upgrade_killed_at_each_step_opens_again_with_nothing_lost(home: Path
 
 
 @pytest.mark.e2e
-def test_a_rollback_killed_at_each_step_opens_again_with_nothing_lost(home: Path) -> None:
+def test_a_data_directory_opens_without_loss_after_its_rollback_is_killed_at_any_step(
+    home: Path,
+) -> None:
     Upgrade(home).run()
     held = entries(home)
     for one in left_by_kills(home, "back"):

@@ -138,7 +138,7 @@ def live_together(folder: Path, asked: set[str]) -> Path:
     """
     since_ms = time.time_ns() // 1_000_000 - 2 * DAY_S * 1000
     home = Home(folder / "ann")
-    with _noted(home.path, asked):
+    with _record_opened_files(home.path, asked):
         simulate(1, partial(_live, folder, since_ms))
     settings = home.config_path.read_text()
     for key, value in (("listen", "/ip4/127.0.0.1/tcp/0"), ("page", "127.0.0.1:0")):
@@ -149,7 +149,7 @@ def live_together(folder: Path, asked: set[str]) -> Path:
 
 
 @contextmanager
-def _noted(home: Path, asked: set[str]) -> Iterator[None]:
+def _record_opened_files(home: Path, asked: set[str]) -> Iterator[None]:
     """Record every attempt to open a file under a directory, whether or not it exists."""
     begin, is_on = f"{home}/", True
 
@@ -188,7 +188,7 @@ async def _live(folder: Path, since_ms: int, dice: random.Random) -> None:
                 await one.start()
             for one in (ben, cem):
                 link = (await ann.ask("GET", "/v1/invite", {}))["link"]
-                await _do(one, "join", address=link)
+                await _post(one, "join", address=link)
             await _trade(ann, ben, cem)
             await _serve(ann, ben, cem)
             for one in (ann, cem):
@@ -202,37 +202,37 @@ async def _trade(ann: VirtualHome, ben: VirtualHome, cem: VirtualHome) -> None:
     request = await _list(ann, "Hammer", side="request")
     await _hand_over(ben, ann, lot=await _list(ben, "Hammer"), request=request)
     ladder = await _list(ann, "Ladder")
-    first, second = [(await _do(one, "trades", lot=ladder))["id"] for one in (ben, cem)]
-    await _do(ann, f"trades/{first}/accept")
-    await _do(ann, f"trades/{second}/queue")
+    first, second = [(await _post(one, "trades", lot=ladder))["id"] for one in (ben, cem)]
+    await _post(ann, f"trades/{first}/accept")
+    await _post(ann, f"trades/{second}/queue")
 
 
 async def _serve(ann: VirtualHome, ben: VirtualHome, cem: VirtualHome) -> None:
     """Have Ann host mail and backups, act as a community node, and learn peers' addresses."""
     for one, other in ((ann, ben), (ben, ann)):
-        await _do(one, "mailbox/serve", author=other.name)
-        await _do(other, "mailbox/use", at=(await one.ask("GET", "/v1/id", {}))["peer_id"])
+        await _post(one, "mailbox/serve", author=other.name)
+        await _post(other, "mailbox/use", at=(await one.ask("GET", "/v1/id", {}))["peer_id"])
     saw, toaster = await _list(ben, "Saw"), await _list(cem, "Toaster")
     await ann.ask("GET", "/v1/book", {"text": "saw", "looks": 1})
-    await _pass(DAY_S / 2)
+    await _advance_clock(DAY_S / 2)
     await ben.stop()
-    await _do(cem, "questions", lot=saw, text="Is it sharp?")
-    await _do(ann, "street", on=True)
-    await _do(ann, "taken-down", lot=toaster, why="It may catch fire")
-    await _pass(DAY_S / 2)
+    await _post(cem, "questions", lot=saw, text="Is it sharp?")
+    await _post(ann, "street", on=True)
+    await _post(ann, "taken-down", lot=toaster, why="It may catch fire")
+    await _advance_clock(DAY_S / 2)
 
 
 async def _hand_over(lister: VirtualHome, taker: VirtualHome, **what: str) -> None:
-    trade = (await _do(taker, "trades", **what))["id"]
-    await _do(lister, f"trades/{trade}/accept")
+    trade = (await _post(taker, "trades", **what))["id"]
+    await _post(lister, f"trades/{trade}/accept")
     code = (await taker.ask("GET", f"/v1/trades/{trade}", {}))["code"]
-    await _do(lister, f"trades/{trade}/handover", code=code)
-    await _do(taker, f"trades/{trade}/receive")
-    await _do(lister, f"trades/{trade}/paid")
+    await _post(lister, f"trades/{trade}/handover", code=code)
+    await _post(taker, f"trades/{trade}/receive")
+    await _post(lister, f"trades/{trade}/paid")
 
 
 async def _list(home: VirtualHome, name: str, side: str = "offer") -> str:
-    (made,) = (await _do(home, "lots", lots=[_thing(name, side)]))["results"]
+    (made,) = (await _post(home, "lots", lots=[_thing(name, side)]))["results"]
     return str(made["id"])
 
 
@@ -241,14 +241,14 @@ def _thing(name: str, side: str) -> dict[str, Any]:
     return {"side": side, "name": name, "unit": "H87", "amount": 1, "price": price}
 
 
-async def _do(home: VirtualHome, path: str, **said: Any) -> Any:
+async def _post(home: VirtualHome, path: str, **said: Any) -> Any:
     """POST to a node's API and give it time to process the request."""
     answer = await home.ask("POST", f"/v1/{path}", said)
     await trio.sleep(5)
     return answer
 
 
-async def _pass(seconds: float) -> None:
+async def _advance_clock(seconds: float) -> None:
     """Jump the clock forward, as if the machine had been suspended."""
     clock = trio.lowlevel.current_clock()
     assert isinstance(clock, MockClock)
@@ -263,7 +263,7 @@ def live_alone(home: Path) -> None:
     heard = {"n": "shelf", "u": "Cel", "v": 7, "t": time.time()}
     (folder / "readings.json").write_text(json.dumps([heard]) + "\n")
     (folder / "more.json").write_text("")
-    _type(home, _ANN, folder)
+    _run_commands(home, _ANN, folder)
     node = Client(Home(home), "")
     found = wait_for("the sensor", lambda: node.call("GET", "/v1/sensors")["found"])
     node.call("POST", "/v1/sensors", body={"sensor": found[0]["sensor"]})
@@ -271,10 +271,10 @@ def live_alone(home: Path) -> None:
 
 def live_on(home: Path) -> None:
     """Run more CLI commands against the node at `home`, so that each component writes again."""
-    _type(home, _LATER, home.parent)
+    _run_commands(home, _LATER, home.parent)
 
 
-def _type(home: Path, lines: str, folder: Path) -> None:
+def _run_commands(home: Path, lines: str, folder: Path) -> None:
     tomorrow = time.strftime("%Y-%m-%d", time.localtime(time.time() + 86_400))
     for line in lines.strip().splitlines():
         words = shlex.split(line.format(tomorrow=tomorrow, folder=folder))

@@ -128,7 +128,8 @@ class SampleNode:
         with self._start("up") as daemon:
             try:
                 wait_for("the node's start", responds, _WITHIN_S)
-                # Enabled only after the start, this shows the board without starting the gateway.
+                # Enabling guests only after the start shows the public board without starting the
+                # gateway.
                 self.post("/v1/settings", key="guests", value="127.0.0.1:4591")
                 yield
                 self.post("/v1/settings", key="guests", value="off")
@@ -190,7 +191,7 @@ def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
 
 
 def with_upgrade_notice(node: SampleNode, responses: dict[str, Any]) -> dict[str, Any]:
-    """Add the one-time notification that the sample's alert still buys publicly."""
+    """Add the one-time upgrade notice that the sample's saved search still buys publicly."""
 
     def added() -> list[Any]:
         notices = node.get("/v1/news")["notices"]

@@ -61,7 +61,7 @@ def test_a_format_10_data_directory_and_its_backup_load_without_data_loss(tmp_pa
     assert price_watches(node) == watches != {}
 
 
-def test_the_photo_outbox_keeps_its_attachments_and_results(tmp_path):
+def test_queued_chat_photos_and_their_delivery_states_are_unchanged_by_starting_the_node(tmp_path):
     node = SampleNode(tmp_path, sample=ARCHIVE)
     stored = photo_deliveries(node)
     assert all(stored)

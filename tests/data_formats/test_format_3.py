@@ -114,7 +114,7 @@ def test_a_format_3_data_directory_loads_without_loss_accepts_writes_and_passes_
 
 @pytest.mark.e2e
 @pytest.mark.core
-def test_the_backup_restores_the_same_data_and_accepts_writes(
+def test_a_format_3_backup_restores_the_same_data_and_accepts_writes(
     recorded: Any, tmp_path: Path
 ) -> None:
     node = SampleNode(tmp_path)
@@ -151,7 +151,7 @@ def test_the_api_responses_recorded_for_the_sample_are_not_empty(recorded: Any) 
     assert [path for path, text in CONTENT.items() if text not in json.dumps(responses[path])] == []
 
 
-def test_the_comparison_reports_losses_and_allows_new_fields() -> None:
+def test_the_response_comparison_reports_lost_values_and_allows_new_fields() -> None:
     old = {"lost": 1, "shorter": [1, 2], "changed": [{"price": 1.5}]}
     assert list(differences(old, {"shorter": [1], "changed": [{"price": 1.6}], "new": 1})) == [
         ".lost is missing",
@@ -160,7 +160,7 @@ def test_the_comparison_reports_losses_and_allows_new_fields() -> None:
     ]
 
 
-def test_the_comparison_allows_only_small_changes_of_estimates() -> None:
+def test_the_response_comparison_tolerates_only_small_changes_in_route_estimates() -> None:
     def rides(**fields: Any) -> Any:
         return {"/v1/rides": {"rides": [fields]}}
 

@@ -27,7 +27,7 @@ def write(node, text):
     return thread
 
 
-def test_the_prekey_is_reused_and_the_deleted_message_stays_hidden(tmp_path):
+def test_a_format_7_node_reuses_its_stored_prekey_and_keeps_a_deleted_message_hidden(tmp_path):
     node = SampleNode(tmp_path, sample=ARCHIVE)
     with node.running():
         assert DELETED not in str(node.get("/v1/threads"))
@@ -40,7 +40,7 @@ def test_the_prekey_is_reused_and_the_deleted_message_stays_hidden(tmp_path):
     assert prekeys["Hello"] == prekeys[DELETED] is not None
 
 
-def test_the_backup_has_no_prekey(tmp_path):
+def test_restoring_the_format_7_backup_restores_no_prekeys(tmp_path):
     node = SampleNode(tmp_path, sample=ARCHIVE)
     stored = database.read_all(node.home.path / database.NAME)["prekeys"]
     node.restore()

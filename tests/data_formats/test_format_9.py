@@ -30,9 +30,10 @@ def members(node):
     return [(member["name"], member["state"]) for member in listed]
 
 
-def test_format_9_remote_access_data_and_road_map_load_and_a_backup_restores_tunnel_members(
+def test_format_9_tunnel_settings_sessions_and_road_map_load_without_data_loss(
     tmp_path,
 ):
+    """The tunnel's members must also survive a restore from the backup."""
     node = SampleNode(tmp_path, sample=ARCHIVE)
     with node.running():
         front = {"peer_id": FRONT, "name": "Elm Street", "domain": "market.example.org"}

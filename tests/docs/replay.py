@@ -177,9 +177,9 @@ class Story:
 
     def learn(self, shown: str, printed: str) -> None:
         """Pair each new value in the output with the value in the same position on the page."""
-        theirs = [name for name in _made_up(shown) if name[1] not in self.names]
+        theirs = [name for name in _generated_values(shown) if name[1] not in self.names]
         known = set(self.names.values())
-        for kind, here in _made_up(printed):
+        for kind, here in _generated_values(printed):
             if here in known:
                 continue
             partner = next((name for name in theirs if name[0] == kind), None)
@@ -222,12 +222,12 @@ class Story:
             if is_over or not (code or LOOKS.match(typed)):
                 # The page is already out of date, so do not wait for later output to match.
                 self.patience_s = 0
-                return told if was_refused else _as_long(shown, told)
+                return told if was_refused else _elide_like_page(shown, told)
             time.sleep(LOOK_EVERY_S)
 
     def execute(self, person: Person, command: str) -> tuple[int, str]:
         """Run one passby command as this person, and return its exit code and output."""
-        return _type(person, command)
+        return _run_passby(person, command)
 
     def _settle(self) -> None:
         """Wait until all connected nodes have the same heads, or nothing more arrives."""
@@ -253,7 +253,7 @@ class Story:
                     os.kill(pid, signal.SIGKILL)
 
 
-def _type(person: Person, typed: str) -> tuple[int, str]:
+def _run_passby(person: Person, typed: str) -> tuple[int, str]:
     """Run passby as this user. Return its exit code and combined output."""
     printed = io.StringIO()
     with person.at_home(), ExitStack() as streams:
@@ -293,7 +293,7 @@ def _without(words: list[str], option: str) -> list[str]:
     ]
 
 
-def _made_up(text: str) -> list[tuple[tuple[str, int], str]]:
+def _generated_values(text: str) -> list[tuple[tuple[str, int], str]]:
     """Return each generated value in the text once, with its kind."""
     found = []
     for match in MADE_UP.finditer(text):
@@ -330,7 +330,7 @@ def _alike(shown: list[str], told: list[str]) -> bool:
     return bool(re.fullmatch(wanted, "\n".join(_plain(line).strip() for line in told), re.DOTALL))
 
 
-def _as_long(shown: list[str], told: list[str]) -> list[str]:
+def _elide_like_page(shown: list[str], told: list[str]) -> list[str]:
     """Shorten the new output at the same place as the `...` line in the documented output."""
     cuts = [at for at, line in enumerate(shown) if line.strip() == CUT]
     if len(cuts) != 1:

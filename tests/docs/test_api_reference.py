@@ -12,7 +12,7 @@ from passby.node.api.error_json import ERROR_STATUSES
 from passby.node.api.json_schema import REF_PREFIX
 
 
-def test_the_generated_reference_is_up_to_date() -> None:
+def test_the_generated_api_reference_is_up_to_date() -> None:
     stale = runpy.run_path(str(ROOT / "scripts" / "api_reference.py"))["stale_pages"]()
     assert [page.name for page in stale] == [], "Run `python scripts/api_reference.py`."
 

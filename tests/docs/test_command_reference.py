@@ -11,7 +11,7 @@ from scripts.command_reference import REFERENCE, man_pages, reference_pages
 from passby.node.cli.command_lookup import walk
 
 
-def test_the_committed_reference_is_current():
+def test_the_committed_command_reference_is_up_to_date():
     committed = {path.name: path.read_text(encoding="utf-8") for path in REFERENCE.iterdir()}
     generated = reference_pages()
     stale = [name for name in committed | generated if committed.get(name) != generated.get(name)]

@@ -27,7 +27,7 @@ def test_every_setting_is_documented_once() -> None:
 
 
 @pytest.mark.parametrize("name", FIELDS)
-def test_the_documented_default_is_the_real_one(name: str) -> None:
+def test_the_documented_default_of_each_setting_matches_the_code(name: str) -> None:
     field, summary = FIELDS[name], dict(SUMMARIES)[name]
     if field.required:
         assert "Required." in summary

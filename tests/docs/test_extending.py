@@ -20,7 +20,7 @@ RUNNER = "tests.docs.test_extending"
 
 @pytest.mark.e2e
 def test_the_example_feature_adds_a_route_a_command_and_a_page(tmp_path, monkeypatch):
-    # Imported here, because the node's process must enable the feature before it loads them.
+    # Import late, because the feature must be enabled before these modules are loaded.
     from tests.node.web.browsers import Browser
     from tests.node.web.conftest import CELL
 

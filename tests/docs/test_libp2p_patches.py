@@ -74,7 +74,7 @@ def test_the_manual_lists_exactly_the_libp2p_attributes_that_passby_replaces() -
     assert set(_replaced_attributes()) == {name for name in _LISTED if name.startswith("libp2p.")}
 
 
-def test_every_overridden_method_is_listed_and_no_other() -> None:
+def test_the_manual_lists_exactly_the_libp2p_methods_that_passby_overrides() -> None:
     overridden = {
         f"{cls.__name__}.{name}"
         for cls, bases in _subclasses()
@@ -85,7 +85,7 @@ def test_every_overridden_method_is_listed_and_no_other() -> None:
     assert overridden == {name for name in _LISTED if re.fullmatch(r"[A-Z]\w+\.\w+", name)}
 
 
-def test_every_private_attribute_of_libp2p_that_is_used_is_listed() -> None:
+def test_the_manual_lists_every_private_libp2p_attribute_that_passby_uses() -> None:
     private = r"\._[a-z]\w*"
     used = set[str]()
     for cls, bases in _subclasses():

@@ -210,10 +210,10 @@ def test_a_damaged_stream_gives_the_same_result_however_it_is_split(
     while at < len(stream):
         pieces.append(stream[at : at + sizes[len(pieces) % len(sizes)]])
         at += len(pieces[-1])
-    assert spoken(pieces) == spoken([stream])
+    assert decode_stream(pieces) == decode_stream([stream])
 
 
-def spoken(pieces: list[bytes]) -> list[Frame | str]:
+def decode_stream(pieces: list[bytes]) -> list[Frame | str]:
     """Decode a chunked sync stream. Return its frames, followed by the error message if any."""
     reader = FrameReader()
     found: list[Frame | str] = []

@@ -33,7 +33,7 @@ _REQUESTS = {"ledger.sync.read", "ledger.sync_fetch.read"}
 """Methods that request a chain by its author's key, and parse nothing."""
 
 
-def readers() -> set[str]:
+def parser_names() -> set[str]:
     """Return the name of every function in the package that parses raw bytes or text."""
     found = set()
     for storey in ("protocol", "ledger", "geo", "node"):
@@ -55,11 +55,11 @@ def readers() -> set[str]:
 @pytest.mark.slow
 def test_every_decoder_and_parser_is_fuzzed() -> None:
     covered = {name for target in everything() for name in target.covers}
-    missing = readers() - covered - _WRAPPERS - _REQUESTS
+    missing = parser_names() - covered - _WRAPPERS - _REQUESTS
     assert not missing, "give each a Target in tests/fuzz"
 
 
-def test_no_target_names_a_parser_that_no_longer_exists() -> None:
+def test_no_fuzz_target_names_a_parser_that_no_longer_exists() -> None:
     for name in {name for target in everything() for name in target.covers}:
         module, _, function = name.rpartition(".")
         path = ROOT.joinpath(*module.split("."))
@@ -67,7 +67,7 @@ def test_no_target_names_a_parser_that_no_longer_exists() -> None:
         assert f"def {function}(" in file.read_text(encoding="utf-8"), name
 
 
-def test_target_names_are_unique() -> None:
+def test_fuzz_target_names_are_unique() -> None:
     names = [target.name for target in everything()]
     assert len(names) == len(set(names))
 

@@ -154,11 +154,12 @@ def _route_schedule(text: str) -> tuple[Any, ...]:
     return weekdays_from(words.days or "daily"), minute_from(words.return_time or "8", after=450)
 
 
-def _filed(
+def _file_target(
     name: str, read: Callable[[Path], Any], cases: tuple[bytes, ...], suffix: str, *covers: str
 ) -> Target:
     """Wrap a file reader so that it gets the input in a temporary file."""
-    # The fuzzer ignores words with digits, so the random name does not make an answer look new.
+    # The fuzzer ignores words with digits when it compares error messages, so the random file name
+    # does not make a message look new.
     prefix = f"passby-fuzz-{os.getpid()}-"
 
     def from_file(data: bytes) -> Any:
@@ -443,28 +444,28 @@ TARGETS = [
         (GuardSlot(7, "ab" * 32, "m", 5).render(),),
         ("node.home.rollback_guard.parse",),
     ),
-    _filed(
+    _file_target(
         "csv",
         partial(_rows, lambda path: read_csv(path, READING, Columns())),
         (_TABLE.encode(), _TABLE.replace(",", "\t").encode()),
         ".csv",
         "node.features.imports.readers.tabular.read_csv",
     ),
-    _filed(
+    _file_target(
         "schema.org",
         partial(_rows, lambda path: read_schemaorg(path, READING)),
         (_SHIPPED[:6000], _ONE_PRODUCT, b"[" + _ONE_PRODUCT + b"]"),
         ".jsonld",
         "node.features.imports.readers.schemaorg.read_schemaorg",
     ),
-    _filed(
+    _file_target(
         "import",
         partial(_rows, lambda path: read_file(path, READING)),
         (_ONE_PRODUCT, _TABLE.encode()),
         ".json",
         "node.features.imports.readers.read_file",
     ),
-    _filed(
+    _file_target(
         "feed",
         partial(_rows, lambda path: read_merchant_feed(path, READING)),
         (_FEED,),
@@ -472,9 +473,9 @@ TARGETS = [
         "node.features.imports.readers.merchant_feed.read_merchant_feed",
         "node.parsing.xml_records.read_records",
     ),
-    _filed("track", read_trips, (_TRACK.encode(), *_WAYS), ".csv"),
-    _filed("track-gz", read_trips, (gzip.compress(_TRACK.encode(), mtime=0),), ".csv.gz"),
-    _filed(
+    _file_target("track", read_trips, (_TRACK.encode(), *_WAYS), ".csv"),
+    _file_target("track-gz", read_trips, (gzip.compress(_TRACK.encode(), mtime=0),), ".csv.gz"),
+    _file_target(
         "private-file",
         lambda path: PrivateFile(path, dict[str, list[int]], {}).read(),
         (b'{"a": [1, 2]}',),

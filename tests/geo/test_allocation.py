@@ -25,7 +25,7 @@ def fits(chosen: Any, capacity: tuple[int, int]) -> bool:
     return all(sum(bid.needs[place] for bid in chosen) <= capacity[place] for place in (0, 1))
 
 
-def best_by_trying(capacity: tuple[int, int], offered: list[AuctionBid]) -> int:
+def brute_force_value(capacity: tuple[int, int], offered: list[AuctionBid]) -> int:
     tried = (
         chosen
         for count in range(len(offered) + 1)
@@ -42,7 +42,7 @@ def test_seats_and_boot_space_go_to_the_set_of_bids_with_the_highest_total_value
     won = share(capacity, offered)
     assert fits(won, capacity)
     assert len(set(won)) == len(won)
-    assert sum(bid.worth for bid in won) == best_by_trying(capacity, offered)
+    assert sum(bid.worth for bid in won) == brute_force_value(capacity, offered)
 
 
 @given(st.tuples(st.integers(0, 6), st.integers(0, 4)), bids, st.randoms())
@@ -122,7 +122,7 @@ def matches_of(remaining: list[int], wanted: list[int], prices: list[int]) -> li
     return [match for match in found if isinstance(match, Match)]
 
 
-def points_by_trying(matches: list[Match]) -> int:
+def brute_force_points(matches: list[Match]) -> int:
     best = 0
     ranges = [range(min(m.offer.remaining, m.request.remaining) + 1) for m in matches]
     for amounts in product(*ranges):
@@ -155,7 +155,7 @@ def test_a_suggested_allocation_maximises_the_match_score_and_oversells_nothing(
             lot = match.offer if side is Side.OFFER else match.request
             given_[lot.id] = given_.get(lot.id, 0) + amount
             assert 0 < given_[lot.id] <= lot.remaining
-    assert sum(common_points(m) * amount for m, amount in found) == points_by_trying(matches)
+    assert sum(common_points(m) * amount for m, amount in found) == brute_force_points(matches)
 
 
 def test_seller_and_buyer_compute_the_same_suggested_allocation() -> None:
@@ -166,14 +166,14 @@ def test_seller_and_buyer_compute_the_same_suggested_allocation() -> None:
     ]
     theirs = [match for match in judged_by_giver if isinstance(match, Match)]
 
-    def told(matches: list[Match]) -> list[tuple[bytes, bytes, int]]:
+    def allocation_of(matches: list[Match]) -> list[tuple[bytes, bytes, int]]:
         return [(m.offer.id, m.request.id, amount) for m, amount in suggest(matches)]
 
-    assert told(seen) == told(theirs)
-    assert len(told(seen)) >= 3
+    assert allocation_of(seen) == allocation_of(theirs)
+    assert len(allocation_of(seen)) >= 3
 
 
-def test_the_allocation_is_the_same_starting_from_any_offer_or_request() -> None:
+def test_the_suggested_allocation_is_the_same_whichever_listing_it_is_computed_from() -> None:
     offers, requests = Book(Side.OFFER), Book(Side.REQUEST)
     for match in matches_of([3, 2, 5], [4, 4, 1], [100, 300, 250]):
         offers.insert(match.offer)
@@ -193,7 +193,7 @@ def test_suggested_amounts_are_multiples_of_the_offers_pack_size() -> None:
 
 
 def test_a_request_below_one_offers_minimum_is_filled_from_other_offers() -> None:
-    # The lot has four left and a minimum of three, so only the request for three can use it.
+    # The offer has four left and a minimum order of three, which only one request meets.
     by_threes = offer(remaining=4, minimum=3, step=1)
     askers = [request(name, remaining=much) for name, much in (("a", 2), ("b", 3))]
     loose = offer("loose", remaining=2, price=Price(1, 1, "EUR"))

@@ -11,7 +11,7 @@ NEAR, FAR = hash_of("11"), hash_of("12")
 LIMIT = 16
 
 
-def test_the_higher_bid_wins_and_the_loser_sees_the_floor_price() -> None:
+def test_the_higher_bid_wins_and_the_queue_reports_the_price_to_beat() -> None:
     queue = Queue(2, LIMIT)
     assert queue.bid(ANNA, 2, 50) == []
     assert queue.bid(BEN, 2, 40) == [BEN]
@@ -45,7 +45,7 @@ def test_a_bid_for_zero_or_for_more_than_the_stock_is_rejected() -> None:
     assert queue.held == []
 
 
-def test_a_first_come_queue_ignores_higher_bids() -> None:
+def test_a_first_come_first_served_queue_ignores_higher_bids() -> None:
     queue = FirstCome(2, LIMIT)
     assert queue.bid(ANNA, 2, 1) == []
     assert queue.bid(BEN, 1, 1_000) == [BEN]

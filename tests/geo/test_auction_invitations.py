@@ -41,7 +41,7 @@ def test_winning_bidders_are_invited_to_buy_only_when_the_auction_closes() -> No
     assert lot.due_ms is None
 
 
-def test_a_winning_bid_expires_without_a_proposal_and_the_auction_reopens_for_all_bidders() -> None:
+def test_an_auction_reopens_if_the_winner_does_not_propose_a_trade_in_time() -> None:
     lot = counter()
     lot.bid(ANNA, 2, 50, 0)
     lot.bid(BEN, 2, 70, 1)
@@ -72,7 +72,7 @@ def test_no_auction_reopens_for_a_listing_that_has_ended() -> None:
     assert lot.free(2, ENDS_MS) == []
 
 
-def test_biddable_amounts_are_all_multiples_for_small_stocks_and_halves_for_large_ones() -> None:
+def test_bids_may_be_for_any_step_of_a_small_stock_but_only_for_halvings_of_a_large_one() -> None:
     assert amounts_of(2, 2, 7) == [2, 4, 6]
     assert amounts_of(3, 1, 2) == []
     assert amounts_of(1, 1, 946) == [1, 3, 7, 14, 29, 59, 118, 236, 473, 946]

@@ -49,7 +49,7 @@ def test_listings_that_are_too_expensive_or_in_another_unit_are_filtered_out() -
 
 @pytest.mark.parametrize("side", Side)
 @given(data=st.data())
-def test_index_values_computed_from_rows_equal_those_computed_from_listings(
+def test_prefilter_values_are_the_same_from_raw_order_book_rows_as_from_listing_objects(
     side: Side, data: st.DataObject
 ) -> None:
     book = Book(side)

@@ -55,7 +55,7 @@ def test_a_cell_round_trips_through_text(
 
 
 @given(latitudes, longitudes, resolutions, resolutions)
-def test_a_parent_is_coarser_or_the_cell_itself(
+def test_the_parent_of_a_cell_has_the_requested_resolution_unless_the_cell_is_already_coarser(
     latitude: float, longitude: float, resolution: int, wanted: int
 ) -> None:
     parent = parent_at(cell_at(latitude, longitude, resolution), wanted)
@@ -118,7 +118,7 @@ def test_a_resolution_out_of_range_is_a_usage_error() -> None:
 
 
 @given(latitudes, longitudes, latitudes, longitudes)
-def test_distance_is_symmetric_and_agrees_with_the_unit_vectors(
+def test_cell_distance_is_symmetric_and_agrees_with_the_great_circle_distance(
     lat1: float, lon1: float, lat2: float, lon2: float
 ) -> None:
     one, other = cell_at(lat1, lon1), cell_at(lat2, lon2)
@@ -132,12 +132,12 @@ def test_the_distance_between_nearby_cells_across_the_antimeridian_is_short() ->
     assert distance_m(cell_at(-17.0, 179.999), cell_at(-17.0, -179.999)) < 1_500
 
 
-def test_all_longitudes_meet_at_the_pole() -> None:
+def test_all_longitudes_give_the_same_cell_at_the_north_pole() -> None:
     assert len({cell_at(90, longitude) for longitude in range(-180, 181, 30)}) == 1
 
 
 @given(latitudes, longitudes, st.integers(5, 15), st.sampled_from([5, 7, 8]))
-def test_a_cell_converted_to_another_resolution_covers_the_original_centre(
+def test_a_cell_converted_to_another_resolution_stays_within_one_cell_radius_of_the_original(
     latitude: float, longitude: float, resolution: int, grid: int
 ) -> None:
     cell = cell_at(latitude, longitude, resolution)

@@ -52,7 +52,9 @@ def test_a_pentagon_cell_has_five_neighbouring_gossip_topics() -> None:
 
 
 @given(st.sampled_from([5, 8]).flatmap(cells))
-def test_homes_in_the_same_coarse_cell_get_the_same_wide_topic_subscription(home: int) -> None:
+def test_homes_in_the_same_coarse_cell_subscribe_to_the_same_gossip_topics_in_wide_mode(
+    home: int,
+) -> None:
     wide = topics_around(home, wide=True)
     assert set(topics_around(home)) <= set(wide)
     assert len(wide) == 19 or any(

@@ -40,7 +40,7 @@ def test_a_scan_finds_the_listings_indexed_under_any_of_the_search_keys(data):
     assert set(book.ids_at(book.near(labels, HOME, EVERYWHERE_M))) == expected
 
 
-def test_a_full_scan_decodes_a_product_kind_only_once_for_a_search_of_several_products(monkeypatch):
+def test_a_full_scan_for_several_products_decodes_a_stored_product_kind_only_once(monkeypatch):
     book, decoded = _book(), []
     monkeypatch.setattr(
         kind_filter, "base_kind", lambda kind: decoded.append(kind) or base_kind(kind)

@@ -58,7 +58,7 @@ def test_the_map_counts_other_users_open_listings() -> None:
     [(52.375, 4.884), (64.7, 10.536), (0.0, 180.0), (89.9, 0.0)],
     ids=["city", "pentagon", "antimeridian", "pole"],
 )
-def test_a_map_cell_has_exactly_the_open_listings_shown_in_it(centre) -> None:
+def test_looking_up_a_map_cell_returns_exactly_the_open_listings_located_in_it(centre) -> None:
     rng, book = random.Random(47), Book(Side.OFFER)
     open_cells = {}
     for number in range(1, 1_501):

@@ -41,12 +41,12 @@ TWO_KM_OFF = cell_at(52.393, 4.884)
 FIVE_KM_OFF = cell_at(52.42, 4.884)
 
 
-def held(offer_: dict[str, Any], request_: dict[str, Any], **how: Any) -> Match | Mismatch:
+def fit_of(offer_: dict[str, Any], request_: dict[str, Any], **how: Any) -> Match | Mismatch:
     return fit(offer(**offer_), request(**request_), NOW_MS, **how)
 
 
 def matched(offer_: dict[str, Any], request_: dict[str, Any], **how: Any) -> Match:
-    found = held(offer_, request_, **how)
+    found = fit_of(offer_, request_, **how)
     assert isinstance(found, Match), found
     return found
 
@@ -131,7 +131,7 @@ def test_a_matching_offer_and_request_find_each_other_in_the_order_books(
 def test_an_offer_and_a_request_that_fail_one_matching_rule_do_not_find_each_other(
     rule: Mismatch, offer_: dict[str, Any], request_: dict[str, Any]
 ) -> None:
-    assert held(offer_, request_) is rule
+    assert fit_of(offer_, request_) is rule
     offers, requests = Book(Side.OFFER), Book(Side.REQUEST)
     offers.insert(offer(**offer_))
     requests.insert(request(**request_))
@@ -147,7 +147,7 @@ def test_a_different_product_matches_only_if_it_is_an_agreed_substitute() -> Non
     agreed = {GTINS[0]: frozenset({GTINS[1]})}
     named, other = {"gtin": GTINS[0]}, {"gtin": GTINS[1], "category": "elsewhere"}
     assert matched(other, named, substitutes=agreed).by is Fit.SUBSTITUTE
-    assert held(named, {"gtin": GTINS[1]}, substitutes=agreed) is Mismatch.PRODUCT
+    assert fit_of(named, {"gtin": GTINS[1]}, substitutes=agreed) is Mismatch.PRODUCT
     offers, requests = Book(Side.OFFER), Book(Side.REQUEST)
     offers.insert(offer(**other))
     requests.insert(request(**named))
@@ -176,7 +176,9 @@ def test_the_matched_amount_is_limited_by_both_the_offer_and_the_request() -> No
 
 
 @given(lots(Side.OFFER, st.just(0), st.just(HOME)), lots(Side.REQUEST, st.just(1), st.just(HOME)))
-def test_the_amount_taken_is_the_largest_that_suits_both_sides(offer_: Any, request_: Any) -> None:
+def test_the_traded_amount_is_the_largest_that_meets_the_minimum_step_and_stock_of_both_sides(
+    offer_: Any, request_: Any
+) -> None:
     taken = amount_to_take(offer_, request_)
     most = min(offer_.remaining, request_.remaining)
     if taken:
@@ -211,7 +213,7 @@ def test_the_components_of_a_match_explanation_add_up_to_its_score(
         assert all(reason.words for reason in reasons)
 
 
-def test_a_score_is_explained_with_points_and_text() -> None:
+def test_a_match_score_is_explained_with_points_and_text_for_its_components() -> None:
     match = matched(
         {"price": Price(480, 500, "EUR"), "cell": TWO_KM_OFF, "best_before_ms": at(14)},
         {},
@@ -240,16 +242,17 @@ MIDDLING = Features(
         (ScorePart.FRESHNESS, {"age_s": 10**4}),
     ],
 )
-def test_lower_price_distance_and_shelf_life_and_more_trust_and_recency_each_rank_higher(
+def test_improving_one_ranking_factor_raises_the_score_and_changes_only_its_own_component(
     part: ScorePart, better: dict[str, int]
 ) -> None:
+    """The factors are price, distance, time to expiry, the author's trust and listing age."""
     improved = MIDDLING._replace(**better)
     assert score(improved) > score(MIDDLING)
     before, after = explain(MIDDLING), explain(improved)
     assert [new.part for old, new in zip(before, after, strict=True) if new != old] == [part]
 
 
-def test_the_maximum_score_is_a_thousand_points() -> None:
+def test_the_maximum_match_score_is_a_thousand_points() -> None:
     assert sum(WEIGHTS.values()) == 1000
     assert score(Features(0, 1, 0, 0, 1000, 0)) == 1000
     assert score(Features(0, 0, 10**8, None, 0, 10**12)) == 0

@@ -25,7 +25,9 @@ WHOLE = st.integers(1, 2**53 - 1)
 @example(2**53 - 1, 2)
 @example(2**53 - 2, 2**53 - 1)
 @example(3 * (2**51 - 1) - 1, 2**51 - 1)
-def test_whole_numbers_below_2_to_the_53_are_divided_exactly(one: int, other: int) -> None:
+def test_float_division_rounds_like_integer_division_for_integers_below_2_to_the_53(
+    one: int, other: int
+) -> None:
     assert int(np.floor(np.float64(one) / other)) == one // other
     assert int(np.ceil(np.float64(one) / other)) == -(-one // other)
 

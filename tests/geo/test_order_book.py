@@ -72,7 +72,7 @@ class BookAgainstDict(RuleBasedStateMachine):
         self.where = places(*AROUND[around])
 
     @rule(data=st.data(), count=st.integers(1, 8))
-    def put_some_in(self, data: st.DataObject, count: int) -> None:
+    def insert_listings(self, data: st.DataObject, count: int) -> None:
         for _ in range(count):
             lot = data.draw(lots(self.side, NUMBERS, self.where))
             put = self.book.insert(lot)
@@ -92,21 +92,21 @@ class BookAgainstDict(RuleBasedStateMachine):
         assert self.book.remove(lot_id) == (self.model.pop(lot_id, None) is not None)
 
     @rule()
-    def put_away_and_take_out(self) -> None:
+    def snapshot_and_restore(self) -> None:
         self.book = Book.unpack(
             self.side, dict(p for part in self.book.copied(3) for p in part.items())
         )
 
     @rule(data=st.data(), step=st.integers(1, 5))
-    def change_while_it_is_put_away(self, data: st.DataObject, step: int) -> None:
+    def change_during_snapshot(self, data: st.DataObject, step: int) -> None:
         parts: dict[str, Any] = {}
         for part in self.book.copied(step):
             parts |= part
-            # Only the remaining amount of an id changes: no lot is replaced once the copy is
-            # complete.
+            # Once the snapshot is complete, no listing is added. Only remaining amounts change, or
+            # listings end.
             match data.draw(st.integers("form" in part, 3)):
                 case 0:
-                    self.put_some_in(data, 2)
+                    self.insert_listings(data, 2)
                 case 1:
                     self.remove(data.draw(NUMBERS))
                 case 2:
@@ -114,7 +114,7 @@ class BookAgainstDict(RuleBasedStateMachine):
                 case _:
                     self.expire(data.draw(times))
         self.book = Book.unpack(self.side, parts)
-        # After reconciling with the open lots, it lacks only those added during the copy.
+        # Reconciling the restored book with the open listings returns those that it lacks.
         opened = [(lot_id, lot_id, lot.remaining) for lot_id, lot in self.model.items()]
         for lot_id in self.book.agree(opened):
             self.book.insert(self.model[lot_id])
@@ -133,7 +133,7 @@ class BookAgainstDict(RuleBasedStateMachine):
         assert got == naive(self.model, asker, now_ms)[:limit]
 
     @invariant()
-    def they_hold_the_same(self) -> None:
+    def book_equals_model(self) -> None:
         assert len(self.book) == len(self.model)
         assert {lot.id: lot for lot in self.book} == self.model
         for lot_id, lot in self.model.items():
@@ -191,7 +191,7 @@ def test_lookup_by_author_excludes_removed_listings() -> None:
     assert book.by(bytes([7]) * 32) == []
 
 
-def test_a_listing_removed_during_a_snapshot_is_not_found_by_its_gtin() -> None:
+def test_a_listing_removed_while_a_snapshot_is_taken_is_absent_from_the_restored_book() -> None:
     book = Book(Side.REQUEST)
     for name in ("stays", "goes"):
         book.insert(request(name, gtin=GTINS[0]))
@@ -207,7 +207,7 @@ def test_a_listing_removed_during_a_snapshot_is_not_found_by_its_gtin() -> None:
 
 
 @given(st.lists(st.tuples(places(), st.sampled_from([5, 6, 7, 8, 9]), st.integers(0, 5))), places())
-def test_authors_within_a_cell_are_those_with_a_listing_published_inside_it(
+def test_the_book_finds_exactly_the_authors_who_have_a_listing_inside_a_given_cell(
     listed: list[tuple[int, int, int]], around: int
 ) -> None:
     book = Book(Side.OFFER)
@@ -314,7 +314,7 @@ def test_the_index_of_slots_by_key_agrees_with_a_set_after_adds_and_removals(
         assert (key in buckets) == bool(held)
 
 
-def test_an_interned_word_keeps_its_number_while_it_is_referenced() -> None:
+def test_an_interned_string_keeps_its_id_until_its_last_reference_is_released() -> None:
     words: InternTable[str] = InternTable()
     number = words.hold("eur")
     assert words.hold("eur") == words.find("eur") == number

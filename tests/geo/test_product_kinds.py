@@ -162,7 +162,7 @@ def test_the_vectorised_category_filter_agrees_with_the_scalar_one(asked: Catego
 @pytest.mark.parametrize(
     ("offered", "asked", "amount", "total_minor"),
     [
-        # One piece of a measured product is the whole lot,
+        # A request for one piece of a product sold by weight or volume takes the whole listing,
         ((473, Unit.MILLILITRE, 1, Price(300, 473, "EUR")), (1, Unit.PIECE, 800), 473, 300),
         ((700, Unit.GRAM, 1, Price(900, 700, "EUR")), (2, Unit.PIECE, 500), 700, 900),
         # or one portion if the offer defines one.

@@ -47,7 +47,7 @@ def ride(
         (HAARLEM, LEIDEN, False),
     ],
 )
-def test_a_trip_along_the_drivers_route_matches(start: int, goal: int, fits: bool) -> None:
+def test_a_ride_request_along_the_drivers_route_matches(start: int, goal: int, fits: bool) -> None:
     assert lies_along(HAARLEM, UTRECHT, start, goal) is fits
 
 
@@ -76,7 +76,7 @@ def test_a_ride_offer_without_a_destination_matches_no_request() -> None:
         assert not alike(other, nowhere)
 
 
-def test_seats_do_not_match_cargo_and_a_request_does_not_match_a_request() -> None:
+def test_rides_match_seats_to_seats_and_cargo_to_cargo_but_never_two_requests() -> None:
     seat, sofa = (ride(Request, HAARLEM, UTRECHT, unit=unit) for unit in (Unit.SEAT, Unit.PIECE))
     assert alike(ride(Offer, HAARLEM, UTRECHT), seat)
     assert not alike(ride(Offer, HAARLEM, UTRECHT), sofa)

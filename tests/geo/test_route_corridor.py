@@ -62,7 +62,7 @@ def test_a_stop_behind_the_start_costs_a_round_trip_by_road() -> None:
     assert detour_m(5_000, east(-1_000)) == pytest.approx(2 * CIRCUITY * 1_000, rel=0.01)
 
 
-def test_a_stop_beside_the_route_costs_less_than_a_round_trip() -> None:
+def test_the_detour_to_a_stop_beside_the_route_is_shorter_than_driving_there_and_back() -> None:
     there_and_back = 2 * CIRCUITY * 1_000
     assert CIRCUITY * 1_000 < detour_m(5_000, east(2_500, north_m=1_000)) < 0.9 * there_and_back
 
@@ -198,7 +198,7 @@ def test_the_distance_prefilter_does_not_change_the_result(monkeypatch: pytest.M
     [
         ((51.028, 4.480), 600),  # Mechelen, which the motorway passes 7 km from the straight line
         ((51.028, 4.520), None),  # 10 km from the line
-        ((51.219, 4.500), None),  # 7 km from the start, where there is no leeway
+        ((51.219, 4.500), None),  # 7 km from the start, where the corridor is not widened
     ],
 )
 def test_the_corridor_widens_in_the_middle_of_a_long_leg_to_allow_for_a_curving_road(

@@ -30,7 +30,7 @@ def anna(tmp_path: Path) -> Iterator[Neighbour]:
         anna.down()
 
 
-class Stranger:
+class JsPeer:
     """The JavaScript peer, running as a subprocess."""
 
     def __init__(self, invite: str, way: str, offer: str) -> None:
@@ -46,7 +46,7 @@ class Stranger:
         self.out = self.process.stdout
         self.said: list[dict[str, Any]] = []
 
-    def hears(self, event: str, **more: Any) -> None:
+    def wait_for_event(self, event: str, **more: Any) -> None:
         """Read output until `event` appears with the fields in `more`. Events come in any order."""
         wanted = {"event": event, **more}
         # The peer never times out by itself, so killing it is what ends this read.
@@ -66,10 +66,10 @@ class Stranger:
 
 
 @pytest.fixture(params=["gossip", "sync"])
-def juno(anna: Neighbour, request: pytest.FixtureRequest, capsys: Capture) -> Iterator[Stranger]:
+def juno(anna: Neighbour, request: pytest.FixtureRequest, capsys: Capture) -> Iterator[JsPeer]:
     """Yield the JavaScript peer, joined by invite. The parameter selects how offers are sent."""
     invite = anna.shows(capsys, "invite").strip().splitlines()[-1]
-    juno = Stranger(invite, request.param, "Plums of Juno")
+    juno = JsPeer(invite, request.param, "Plums of Juno")
     try:
         yield juno
     finally:
@@ -78,13 +78,13 @@ def juno(anna: Neighbour, request: pytest.FixtureRequest, capsys: Capture) -> It
 
 
 def test_a_js_peer_joins_reads_an_offer_and_publishes_one_that_a_node_accepts(
-    anna: Neighbour, juno: Stranger, capsys: Capture
+    anna: Neighbour, juno: JsPeer, capsys: Capture
 ) -> None:
     fluid = ["Brake fluid", "--amount", "473ml", "--price", "2EUR", "--category", "fluids"]
     anna.says(capsys, "offer", *fluid)
 
-    juno.hears("joined", answer=0)
-    juno.hears("read", name="Brake fluid", unit="MLT", amount=473)
+    juno.wait_for_event("joined", answer=0)
+    juno.wait_for_event("read", name="Brake fluid", unit="MLT", amount=473)
 
     booked = until(
         lambda: [lot for lot in anna.says(capsys, "book")["lots"] if lot["name"] == "Plums of Juno"]
@@ -92,10 +92,10 @@ def test_a_js_peer_joins_reads_an_offer_and_publishes_one_that_a_node_accepts(
     assert [lot["remaining"] for lot in booked] == [1000]
     assert anna.says(capsys, "audit")["findings"] == []
 
-    # The invite created its vouch, both are still connected, and it receives new entries.
+    # The JavaScript peer is still connected, and receives new entries.
     assert len(anna.says(capsys, "peers")["peers"]) == 1
     anna.says(capsys, "offer", "Fresh eggs", "--price", "1EUR", "--category", "food")
-    juno.hears("heard" if juno.way == "gossip" else "read", name="Fresh eggs")
+    juno.wait_for_event("heard" if juno.way == "gossip" else "read", name="Fresh eggs")
     juno.end()
 
 

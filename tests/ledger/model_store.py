@@ -272,7 +272,7 @@ class ModelStore(MemoryEntries):
             kept = self.checkpoint(author)
             if kept is not None and kept.head.size >= heal.seq:
                 del self._checkpoints[author]
-            # A proof at a higher seq has one side in the abandoned branch.
+            # Drop a proof at a higher seq, because one of its entries is in the abandoned branch.
             if author in self._evidence and self._evidence[author].seq > heal.seq:
                 del self._evidence[author]
             self._roots.look_again(author)

@@ -231,7 +231,7 @@ class History:
         propose = self.taker.write(EntryType.PROPOSE, self.now_ms, refs, facts=tuple(facts))
         self.deals.append(Deal(propose, legs, commit_by, until))
 
-    def turns(  # noqa: PLR0912  # who may write what, case by case
+    def turns(  # noqa: PLR0912  # one case per step
         self, deal: Deal
     ) -> Iterator[Move]:
         """Yield a callable for each step that a party may honestly take next in this trade."""
@@ -380,8 +380,8 @@ class History:
             cheater.write(EntryType.RELEASE, self.now_ms, refs, stock, (0,))
             return cheater
         moves = [entry for entry in cheater.chain if carries_stock(entry)]
-        # An offer for an already opened lot always breaks the range rule, which hides other
-        # breaches.
+        # Rarely pick an offer entry. Altering one always breaks the range rule, which would hide
+        # violations of the other stock rules.
         bent = [at for at in moves if at.body.type != EntryType.OFFER or dice.random() < 0.1]
         lots = [lot for lot in cheater.lots if dice.random() < 0.9 or lot.closed]
         if not bent or not lots:
@@ -468,7 +468,7 @@ def replayed(history: History) -> set[bytes]:
     return guilty
 
 
-def replayed_trade(  # noqa: PLR0912  # the rules, one after the other
+def replayed_trade(  # noqa: PLR0912  # one branch per rule
     history: History, propose: Entry
 ) -> set[bytes]:
     every = [entry for writer in history.writers for entry in writer.chain]
@@ -588,11 +588,11 @@ class Ledger:
         for writer in history.writers:
             ends = {len(writer.chain), len(writer.chain) - 1}
             ends |= {at for at in range(1, len(writer.chain)) if history.dice.random() < 0.15}
-            self.bring(writer, writer.chain, ends)
+            self.ingest_chain(writer, writer.chain, ends)
         if history.branch and history.cheater:
-            self.bring(history.cheater, history.branch, {len(history.branch)})
+            self.ingest_chain(history.cheater, history.branch, {len(history.branch)})
 
-    def bring(self, writer: Writer, chain: list[Entry], ends: set[int]) -> None:
+    def ingest_chain(self, writer: Writer, chain: list[Entry], ends: set[int]) -> None:
         start = 0
         for end in sorted(ends - {0}):
             run = (*chain[start : end - 1], writer.signed(chain[end - 1]))

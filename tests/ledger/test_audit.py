@@ -52,7 +52,7 @@ class World:
         self.store = store or ModelStore()
         self.now_ms = NOW
 
-    def say(self, key: SigningKey, *drafts: Draft) -> list[Record]:
+    def append(self, key: SigningKey, *drafts: Draft) -> list[Record]:
         view = self.store.view([])
         head = self.store.head(key.public)
         if head is None:
@@ -74,14 +74,14 @@ class World:
 
     def offer(self, key: SigningKey, amount: int = 10) -> Record:
         draft = Draft(EntryType.OFFER, facts=(1, LATER), payload=b"\x80", move=OpenStock(amount))
-        return self.say(key, draft)[-1]
+        return self.append(key, draft)[-1]
 
     def trade(self, lot: Record, amount: int = 4) -> list[Record]:
         """Append and return the entries of a whole trade, from the proposal to both receipts."""
         offer = lot.entry
         lister, taker = offer.author, TAKER.public
         terms = Terms((LotTerms(offer.id, amount, Unit.PIECE, 100, "EUR"),))
-        (propose,) = self.say(
+        (propose,) = self.append(
             TAKER,
             Draft(
                 EntryType.PROPOSE,
@@ -94,7 +94,7 @@ class World:
         back, onward = (
             secret_hash(trade, *parties, SECRET) for parties in ((taker, lister), (lister, taker))
         )
-        (reserve,) = self.say(
+        (reserve,) = self.append(
             LISTER,
             Draft(
                 EntryType.RESERVE,
@@ -103,13 +103,13 @@ class World:
                 move=ReserveStock(offer.seq, amount),
             ),
         )
-        (confirm,) = self.say(
+        (confirm,) = self.append(
             TAKER, Draft(EntryType.CONFIRM, (trade, reserve.entry.id), (LATER, onward))
         )
-        (commit,) = self.say(
+        (commit,) = self.append(
             LISTER, Draft(EntryType.COMMIT, (trade, confirm.entry.id, reserve.entry.id))
         )
-        (handover,) = self.say(
+        (handover,) = self.append(
             LISTER,
             Draft(
                 EntryType.HANDOVER,
@@ -118,10 +118,12 @@ class World:
                 move=Resolve(offer.seq, reserve.entry.seq, amount, amount),
             ),
         )
-        (goods,) = self.say(
+        (goods,) = self.append(
             TAKER, Draft(EntryType.RECEIPT, (trade, handover.entry.id), (1, amount))
         )
-        (money,) = self.say(LISTER, Draft(EntryType.RECEIPT, (trade, handover.entry.id), (2, 100)))
+        (money,) = self.append(
+            LISTER, Draft(EntryType.RECEIPT, (trade, handover.entry.id), (2, 100))
+        )
         return [propose, reserve, confirm, commit, handover, goods, money]
 
     def audit(self, *, signatures: bool = False) -> Report:
@@ -161,7 +163,7 @@ def whole_trade(world: World) -> list[Record]:
 # --- honest ----------------------------------------------------------------------------
 
 
-def test_an_empty_ledger_is_clean() -> None:
+def test_an_empty_ledger_passes_the_audit() -> None:
     assert World().audit() == Report()
 
 
@@ -195,9 +197,9 @@ def test_a_random_history_of_valid_offers_and_trades_passes_the_audit(
             world.trade(lot, 1 + number % stock.remaining)
         elif step == "change" and not stock.closed and stock.remaining != number + 1:
             move = Change(stock.lot_seq, number + 1)
-            world.say(LISTER, Draft(EntryType.ADJUST, (lot.entry.id,), move=move))
+            world.append(LISTER, Draft(EntryType.ADJUST, (lot.entry.id,), move=move))
         elif step == "close" and not stock.closed:
-            world.say(LISTER, Draft(EntryType.CLOSE, (lot.entry.id,), move=Close(stock.lot_seq)))
+            world.append(LISTER, Draft(EntryType.CLOSE, (lot.entry.id,), move=Close(stock.lot_seq)))
     report = world.audit()
     assert report.findings == []
     assert report.exit_code is AuditExit.CLEAN
@@ -224,7 +226,7 @@ def test_the_default_audit_checks_one_signature_per_batch_of_entries_and_the_ful
 ):
     world = World()
     drafts = [Draft(FREE)] * 700
-    world.say(LISTER, *drafts)
+    world.append(LISTER, *drafts)
     assert world.audit().signatures == 3
     assert world.audit(signatures=True).signatures == 701
 
@@ -275,7 +277,7 @@ def test_the_default_audit_detects_every_flipped_bit_except_in_the_signatures_th
 
 def test_only_the_full_audit_detects_a_corrupt_signature_in_the_middle_of_a_chain() -> None:
     world = World()
-    records = world.say(LISTER, *[Draft(FREE)] * 5)
+    records = world.append(LISTER, *[Draft(FREE)] * 5)
     entry = records[2].entry
     swapped = Entry(bytes(64) + entry.raw[64:], entry.id, entry.body)
     replace(world.store, LISTER, 3, Record(swapped))
@@ -297,10 +299,11 @@ def test_the_audit_reports_a_flipped_bit_in_the_database_as_corruption(
     assert len(entries) == 4
     (number,) = store._fetch_row("SELECT number FROM authors")
     place = number << 32 | seq
-    (stored,) = store._fetch_row(f"SELECT {column} FROM entries WHERE place = ?", (place,))  # noqa: S608  # of two
+    # The column name is a test parameter, not user input.
+    (stored,) = store._fetch_row(f"SELECT {column} FROM entries WHERE place = ?", (place,))  # noqa: S608
     for bit in range(64 * 8 if column == "raw" else 0, 8 * len(stored), 11):
         store._all(
-            f"UPDATE entries SET {column} = ? WHERE place = ?",  # noqa: S608  # of two
+            f"UPDATE entries SET {column} = ? WHERE place = ?",  # noqa: S608  # constant column
             (flip(stored, bit), place),
         )
         report = world.audit()
@@ -389,9 +392,9 @@ def test_the_audit_reports_a_stock_table_that_disagrees_with_the_entries_as_corr
     assert world.audit().exit_code is AuditExit.CLEAN
 
 
-def test_a_vouch_index_that_disagrees_with_the_entries_is_corrupt() -> None:
+def test_the_audit_reports_a_vouch_index_that_disagrees_with_the_entries_as_corruption() -> None:
     world = World()
-    world.say(LISTER, Draft(EntryType.VOUCH, facts=(OTHER.public, 1)))
+    world.append(LISTER, Draft(EntryType.VOUCH, facts=(OTHER.public, 1)))
     assert world.audit().exit_code is AuditExit.CLEAN
     assert isinstance(world.store, ModelStore)
     world.store._vouches[LISTER.public] = {}
@@ -400,7 +403,7 @@ def test_a_vouch_index_that_disagrees_with_the_entries_is_corrupt() -> None:
     ]
 
 
-def test_a_trade_index_that_lacks_an_entry_is_corrupt() -> None:
+def test_the_audit_reports_a_trade_index_that_lacks_an_entry_as_corruption() -> None:
     world = World()
     propose = whole_trade(world)[1]
     assert isinstance(world.store, ModelStore)
@@ -411,7 +414,7 @@ def test_a_trade_index_that_lacks_an_entry_is_corrupt() -> None:
 # --- misbehaviour ----------------------------------------------------------------------
 
 
-def lie(key: SigningKey, after: Entry, **fields: object) -> Record:
+def dishonest_record(key: SigningKey, after: Entry, **fields: object) -> Record:
     """Sign an entry following `after` that an honest node would not write."""
     body = msgspec.structs.replace(
         after.body,
@@ -425,7 +428,7 @@ def lie(key: SigningKey, after: Entry, **fields: object) -> Record:
 
 
 def oversell(lot: Entry) -> Record:
-    return lie(
+    return dishonest_record(
         LISTER,
         lot,
         type=EntryType.ADJUST,
@@ -435,7 +438,7 @@ def oversell(lot: Entry) -> Record:
     )
 
 
-def test_the_audit_proves_overselling_in_a_stored_chain_with_two_entries() -> None:
+def test_the_audit_proves_overselling_by_citing_two_entries_of_a_stored_chain() -> None:
     world = World()
     lot = world.offer(LISTER).entry
     assert isinstance(world.store, ModelStore)
@@ -477,14 +480,14 @@ def test_the_audit_reports_stored_evidence_of_backdating_as_proven_misbehaviour(
     world: World,
 ) -> None:
     lot = world.offer(LISTER).entry
-    bad = lie(LISTER, lot, at_ms=lot.at_ms - 1, type=FREE, facts=(), stock=(), refs=())
+    bad = dishonest_record(LISTER, lot, at_ms=lot.at_ms - 1, type=FREE, facts=(), stock=(), refs=())
     world.store.commit([admit(world.store.view([bad]), [bad], SignatureCheck.EACH)], durable=False)
     report = world.audit()
     assert report.exit_code is AuditExit.PROVEN
     assert world.audit(signatures=True).exit_code is AuditExit.PROVEN
 
 
-def test_an_invalid_stored_proof_is_corrupt_and_accuses_nobody() -> None:
+def test_the_audit_reports_an_invalid_stored_proof_as_corruption_and_accuses_nobody() -> None:
     world = World()
     first, second = world.offer(LISTER).entry, world.offer(LISTER).entry
     for elements in (((first,), (second,)), ((first,), (first,)), ((first,),), ()):
@@ -501,8 +504,8 @@ def test_the_audit_proves_misbehaviour_by_a_seller_who_reserves_twice_for_one_tr
     lot = world.offer(LISTER)
     trade = world.trade(lot)
     propose, reserve = trade[0].entry, trade[1].entry
-    # A second reserve for the same lot and propose.
-    world.say(
+    # A second reserve entry for the same listing and proposal.
+    world.append(
         LISTER,
         Draft(
             EntryType.RESERVE,
@@ -516,19 +519,19 @@ def test_the_audit_proves_misbehaviour_by_a_seller_who_reserves_twice_for_one_tr
     assert {finding.author for finding in report.findings} == {LISTER.public}
 
 
-def test_terms_that_do_not_match_their_hash_are_proven_misbehaviour() -> None:
+def test_the_audit_reports_trade_terms_with_the_wrong_hash_as_proven_misbehaviour() -> None:
     world = World()
     lot = world.offer(LISTER).entry
     terms = Terms((LotTerms(lot.id, 1, Unit.PIECE, 100, "EUR"),))
     facts = (b"h" * 32, LATER, 1, 0, LATER)
     payload = encode_payload(Propose(terms, SALT))
-    world.say(TAKER, Draft(EntryType.PROPOSE, (lot.id,), facts, payload))
+    world.append(TAKER, Draft(EntryType.PROPOSE, (lot.id,), facts, payload))
     report = world.audit()
     assert report.exit_code is AuditExit.PROVEN
     assert report.findings[0].author == TAKER.public
 
 
-def test_using_another_devices_certificate_is_proven_misbehaviour() -> None:
+def test_the_audit_reports_the_use_of_another_devices_certificate_as_proven_misbehaviour() -> None:
     world = World()
     stolen = World.opening(TAKER)
     world.store.commit(
@@ -549,7 +552,7 @@ def test_the_exit_code_ranks_corruption_above_misbehaviour_above_gaps() -> None:
     lot = world.offer(LISTER).entry
     assert isinstance(world.store, ModelStore)
     world.store._chains[OTHER.public] = HeldChain()
-    world.say(TAKER, Draft(EntryType.RECEIPT, (b"p" * 32, b"h" * 32), (1, 1)))
+    world.append(TAKER, Draft(EntryType.RECEIPT, (b"p" * 32, b"h" * 32), (1, 1)))
     assert world.audit().exit_code is AuditExit.INCOMPLETE
     store_raw(world.store, oversell(lot))
     assert world.audit().exit_code is AuditExit.PROVEN
@@ -561,7 +564,7 @@ def test_the_exit_code_ranks_corruption_above_misbehaviour_above_gaps() -> None:
 
 def test_the_audit_lists_findings_up_to_a_limit_and_counts_the_rest() -> None:
     world = World()
-    world.say(LISTER, *[Draft(FREE, payload=b"\x80")] * (FINDINGS_MAX + 50))
+    world.append(LISTER, *[Draft(FREE, payload=b"\x80")] * (FINDINGS_MAX + 50))
     assert isinstance(world.store, ModelStore)
     for seq in range(2, FINDINGS_MAX + 52):
         held = world.store.record_at(LISTER.public, seq)

@@ -34,7 +34,7 @@ def texts(report: Report, severity: Severity) -> list[str]:
     return [finding.text for finding in report.findings if finding.severity is severity]
 
 
-def sealed(store: Stores) -> tuple[Author, Author]:
+def store_revoked_device(store: Stores) -> tuple[Author, Author]:
     """Store two devices of one user: a phone with an offer, and a laptop that revokes it."""
     phone, laptop = ANNA.device("phone"), ANNA.device("laptop")
     last = phone.offer(5)
@@ -55,7 +55,7 @@ def forked() -> tuple[Author, Author]:
 
 
 def test_a_revocation_is_reported_with_the_number_of_entries_after_it(store: Stores) -> None:
-    phone, _ = sealed(store)
+    phone, _ = store_revoked_device(store)
     report = audit(store, NOW_MS)
     assert report.exit_code is AuditExit.CLEAN
     assert (report.statements, report.seals, report.heals) == (1, 1, 0)
@@ -76,7 +76,7 @@ def test_the_audit_counts_a_confirmed_reservation_of_a_revoked_device_as_still_b
     assert (word.sealed_at, word.above, word.obliged) == (2, 1, 1)
 
 
-def test_a_resolved_fork_is_noted_and_accuses_nobody(store: Stores) -> None:
+def test_the_audit_notes_a_resolved_fork_without_accusing_anybody(store: Stores) -> None:
     kept, again = forked()
     take(store, [*kept.records, again.records[2]])
     assert audit(store, NOW_MS).exit_code is AuditExit.PROVEN
@@ -150,7 +150,7 @@ def test_a_malformed_revocation_or_fork_resolution_entry_is_noted_but_passes_the
 def test_the_audit_detects_derived_state_that_contradicts_the_signed_revocations(
     sqlite: SqliteStore, sql: str, found: str
 ) -> None:
-    sealed(sqlite)
+    store_revoked_device(sqlite)
     sqlite._all(sql)
     report = audit(sqlite, NOW_MS)
     assert report.exit_code is AuditExit.CORRUPT
@@ -181,7 +181,7 @@ def test_many_informational_audit_findings_do_not_crowd_out_proven_misbehaviour(
 # --- handovers -------------------------------------------------------------------------
 
 
-def held(*chains: Sequence[Entry]) -> MemoryStore:
+def store_with(*chains: Sequence[Entry]) -> MemoryStore:
     store = MemoryStore()
     for chain in chains:
         take(store, [Record(entry) for entry in chain])
@@ -191,7 +191,7 @@ def held(*chains: Sequence[Entry]) -> MemoryStore:
 def test_the_audit_counts_a_handover_with_the_correct_pickup_code_as_verified() -> None:
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.handover(1)
-    report = audit(held(deal.taker.chain, deal.listers[0].chain), NOW_MS)
+    report = audit(store_with(deal.taker.chain, deal.listers[0].chain), NOW_MS)
     assert (report.handovers, report.secrets) == (1, 1)
     assert report.exit_code is AuditExit.CLEAN
 
@@ -199,7 +199,7 @@ def test_the_audit_counts_a_handover_with_the_correct_pickup_code_as_verified() 
 def test_the_audit_reports_a_handover_with_a_wrong_pickup_code_as_unverified() -> None:
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.handover(1, secret=b"a guess, 16 byte")
-    report = audit(held(deal.taker.chain, deal.listers[0].chain), NOW_MS)
+    report = audit(store_with(deal.taker.chain, deal.listers[0].chain), NOW_MS)
     assert (report.handovers, report.secrets) == (1, 0)
     (noted,) = texts(report, Severity.NOTED)
     assert "does not count" in noted
@@ -209,8 +209,9 @@ def test_the_audit_is_incomplete_if_the_buyers_confirmation_of_a_trade_is_missin
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.handover(1)
     taker = deal.taker.chain[: deal.propose.seq]
-    report = audit(held(taker, deal.listers[0].chain), NOW_MS)
+    report = audit(store_with(taker, deal.listers[0].chain), NOW_MS)
     assert report.exit_code is AuditExit.INCOMPLETE
     assert (report.handovers, report.secrets) == (1, 0)
     (finding,) = report.findings
-    assert finding.entries == (deal.propose.id, deal.confirmed.id)  # type: ignore[union-attr]  # it agreed
+    # The trade has been confirmed, so `deal.confirmed` is not None.
+    assert finding.entries == (deal.propose.id, deal.confirmed.id)  # type: ignore[union-attr]

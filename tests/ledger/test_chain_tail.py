@@ -148,7 +148,7 @@ def test_entries_from_another_fork_branch_are_not_added_to_a_partial_chain(
     assert splice(store, ada, other.records[-6:]) is None
 
 
-def test_trimming_a_chain_keeps_the_users_trade_but_no_longer_lists_its_offer(
+def test_trimming_a_chain_keeps_the_entries_of_the_users_own_trade_but_unlists_its_offers(
     store: SqliteStore,
 ) -> None:
     ada, me, bo = writer("ada", 2), writer("me", 0), writer("bo", 0)

@@ -118,7 +118,7 @@ def test_cosignatures_and_their_times_survive_a_round_trip() -> None:
     assert cosigned_at(SIGNED.note, WITNESSES[0].verifier) is None
 
 
-def test_of_two_cosignatures_of_one_witness_the_newest_counts() -> None:
+def test_the_newest_of_two_cosignatures_by_one_witness_counts() -> None:
     key = WITNESSES[1]
     twice = COSIGNED.with_lines((key.cosign(SIGNED.head.text, AT_S + 90),))
     assert cosigned_at(twice.note, key.verifier) == AT_S + 90

@@ -21,7 +21,7 @@ def take(
     store.commit([admit(store.view(records), records, check)], durable=False)
 
 
-def noted(count: int) -> Author:
+def author_with_notes(count: int) -> Author:
     author = Author("ada")
     author.genesis()
     for _ in range(count):
@@ -39,7 +39,7 @@ def lacking(store: SqliteStore, after: int = 0, most: int = 99) -> list[bytes]:
 
 
 def test_missing_payloads_are_listed_until_they_arrive(store: SqliteStore) -> None:
-    ada = noted(6)
+    ada = author_with_notes(6)
     take(store, [*map(bare, ada.records[:5]), *ada.records[5:]])
     # The genesis has no payload.
     assert lacking(store) == [record.entry.id for record in ada.records[1:5]]
@@ -55,14 +55,14 @@ def test_missing_payloads_are_listed_until_they_arrive(store: SqliteStore) -> No
 def test_entries_cut_off_a_chain_are_no_longer_listed_as_missing_their_payload(
     store: SqliteStore,
 ) -> None:
-    ada = noted(6)
+    ada = author_with_notes(6)
     take(store, [*map(bare, ada.records[:5]), *ada.records[5:]])
     store.cut(ada.public, 2, "damaged")
     assert lacking(store) == [ada.records[1].entry.id]
 
 
 def test_corrupt_signatures_are_detected_and_replaced(store: SqliteStore) -> None:
-    ada = noted(9)
+    ada = author_with_notes(9)
     garbled = [
         Record(bare(held, bytes(64)).entry, held.salt, held.payload) if at % 2 else held
         for at, held in enumerate(ada.records[:9])
@@ -84,7 +84,7 @@ def test_corrupt_signatures_are_detected_and_replaced(store: SqliteStore) -> Non
 def test_signatures_are_checked_once_within_a_budget_and_again_if_refetched(
     store: SqliteStore,
 ) -> None:
-    ada, bo = noted(9), Author("bo")
+    ada, bo = author_with_notes(9), Author("bo")
     bo.genesis()
     take(store, ada.records)
     take(store, bo.records)
@@ -106,7 +106,7 @@ def test_signatures_are_checked_once_within_a_budget_and_again_if_refetched(
 
 
 def test_a_repair_accepts_only_a_valid_signature_and_a_matching_payload() -> None:
-    held = noted(1).records[1]
+    held = author_with_notes(1).records[1]
     good = held.entry.raw[:SIGNATURE_BYTES]
     garbled = bare(held, bytes(64))
     payload = b"\x80"

@@ -47,7 +47,7 @@ def test_a_revoked_devices_new_entries_are_refused_and_its_listings_are_hidden(
     phone.offer(7)
     phone.note()
     assert take(store, phone.records[2:]) == [Frozen, Frozen]
-    assert store.head(phone.public).seq == 2  # type: ignore[union-attr]  # it is held
+    assert store.head(phone.public).seq == 2  # type: ignore[union-attr]  # the chain is stored
     assert store.sealed() == {phone.public: 2}
     assert store.frozen() == {}
     assert lot_ids(store) == []
@@ -114,7 +114,7 @@ def test_an_anonymous_device_is_revoked_by_a_root_key_that_proves_its_ownership(
     assert [one.key for one in store.devices(ANNA.root.public)] == sorted(
         [trip.public, laptop.public]
     )
-    # Once the opening is known, a plain revocation at an earlier seq also counts.
+    # Once ownership is proven, a revocation at an earlier seq counts without its own proof.
     store.add_statement(ANNA.seal(trip.records[0]))
     assert store.sealed() == {trip.public: 1}
     assert audit(store, NOW_MS).exit_code is AuditExit.CLEAN
@@ -141,7 +141,7 @@ def test_an_anonymous_device_is_not_revoked_with_an_invalid_proof_of_ownership(
     assert store.person_of(shown.public) == BO.root.public
     trip.note()
     assert take(store, trip.records[1:]) == [Append]
-    # An opening is valid for one device only.
+    # A proof of ownership is valid for one device only.
     assert store.add_statement(ANNA.seal(other.records[0], ANNA.opening(other)))
     assert store.sealed() == {other.public: 1}
 
@@ -169,7 +169,7 @@ def test_entries_stored_before_the_revocation_arrived_stay_but_their_listings_ar
     assert len(lot_ids(store)) == 2
     store.add_statement(ANNA.seal(first))
     assert lot_ids(store) == []
-    assert store.head(phone.public).seq == 3  # type: ignore[union-attr]  # it is held
+    assert store.head(phone.public).seq == 3  # type: ignore[union-attr]  # it is stored
 
 
 def test_a_malformed_or_forged_revocation_is_ignored_and_does_not_freeze_the_chain(
@@ -196,7 +196,7 @@ def test_a_revocation_takes_effect_when_its_payload_arrives(store: SqliteStore) 
 
 
 # --- obligations ----------------------------------------------------------------------------
-class Debt:
+class RevokedReservation:
     """A confirmed reservation, and a backdated revocation of the device that made it."""
 
     def __init__(self, taker: Author) -> None:
@@ -217,7 +217,7 @@ class Debt:
 def test_a_revoked_devices_reservation_is_accepted_if_another_person_confirmed_it(
     store: SqliteStore, check: SignatureCheck
 ) -> None:
-    debt = Debt(BO.device("phone"))
+    debt = RevokedReservation(BO.device("phone"))
     store.add_statement(debt.seal)
     take(store, [*debt.taker.records, *debt.phone.records[:2]])
     debt.phone.note()
@@ -231,7 +231,7 @@ def test_a_revoked_devices_reservation_is_accepted_if_another_person_confirmed_i
 def test_a_revoked_devices_reservation_is_refused_until_the_buyers_confirmation_arrives(
     store: SqliteStore,
 ) -> None:
-    debt = Debt(BO.device("phone"))
+    debt = RevokedReservation(BO.device("phone"))
     store.add_statement(debt.seal)
     take(store, [*debt.taker.records[:-1], *debt.phone.records[:2]])
     assert take(store, debt.phone.records[2:]) == [Frozen, Frozen]
@@ -242,14 +242,14 @@ def test_a_revoked_devices_reservation_is_refused_until_the_buyers_confirmation_
 def test_a_revoked_devices_reservation_is_refused_if_only_the_same_user_confirmed_it(
     store: SqliteStore,
 ) -> None:
-    debt = Debt(ANNA.device("laptop"))
+    debt = RevokedReservation(ANNA.device("laptop"))
     store.add_statement(debt.seal)
     take(store, [*debt.taker.records, *debt.phone.records[:2]])
     assert take(store, debt.phone.records[2:]) == [Frozen, Frozen]
 
 
-def test_only_a_trade_entry_that_another_person_references_survives_a_revocation() -> None:
-    debt = Debt(BO.device("phone"))
+def test_a_revoked_devices_entry_stands_only_if_it_is_a_trade_step_cited_by_another_user() -> None:
+    debt = RevokedReservation(BO.device("phone"))
     reserve, confirm = debt.reserve.entry, debt.confirm.entry
     people = {debt.phone.public: b"anna", debt.taker.public: b"bo"}
     assert stands(reserve, [confirm], people.__getitem__)
@@ -298,7 +298,7 @@ def test_a_store_with_the_abandoned_branch_switches_to_the_kept_one(store: Sqlit
     laptop = ANNA.device("laptop")
     state(laptop, ANNA.heal(kept.records[2]))
     take(store, laptop.records)
-    assert store.head(kept.public).seq == 2  # type: ignore[union-attr]  # it is held
+    assert store.head(kept.public).seq == 2  # type: ignore[union-attr]  # it is stored
     assert take(store, kept.records[2:], SignatureCheck.RUNS) == [Append, Append]
     assert ids(store.log(kept.public, None, 9)[::-1]) == ids(kept.records)
     assert store.frozen() == {}
@@ -362,7 +362,7 @@ def test_a_trade_entry_found_later_in_the_abandoned_branch_voids_the_resolution(
     assert store.frozen() == {kept.public: 6}
 
 
-def test_a_second_fork_of_the_kept_branch_freezes_again(store: SqliteStore) -> None:
+def test_a_second_fork_in_the_kept_branch_freezes_the_chain_again(store: SqliteStore) -> None:
     kept, abandoned = forked()
     take(store, kept.records)
     take(store, abandoned.records[2:3])

@@ -41,9 +41,10 @@ BOUGHT = claim(b"maker", head=b"later", left=SOLD)
         (claim(b"ann", BIKE), claim(b"ben", Product(name="Cycle"), copy_of=b"ann"), True),
     ],
 )
-def test_of_two_claims_to_the_same_item_only_one_with_better_provenance_prevails(
+def test_of_two_rival_claims_to_an_item_at_most_one_prevails(
     one: Claim, other: Claim, *, stands: bool
 ) -> None:
+    """A claim prevails only if it has the better provenance."""
     assert are_rivals(one, other)
     assert are_rivals(other, one)
     assert (stands_against(one, other), stands_against(other, one)) == (stands, False)

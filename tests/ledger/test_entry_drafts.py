@@ -39,7 +39,7 @@ class Chain:
     def __init__(self) -> None:
         self.store = MemoryStore()
 
-    def say(self, *drafts: Draft, at_ms: int = NOW_MS) -> list[Record]:
+    def append(self, *drafts: Draft, at_ms: int = NOW_MS) -> list[Record]:
         records = compose(KEY, self.store, drafts, at_ms, lambda size: b"s" * size)
         self.store.commit([admit(self.store, records, SignatureCheck.EACH)], durable=True)
         return records
@@ -75,12 +75,12 @@ def handover(reserve_seq: int, reserved: int, handed: int) -> Draft:
 @pytest.fixture
 def chain() -> Chain:
     found = Chain()
-    found.say(GENESIS, offer())
+    found.append(GENESIS, offer())
     return found
 
 
 def test_entries_are_linked_numbered_and_signed() -> None:
-    records = Chain().say(GENESIS, offer(), offer())
+    records = Chain().append(GENESIS, offer(), offer())
     assert [record.entry.seq for record in records] == [1, 2, 3]
     assert [record.entry.body.prev for record in records[1:]] == [
         record.entry.id for record in records[:2]
@@ -89,20 +89,20 @@ def test_entries_are_linked_numbered_and_signed() -> None:
 
 
 def test_entry_times_do_not_decrease_when_the_clock_goes_back(chain: Chain) -> None:
-    (record,) = chain.say(offer(), at_ms=NOW_MS - 5000)
+    (record,) = chain.append(offer(), at_ms=NOW_MS - 5000)
     assert record.entry.at_ms == NOW_MS
 
 
-def test_each_stock_operation_updates_the_amounts(chain: Chain) -> None:
-    chain.say(chain.reserve(4))
+def test_each_stock_operation_updates_the_listings_stock_amounts(chain: Chain) -> None:
+    chain.append(chain.reserve(4))
     assert chain.left() == (6, 4)
-    chain.say(chain.release(3, 4))
+    chain.append(chain.release(3, 4))
     assert chain.left() == (10, 0)
-    chain.say(chain.reserve(4), handover(5, 4, 3))
+    chain.append(chain.reserve(4), handover(5, 4, 3))
     assert chain.left() == (7, 0)
-    chain.say(chain.step(EntryType.ADJUST, Change(2, 20)))
+    chain.append(chain.step(EntryType.ADJUST, Change(2, 20)))
     assert chain.left() == (20, 0)
-    chain.say(chain.step(EntryType.CLOSE, Close(2)))
+    chain.append(chain.step(EntryType.CLOSE, Close(2)))
     assert chain.left() == (0, 0)
 
 
@@ -110,28 +110,28 @@ def test_two_drafts_that_together_reserve_more_than_the_stock_are_both_refused(
     chain: Chain,
 ) -> None:
     with pytest.raises(RefusedError, match="4 available, 5 requested"):
-        chain.say(chain.reserve(6), chain.reserve(5))
+        chain.append(chain.reserve(6), chain.reserve(5))
     assert chain.left() == (10, 0)
 
 
 def test_a_draft_that_breaks_the_stock_rule_is_refused(chain: Chain) -> None:
     with pytest.raises(RefusedError, match="not a listing from this device"):
-        chain.say(chain.step(EntryType.ADJUST, Change(9, 1)))
+        chain.append(chain.step(EntryType.ADJUST, Change(9, 1)))
     with pytest.raises(RefusedError, match="already has that quantity"):
-        chain.say(chain.step(EntryType.ADJUST, Change(2, 10)))
-    chain.say(chain.reserve(4), chain.reserve(4), handover(3, 4, 4))
+        chain.append(chain.step(EntryType.ADJUST, Change(2, 10)))
+    chain.append(chain.reserve(4), chain.reserve(4), handover(3, 4, 4))
     with pytest.raises(RefusedError, match="would break a stock rule"):
-        chain.say(handover(3, 4, 4))
+        chain.append(handover(3, 4, 4))
     assert chain.left() == (2, 4)
 
 
 def test_a_listing_cannot_be_closed_while_reserved_or_used_after_closing(chain: Chain) -> None:
-    chain.say(chain.reserve(4))
+    chain.append(chain.reserve(4))
     with pytest.raises(RefusedError, match=r"reserved \(4\)"):
-        chain.say(chain.step(EntryType.CLOSE, Close(2)))
-    chain.say(chain.release(3, 4), chain.step(EntryType.CLOSE, Close(2)))
+        chain.append(chain.step(EntryType.CLOSE, Close(2)))
+    chain.append(chain.release(3, 4), chain.step(EntryType.CLOSE, Close(2)))
     with pytest.raises(RefusedError, match="This listing has ended"):
-        chain.say(chain.reserve(1))
+        chain.append(chain.reserve(1))
 
 
 @pytest.mark.parametrize(
@@ -146,14 +146,14 @@ def test_a_listing_cannot_be_closed_while_reserved_or_used_after_closing(chain: 
 )
 def test_an_unencodable_draft_raises_a_usage_error(chain: Chain, draft: Draft) -> None:
     with pytest.raises(UsageError, match="Could not create a valid ledger entry"):
-        chain.say(draft)
+        chain.append(draft)
 
 
 def test_a_forked_chain_cannot_be_extended(chain: Chain) -> None:
     other = Chain()
-    other.say(GENESIS, offer(11))
+    other.append(GENESIS, offer(11))
     fork = other.store.record_at(KEY.public, 2)
     assert fork is not None
     chain.store.commit([admit(chain.store, [fork], SignatureCheck.EACH)], durable=True)
     with pytest.raises(RefusedError, match="can no longer add entries"):
-        chain.say(offer())
+        chain.append(offer())

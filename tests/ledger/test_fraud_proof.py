@@ -391,7 +391,7 @@ def test_every_trade_breach_yields_a_self_contained_proof(rule: str) -> None:
             verify_proof(Proof(ProofKind.TRADE, rule, found[rule].elements, rest))
 
 
-def test_omitting_the_entry_that_justifies_a_release_does_not_make_a_valid_proof() -> None:
+def test_a_fraud_proof_cannot_frame_a_seller_by_omitting_the_reason_for_its_release() -> None:
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     cancel = deal.cancel(at_ms=CONFIRM_BY + 1)
     release = deal.release(1, cancel.id, at_ms=CONFIRM_BY + 2)
@@ -408,7 +408,7 @@ def test_omitting_the_entry_that_justifies_a_release_does_not_make_a_valid_proof
                 verify_proof(proof)
 
 
-def test_a_proof_of_a_trade_rule_violation_yields_no_evidence_for_freezing_the_chain() -> None:
+def test_a_proof_of_a_trade_rule_violation_does_not_freeze_the_authors_chain() -> None:
     (proof,) = trade_proofs(deals()["released after commit"])
     assert evidence_of(proof) is None
     assert survives(proof, 1, named("kept"))

@@ -307,7 +307,7 @@ def test_resolving_a_fork_unfreezes_a_chain_that_was_frozen_for_conflicting_chec
         store.close()
 
 
-def test_evidence_whose_seq_differs_from_its_proof_is_invalid() -> None:
+def test_stored_fork_evidence_with_the_wrong_seq_yields_no_proof() -> None:
     evidence = evidence_of(fork(root_claim(HONEST, 5), root_claim(LYING, 5)))
     assert evidence is not None
     wrong = Evidence(evidence.author, 4, evidence.proof, evidence.rule, (), evidence.claims)

@@ -23,7 +23,9 @@ OFFER, REQUEST = 0, 1
 HERE, THERE = 0x881F1D4887FFFFF, 0x881F1D4A95FFFFF
 
 
-def said(number: int, name: str, *, side: int = OFFER, cell: int = HERE, text: str = "") -> LotText:
+def listing_text(
+    number: int, name: str, *, side: int = OFFER, cell: int = HERE, text: str = ""
+) -> LotText:
     return LotText(
         number.to_bytes(32, "big"), side, cell, name, "Bosch", "fluids/brake-fluid", text
     )
@@ -34,10 +36,10 @@ def index() -> TextIndex:
     made = TextIndex(None)
     made.put(
         [
-            said(1, "Bremsflüssigkeit DOT 4"),
-            said(2, "Brake fluid, DOT-4, half a quart"),
-            said(3, "Straßenkarte", text="Besides: 'brake' \"fluid\""),
-            said(4, "Brake fluid", side=REQUEST),
+            listing_text(1, "Bremsflüssigkeit DOT 4"),
+            listing_text(2, "Brake fluid, DOT-4, half a quart"),
+            listing_text(3, "Straßenkarte", text="Besides: 'brake' \"fluid\""),
+            listing_text(4, "Brake fluid", side=REQUEST),
         ]
     )
     return made
@@ -95,7 +97,7 @@ def test_query_syntax_characters_cause_no_error(index: TextIndex, typed: str) ->
 @given(st.text(alphabet=st.characters(), max_size=60))
 def test_arbitrary_text_can_be_indexed_and_searched(typed: str) -> None:
     index = TextIndex(None)
-    index.put([said(1, typed or "?")])
+    index.put([listing_text(1, typed or "?")])
     index.find(OFFER, typed, 10)
     query = full_text_query(typed)
     assert query is None or len(query) <= 20 * TEXT_QUERY_MAX
@@ -107,7 +109,7 @@ def test_arbitrary_text_can_be_indexed_and_searched(typed: str) -> None:
 )
 def test_a_listing_is_found_by_the_words_of_its_name_or_a_prefix(words: list[str]) -> None:
     index = TextIndex(None)
-    index.put([said(1, " ".join(words))])
+    index.put([listing_text(1, " ".join(words))])
     assert found(index, " ".join(reversed(words))) == {1}
     assert found(index, words[-1][:1]) == {1}
     index.close()
@@ -121,9 +123,9 @@ def test_a_standalone_symbol_is_treated_as_a_separator(index: TextIndex) -> None
 def test_indexing_a_listing_twice_stores_it_once_and_dropping_it_removes_it(
     index: TextIndex,
 ) -> None:
-    index.put([said(2, "Brake fluid"), said(2, "Brake fluid")])
+    index.put([listing_text(2, "Brake fluid"), listing_text(2, "Brake fluid")])
     assert found(index, "quart") == {2}
-    index.drop([said(2, "").id, bytes(32)])
+    index.drop([listing_text(2, "").id, bytes(32)])
     assert found(index, "quart") == set()
     assert len(index.ids()) == 3 * 32
 
@@ -134,9 +136,9 @@ def test_a_result_over_the_limit_is_marked_as_truncated(index: TextIndex) -> Non
 
 
 def test_a_search_can_be_restricted_to_one_cell(index: TextIndex) -> None:
-    index.put([said(8, "Brake pads", cell=THERE)])
+    index.put([listing_text(8, "Brake pads", cell=THERE)])
     (number,) = index.find_at(OFFER, "brake", THERE, 10)
-    assert index.ids_of([number, number + 1]) == {number: said(8, "").id}
+    assert index.ids_of([number, number + 1]) == {number: listing_text(8, "").id}
     assert index.find(OFFER, "pads", 10).cells == [THERE]
     assert index.find_at(OFFER, "brake", 1, 10) == []
 
@@ -144,10 +146,10 @@ def test_a_search_can_be_restricted_to_one_cell(index: TextIndex) -> None:
 def test_the_index_survives_a_restart(tmp_path: Path) -> None:
     path = tmp_path / "words.db"
     index = TextIndex(path)
-    index.put([said(1, "Brake fluid")])
+    index.put([listing_text(1, "Brake fluid")])
     index.close()
     index = TextIndex(path)
-    index.put([said(2, "Brake pads", cell=THERE)])
+    index.put([listing_text(2, "Brake pads", cell=THERE)])
     assert found(index, "brake") == {1, 2}
     index.close()
 
@@ -155,10 +157,10 @@ def test_the_index_survives_a_restart(tmp_path: Path) -> None:
 def test_wiping_a_listing_leaves_none_of_its_words_in_the_file(tmp_path: Path) -> None:
     path = tmp_path / "words.db"
     index = TextIndex(path)
-    index.put([said(1, "Unforgettable"), said(2, "Harmless")])
-    index.put([said(3, "Unspeakable")])
-    index.drop([said(3, "").id])
-    index.drop([said(1, "").id, said(3, "").id], wiped=True)
+    index.put([listing_text(1, "Unforgettable"), listing_text(2, "Harmless")])
+    index.put([listing_text(3, "Unspeakable")])
+    index.drop([listing_text(3, "").id])
+    index.drop([listing_text(1, "").id, listing_text(3, "").id], wiped=True)
     for file in tmp_path.iterdir():
         raw = file.read_bytes()
         assert b"forgettable" not in raw
@@ -174,7 +176,7 @@ def test_an_invalid_index_file_is_recreated(tmp_path: Path, raw: bytes) -> None:
     path = tmp_path / "words.db"
     path.write_bytes(raw)
     index = TextIndex(path)
-    index.put([said(1, "Brake fluid")])
+    index.put([listing_text(1, "Brake fluid")])
     assert found(index, "brake") == {1}
     index.close()
 
@@ -185,7 +187,7 @@ def test_a_corrupt_index_raises_only_local_errors_and_works_after_clearing(
 ) -> None:
     path = tmp_path / "words.db"
     index = TextIndex(path)
-    index.put([said(number, f"Brake fluid {number}") for number in range(2_000)])
+    index.put([listing_text(number, f"Brake fluid {number}") for number in range(2_000)])
     index.close()
     raw = bytearray(path.read_bytes())
     at = int(part * len(raw))
@@ -194,10 +196,10 @@ def test_a_corrupt_index_raises_only_local_errors_and_works_after_clearing(
     index = TextIndex(path)
     with suppress(LocalError):
         index.find(OFFER, "brake", 3_000)
-        index.put([said(5_000, "Brake")])
-        index.drop([said(7, "").id], wiped=True)
+        index.put([listing_text(5_000, "Brake")])
+        index.drop([listing_text(7, "").id], wiped=True)
     index.clear()
-    index.put([said(1, "Brake fluid")])
+    index.put([listing_text(1, "Brake fluid")])
     assert found(index, "brake") == {1}
     index.close()
 

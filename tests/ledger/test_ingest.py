@@ -116,7 +116,7 @@ def test_entries_that_arrive_after_a_gap_report_the_missing_range_of_the_chain(
     assert batch.outcomes == [Missing(ada.public, 4, 5), Missing(ada.public, 4, 6)]
 
 
-def test_an_unknown_chain_first_seen_midway_is_missing_from_seq_1(
+def test_an_entry_from_the_middle_of_an_unknown_chain_reports_all_earlier_entries_as_missing(
     store: MemoryStore, ada: Author
 ) -> None:
     assert take(store, ada.records[5:6]).outcomes == [Missing(ada.public, 1, 5)]
@@ -153,7 +153,9 @@ def test_no_further_entries_of_a_frozen_author_are_appended(
     assert len(store.log(ada.public, None, 100)) == 8
 
 
-def test_an_earlier_fork_replaces_the_proof_of_a_later_one(store: MemoryStore, ada: Author) -> None:
+def test_evidence_of_an_earlier_fork_replaces_the_evidence_of_a_later_one(
+    store: MemoryStore, ada: Author
+) -> None:
     take(store, ada.records)
     for at in (8, 3, 5):
         other = ada.fork(at)
@@ -173,7 +175,7 @@ def test_a_fork_is_detected_when_both_branches_arrive_in_the_same_frame(
     assert store.frozen() == {ada.public: 5}
 
 
-def test_an_entry_that_links_to_an_unknown_predecessor_reports_it_as_missing(
+def test_an_entry_that_links_to_an_unknown_predecessor_reports_the_predecessor_as_missing(
     store: MemoryStore, ada: Author
 ) -> None:
     other = ada.fork(5)

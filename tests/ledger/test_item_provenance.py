@@ -83,7 +83,7 @@ def test_random_histories_conserve_amounts_and_never_have_two_owners(
         assert checked.life.owners == len(checked.owners)
 
 
-def lies_of(owners: list[Owner], few: int) -> Counter[str]:
+def count_false_claims(owners: list[Owner], few: int) -> Counter[str]:
     """Count false ownership claims by rule, asserting that at most `few` entries prove each."""
     entries = {entry.id: entry for entry in everything(owners)}
     found = title_lies(entries.values())
@@ -106,14 +106,14 @@ def test_an_item_sold_twice_is_proven_by_both_handovers(people: list[Owner]) -> 
     hand_over(ann, ben, thing, 946)
     assert not title_lies(everything(people))
     hand_over(ann, cem, thing, 1)
-    assert lies_of(people, 5) == {"handed on more than there was": 1}
+    assert count_false_claims(people, 5) == {"handed on more than there was": 1}
 
 
 def test_offering_another_persons_item_is_proven_false(people: list[Owner]) -> None:
     ann, ben, *_ = people
     thing = ann.publish(ann.register(1))
     ben.party.offer(1, thing.id)
-    assert lies_of(people, 2) == {"offers what is another's": 1}
+    assert count_false_claims(people, 2) == {"offers what is another's": 1}
 
 
 def test_a_claim_without_a_matching_handover_is_proven_false(people: list[Owner]) -> None:
@@ -124,7 +124,10 @@ def test_a_claim_without_a_matching_handover_is_proven_false(people: list[Owner]
     cem.party.write(EntryType.THING, (handover.id,), facts=facts)
     ben.party.write(EntryType.THING, (handover.id,), facts=(*facts[:2], 474))
     dot.party.write(EntryType.THING, (bottle.life.thing,), facts=facts)
-    assert lies_of(people, 3) == {"was handed nothing": 1, "has more than was handed over": 1}
+    assert count_false_claims(people, 3) == {
+        "was handed nothing": 1,
+        "has more than was handed over": 1,
+    }
 
 
 def test_items_delivered_together_by_a_carrier_keep_their_own_histories(
@@ -162,7 +165,7 @@ def test_a_handover_entry_without_an_agreed_trade_transfers_no_ownership(
     history = read_history(ben.shows(got, ben.publish(got)))
     with pytest.raises(RemoteError):
         check(history)
-    assert lies_of(people, 3) == {"was handed nothing": 1}
+    assert count_false_claims(people, 3) == {"was handed nothing": 1}
 
 
 def test_a_copied_item_is_detected_as_a_duplicate(people: list[Owner]) -> None:
@@ -170,10 +173,12 @@ def test_a_copied_item_is_detected_as_a_duplicate(people: list[Owner]) -> None:
     bottle = ann.register(946)
     ann.publish(bottle)
     ben.publish(Held([*bottle.steps]))
-    assert lies_of(people, 2) == {"one of them has copied it": 1}
+    assert count_false_claims(people, 2) == {"one of them has copied it": 1}
 
 
-def test_merging_a_purchase_with_more_stock_is_not_a_false_claim(people: list[Owner]) -> None:
+def test_merging_a_purchased_item_with_the_buyers_own_stock_is_not_a_false_ownership_claim(
+    people: list[Owner],
+) -> None:
     ann, ben, cem, _ = people
     got = give(ann, ben, ann.register(500), 500)
     ben.merge(got, ben.register(446))
@@ -241,7 +246,7 @@ def test_an_audit_reports_an_item_sold_twice(people: list[Owner]) -> None:
     ]
 
 
-def test_the_audit_only_notes_an_ownership_claim_that_may_be_from_the_owners_other_device(
+def test_an_ownership_claim_that_may_come_from_the_owners_other_device_is_only_an_audit_note(
     people: list[Owner],
 ) -> None:
     ann, ben, later, _ = people

@@ -190,7 +190,7 @@ def test_the_roots_match_the_certificate_transparency_vectors() -> None:
 
 
 @pytest.mark.parametrize(("leaf", "size", "proof"), CT_INCLUSION)
-def test_the_reference_inclusion_proofs_are_made_and_verify(
+def test_generated_inclusion_proofs_match_the_reference_vectors_and_verify(
     leaf: int, size: int, proof: tuple[str, ...]
 ) -> None:
     hashes = tuple(map(b64decode, proof))
@@ -199,7 +199,7 @@ def test_the_reference_inclusion_proofs_are_made_and_verify(
 
 
 @pytest.mark.parametrize(("old", "size", "proof"), CT_CONSISTENCY)
-def test_the_reference_consistency_proofs_are_made_and_verify(
+def test_generated_consistency_proofs_match_the_reference_vectors_and_verify(
     old: int, size: int, proof: tuple[str, ...]
 ) -> None:
     hashes = tuple(map(b64decode, proof))
@@ -208,7 +208,7 @@ def test_the_reference_consistency_proofs_are_made_and_verify(
     assert is_consistent(old, size, old_root, root, hashes)
 
 
-def test_node_and_leaf_hashes_are_domain_separated() -> None:
+def test_merkle_node_and_leaf_hashes_are_domain_separated() -> None:
     left, right = CT[:2]
     assert node_hash(left, right) == bytes.fromhex(CT_ROOTS[2])
     assert node_hash(left, right) != entry_id(left + right)

@@ -34,7 +34,7 @@ WISH = Request(
 )
 
 
-def held(author: Author) -> MemoryStore:
+def store_with(author: Author) -> MemoryStore:
     store = MemoryStore()
     store.commit([admit(store, author.records, SignatureCheck.EACH)], durable=False)
     return store
@@ -46,7 +46,7 @@ def test_an_open_listing_has_its_offer_and_remaining_stock() -> None:
     offer = ada.offer(1000, payload=encode_payload(MILK))
     ada.reserve(offer, 473)
     skipped = Skipped()
-    (lot,) = open_lots(held(ada).open_lots(NOW_MS), skipped)
+    (lot,) = open_lots(store_with(ada).open_lots(NOW_MS), skipped)
     assert lot.offer == MILK
     assert (lot.id, lot.author, lot.seq) == (offer.entry.id, ada.public, 2)
     assert (lot.remaining, lot.reserved) == (527, 473)
@@ -58,7 +58,7 @@ def test_an_open_request_has_its_payload_and_expiry() -> None:
     ada = Author("ada")
     ada.genesis()
     wanted = ada.request(payload=encode_payload(WISH))
-    (request,) = open_requests(held(ada).open_requests(NOW_MS), Skipped())
+    (request,) = open_requests(store_with(ada).open_requests(NOW_MS), Skipped())
     assert request.request == WISH
     assert (request.id, request.until_ms) == (wanted.entry.id, UNTIL_MS)
 
@@ -70,7 +70,7 @@ def test_unreadable_payloads_are_skipped_and_counted() -> None:
         ada.offer(5, payload=payload)
         ada.request(payload=payload)
     good = ada.offer(5, payload=encode_payload(MILK))
-    store = held(ada)
+    store = store_with(ada)
     lots, requests = Skipped(), Skipped()
     # A request payload also decodes as an offer, because unknown fields are ignored.
     found = [lot.id for lot in open_lots(store.open_lots(NOW_MS), lots)]

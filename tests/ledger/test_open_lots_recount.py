@@ -63,6 +63,8 @@ def test_a_recount_detects_an_altered_or_removed_entry_and_invalid_signatures(
     assert _counted(seller, forged).fault is CountFault.DAMAGED
 
 
-def test_wrong_sums_signed_by_the_author_are_reported_as_false(seller: Author) -> None:
+def test_a_recount_reports_wrong_stock_totals_signed_by_the_author_as_a_false_statement(
+    seller: Author,
+) -> None:
     replace_stock(seller, -1, remaining=700)
     assert _counted(seller, _stored(seller.records)).fault is CountFault.FALSE

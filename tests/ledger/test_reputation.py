@@ -24,7 +24,7 @@ def key(name: str) -> bytes:
     return name.encode().ljust(32)
 
 
-def dealt(*pairs: tuple[str, str]) -> Dealings:
+def settled_trades(*pairs: tuple[str, str]) -> Dealings:
     found = Dealings()
     for number, (giver, receiver) in enumerate(pairs):
         trade = number.to_bytes(32, "big")
@@ -32,7 +32,7 @@ def dealt(*pairs: tuple[str, str]) -> Dealings:
     return found
 
 
-def seen(
+def reputation_view(
     dealings: Dealings,
     vouches: dict[str, Sequence[str]] | None = None,
     false: Sequence[str] = (),
@@ -47,46 +47,53 @@ def seen(
 
 
 def test_a_direct_trade_partner_has_full_trust_and_their_partner_has_an_eighth() -> None:
-    trust = seen(dealt(("me", "ben"), ("ben", "cleo"))).trust
+    trust = reputation_view(settled_trades(("me", "ben"), ("ben", "cleo"))).trust
     assert trust[key("ben")] == WHOLE
-    # Ben passes on half, split between his two partners, and halved again for a single path.
+    # The direct partner passes on half of his trust, split between his two partners. It is halved
+    # again because there is only one path.
     assert trust[key("cleo")] == WHOLE // 8
 
 
 def test_a_second_trade_with_the_same_person_does_not_change_trust() -> None:
-    once = seen(dealt(("me", "ben"), ("ben", "cleo")))
-    often = seen(dealt(("me", "ben"), ("ben", "cleo"), ("ben", "cleo"), ("me", "ben")))
+    once = reputation_view(settled_trades(("me", "ben"), ("ben", "cleo")))
+    often = reputation_view(
+        settled_trades(("me", "ben"), ("ben", "cleo"), ("ben", "cleo"), ("me", "ben"))
+    )
     assert once == often
 
 
 def test_two_trust_paths_give_more_than_twice_the_trust_of_one() -> None:
-    one = seen(dealt(("me", "ben"), ("me", "ann"), ("ben", "cleo")))
-    two = seen(dealt(("me", "ben"), ("me", "ann"), ("ben", "cleo"), ("ann", "cleo")))
+    one = reputation_view(settled_trades(("me", "ben"), ("me", "ann"), ("ben", "cleo")))
+    two = reputation_view(
+        settled_trades(("me", "ben"), ("me", "ann"), ("ben", "cleo"), ("ann", "cleo"))
+    )
     assert two.trust[key("cleo")] == 4 * one.trust[key("cleo")]
 
 
-def test_a_vouch_extends_trust_paths_but_gives_the_vouched_user_no_trust() -> None:
-    found = seen(dealt(("ben", "cleo")), {"me ": ["ben"], "me": ["ben", "dora"]})
+def test_a_vouch_gives_trust_to_the_vouched_users_trade_partners_but_not_to_that_user() -> None:
+    found = reputation_view(
+        settled_trades(("ben", "cleo")), {"me ": ["ben"], "me": ["ben", "dora"]}
+    )
     assert key("dora") not in found.trust
     assert found.steps[key("dora")] == 1
     assert found.trust[key("cleo")] > 0
 
 
 def test_a_proven_cheater_has_no_trust_and_passes_none_on() -> None:
-    found = seen(dealt(("me", "ben"), ("ben", "cleo")), false=["ben"])
+    found = reputation_view(settled_trades(("me", "ben"), ("ben", "cleo")), false=["ben"])
     assert found == TrustView()
 
 
 def test_a_user_who_traded_only_with_strangers_has_partners_but_no_trust() -> None:
-    dealings = dealt(("x", "y"))
-    found = reputation(key("x"), dealings, seen(dealings))
+    dealings = settled_trades(("x", "y"))
+    found = reputation(key("x"), dealings, reputation_view(dealings))
     assert (found.trust, found.steps) == (0, None)
     assert [partner.author for partner in found.partners] == [key("y")]
 
 
 def test_a_users_reputation_lists_trade_partners_with_trade_counts_and_dates() -> None:
-    dealings = dealt(("ben", "cleo"), ("me", "ben"), ("cleo", "ben"))
-    found = reputation(key("ben"), dealings, seen(dealings))
+    dealings = settled_trades(("ben", "cleo"), ("me", "ben"), ("cleo", "ben"))
+    found = reputation(key("ben"), dealings, reputation_view(dealings))
     assert {p.author: (p.trades, p.first_ms, p.last_ms) for p in found.partners} == {
         key("cleo"): (2, 0, 2 * HOUR_MS),
         ME: (1, HOUR_MS, HOUR_MS),
@@ -94,10 +101,10 @@ def test_a_users_reputation_lists_trade_partners_with_trade_counts_and_dates() -
 
 
 def test_a_trade_that_is_no_longer_settled_stops_counting() -> None:
-    dealings = dealt(("me", "ben"))
+    dealings = settled_trades(("me", "ben"))
     assert dealings.note(bytes(32), [])
     assert not dealings.note(bytes(32), [])
-    assert seen(dealings) == TrustView()
+    assert reputation_view(dealings) == TrustView()
     assert len(dealings) == 0
 
 

@@ -54,7 +54,7 @@ def notes(author: Author, upto: int) -> None:
         author.note(None)
 
 
-def quiet(length: int = 5 * BLOCK + 9) -> Author:
+def idle_author(length: int = 5 * BLOCK + 9) -> Author:
     author = Author("ada")
     author.genesis()
     notes(author, length)
@@ -76,7 +76,7 @@ def prune(store: SqliteStore, author: Author, before_ms: int = LATER_MS) -> Free
     return store.prune(author.public, retention.blocks(author.public, signed.head.size))
 
 
-def look(store: SqliteStore, policy: Policy | None = POLICY) -> Report:
+def run_audit(store: SqliteStore, policy: Policy | None = POLICY) -> Report:
     return audit(store, LATER_MS, policy=policy)
 
 
@@ -101,7 +101,7 @@ def garbled(records: Sequence[Record]) -> list[Record]:
 def test_pruning_deletes_all_blocks_of_entries_except_the_first_and_the_newest(
     store: SqliteStore,
 ) -> None:
-    ada = quiet()
+    ada = idle_author()
     take(store, ada.records)
     store.keep_checkpoint(cosigned(ada, len(ada.records)))
     freed = prune(store, ada)
@@ -121,7 +121,7 @@ def test_pruning_deletes_all_blocks_of_entries_except_the_first_and_the_newest(
 
 
 def test_only_blocks_covered_by_a_checkpoint_are_pruned(store: SqliteStore) -> None:
-    ada = quiet()
+    ada = idle_author()
     take(store, ada.records)
     assert store.prune(ada.public, [2 * BLOCK]) == Freed()
     store.keep_checkpoint(cosigned(ada, 3 * BLOCK - 1))
@@ -131,14 +131,14 @@ def test_only_blocks_covered_by_a_checkpoint_are_pruned(store: SqliteStore) -> N
 
 
 def test_the_first_block_and_the_head_block_are_never_pruned(store: SqliteStore) -> None:
-    ada = quiet(2 * BLOCK)
+    ada = idle_author(2 * BLOCK)
     take(store, ada.records)
     store.keep_checkpoint(cosigned(ada, 2 * BLOCK))
     assert store.prune(ada.public, [0, 7, BLOCK, 2 * BLOCK, 3 * BLOCK]) == Freed()
 
 
 def test_a_chain_that_does_not_match_its_checkpoint_is_not_pruned(store: SqliteStore) -> None:
-    ada = quiet()
+    ada = idle_author()
     take(store, ada.records)
     store.keep_checkpoint(sign_checkpoint(ada.key, 1000, named("another tree")))
     with pytest.raises(DamagedError, match="does not match its checkpoint"):
@@ -147,7 +147,7 @@ def test_a_chain_that_does_not_match_its_checkpoint_is_not_pruned(store: SqliteS
 
 
 def test_a_block_with_recent_entries_is_kept(store: SqliteStore) -> None:
-    ada = quiet()
+    ada = idle_author()
     take(store, ada.records)
     store.keep_checkpoint(cosigned(ada, len(ada.records)))
     prune(store, ada, before_ms=ada.records[3 * BLOCK + 5].entry.at_ms)
@@ -169,7 +169,7 @@ def test_a_block_with_recent_entries_is_kept(store: SqliteStore) -> None:
 def test_a_block_is_not_pruned_if_one_of_its_entries_is_still_needed(
     store: SqliteStore, needed: Callable[[Author], Record]
 ) -> None:
-    ada = quiet(2 * BLOCK + 40)
+    ada = idle_author(2 * BLOCK + 40)
     needed(ada)
     notes(ada, 5 * BLOCK)
     take(store, ada.records)
@@ -182,7 +182,7 @@ def test_a_block_is_not_pruned_if_one_of_its_entries_is_still_needed(
 def test_an_ended_listing_is_pruned_but_its_final_stock_is_kept(
     store: SqliteStore, ended: str
 ) -> None:
-    ada = quiet(BLOCK + 7)
+    ada = idle_author(BLOCK + 7)
     lot = ada.offer(9, until_ms=UNTIL_MS if ended == "closed" else PAST_MS)
     notes(ada, 2 * BLOCK + 7)
     reserve = ada.reserve(lot, 4)
@@ -199,14 +199,14 @@ def test_an_ended_listing_is_pruned_but_its_final_stock_is_kept(
     store.rebuild()
     assert store.view([]).lot_at(ada.public, lot.entry.seq) == before
     if ended == "expired":
-        # Its author closes it late, which breaks no rule.
+        # The author closes the expired listing after it was pruned, which breaks no rule.
         ada.close(lot)
         take(store, ada.records[4 * BLOCK :])
-    assert look(store).exit_code is AuditExit.CLEAN
+    assert run_audit(store).exit_code is AuditExit.CLEAN
 
 
 def test_the_offer_of_a_recent_trade_is_kept(store: SqliteStore) -> None:
-    ada = quiet(BLOCK + 7)
+    ada = idle_author(BLOCK + 7)
     lot = ada.offer(9, until_ms=PAST_MS)
     notes(ada, 4 * BLOCK)
     bob = Author("bob")
@@ -219,7 +219,7 @@ def test_the_offer_of_a_recent_trade_is_kept(store: SqliteStore) -> None:
 
 
 def test_the_chain_of_a_proven_cheater_is_not_pruned(store: SqliteStore) -> None:
-    ada = quiet()
+    ada = idle_author()
     fork = ada.fork(700)
     fork.note()
     take(store, ada.records)
@@ -229,8 +229,10 @@ def test_the_chain_of_a_proven_cheater_is_not_pruned(store: SqliteStore) -> None
     assert prune(store, ada) == Freed()
 
 
-def test_the_entry_before_a_pruned_range_must_have_a_valid_signature(store: SqliteStore) -> None:
-    ada = quiet()
+def test_a_range_is_pruned_only_if_the_entry_before_it_has_a_valid_signature(
+    store: SqliteStore,
+) -> None:
+    ada = idle_author()
     for start in range(0, len(ada.records), 200):
         take(store, garbled(ada.records[start : start + 200]))
     store.keep_checkpoint(cosigned(ada, len(ada.records)))
@@ -245,34 +247,34 @@ def test_the_entry_before_a_pruned_range_must_have_a_valid_signature(store: Sqli
     store.keep_checkpoint(cosigned(other, len(other.records)))
     prune(store, other)
     assert store.pruned(other.public).blocks == {3 * BLOCK, 4 * BLOCK, 5 * BLOCK}
-    assert look(store).exit_code is AuditExit.CLEAN
+    assert run_audit(store).exit_code is AuditExit.CLEAN
 
 
 # --- audit results ---------------------------------------------------------------------
 
 
-def test_pruned_history_counts_as_trusted_only_if_it_satisfies_the_witness_policy(
+def test_the_audit_trusts_pruned_history_only_if_its_checkpoint_satisfies_the_witness_policy(
     store: SqliteStore,
 ) -> None:
-    ada = quiet()
+    ada = idle_author()
     take(store, ada.records)
     store.keep_checkpoint(cosigned(ada, len(ada.records)))
     prune(store, ada)
-    trusting = look(store)
+    trusting = run_audit(store)
     assert trusting.exit_code is AuditExit.CLEAN
     assert (trusting.trusted, trusting.verified) == (4 * BLOCK, BLOCK + 9)
-    alone = look(store, None)
+    alone = run_audit(store, None)
     assert alone.exit_code is AuditExit.INCOMPLETE
     assert (alone.trusted, alone.on_word, alone.verified) == (0, 4 * BLOCK, BLOCK + 9)
-    demanding = look(store, k_of(3, [key.verifier for key in WITNESSES]))
+    demanding = run_audit(store, k_of(3, [key.verifier for key in WITNESSES]))
     assert demanding.exit_code is AuditExit.INCOMPLETE
     assert demanding.on_word == 4 * BLOCK
     # A newer checkpoint without cosignatures does not undo that trust.
     notes(ada, len(ada.records) + 5)
     take(store, ada.records[-5:])
     store.keep_checkpoint(cosigned(ada, len(ada.records), witnesses=0))
-    assert look(store).trusted == 4 * BLOCK
-    assert look(store).exit_code is AuditExit.CLEAN
+    assert run_audit(store).trusted == 4 * BLOCK
+    assert run_audit(store).exit_code is AuditExit.CLEAN
 
 
 @pytest.mark.parametrize(
@@ -294,7 +296,7 @@ def test_pruned_history_counts_as_trusted_only_if_it_satisfies_the_witness_polic
 def test_corruption_in_the_summaries_of_pruned_history_is_detected(
     sqlite: SqliteStore, change: str, exit_code: int
 ) -> None:
-    ada = quiet(BLOCK - 9)
+    ada = idle_author(BLOCK - 9)
     lot = ada.offer(9)
     notes(ada, BLOCK + 9)
     ada.close(lot)
@@ -302,9 +304,9 @@ def test_corruption_in_the_summaries_of_pruned_history_is_detected(
     take(sqlite, ada.records)
     sqlite.keep_checkpoint(cosigned(ada, 5 * BLOCK))
     prune(sqlite, ada)
-    assert look(sqlite).exit_code is AuditExit.CLEAN
+    assert run_audit(sqlite).exit_code is AuditExit.CLEAN
     sqlite._db.execute(change)
-    report = look(sqlite)
+    report = run_audit(sqlite)
     assert report.exit_code == exit_code
     assert not [one for one in report.findings if one.severity is Severity.PROVEN]
     assert total(report) == 5 * BLOCK
@@ -314,7 +316,7 @@ def test_corruption_in_the_summaries_of_pruned_history_is_detected(
 def test_the_audit_detects_flipped_bits_in_the_checkpoint_that_covers_pruned_entries(
     sqlite: SqliteStore,
 ) -> None:
-    ada = quiet(3 * BLOCK)
+    ada = idle_author(3 * BLOCK)
     take(sqlite, ada.records)
     signed = cosigned(ada, 3 * BLOCK)
     sqlite.keep_checkpoint(signed)
@@ -324,23 +326,23 @@ def test_the_audit_detects_flipped_bits_in_the_checkpoint_that_covers_pruned_ent
         flipped = bytearray(note)
         flipped[at // 8] ^= 1 << at % 8
         sqlite._db.execute("UPDATE prunings SET note = ?", (bytes(flipped),))
-        assert look(sqlite).exit_code in {AuditExit.CORRUPT, AuditExit.INCOMPLETE}, at
+        assert run_audit(sqlite).exit_code in {AuditExit.CORRUPT, AuditExit.INCOMPLETE}, at
 
 
 def test_the_audit_counts_checkpoints_and_those_that_satisfy_the_policy(store: SqliteStore) -> None:
-    ada = quiet(BLOCK)
+    ada = idle_author(BLOCK)
     take(store, ada.records)
     store.keep_checkpoint(cosigned(ada, BLOCK))
     for policy, expected in ((POLICY, (1, 1)), (None, (1, 0)), (NO_POLICY, (1, 0))):
-        report = look(store, policy)
+        report = run_audit(store, policy)
         assert report.exit_code is AuditExit.CLEAN
         assert (report.checkpoints, report.cosigned) == expected
-    demanding = look(store, k_of(3, [key.verifier for key in WITNESSES]))
+    demanding = run_audit(store, k_of(3, [key.verifier for key in WITNESSES]))
     assert (demanding.checkpoints, demanding.cosigned) == (1, 0)
 
 
 def test_an_invalid_cosignature_on_a_stored_checkpoint_is_corruption(sqlite: SqliteStore) -> None:
-    ada = quiet(BLOCK)
+    ada = idle_author(BLOCK)
     take(sqlite, ada.records)
     signed = cosigned(ada, BLOCK)
     *lines, last = signed.note.signatures
@@ -349,7 +351,7 @@ def test_an_invalid_cosignature_on_a_stored_checkpoint_is_corruption(sqlite: Sql
     sqlite.keep_checkpoint(
         SignedCheckpoint(signed.head, SignedNote(signed.note.text, (*lines, false)))
     )
-    report = look(sqlite)
+    report = run_audit(sqlite)
     assert report.exit_code is AuditExit.CORRUPT
     assert "cosignature" in report.findings[0].text
 
@@ -357,16 +359,16 @@ def test_an_invalid_cosignature_on_a_stored_checkpoint_is_corruption(sqlite: Sql
 def test_a_signed_checkpoint_that_contradicts_the_entries_is_proven_misbehaviour(
     store: SqliteStore,
 ) -> None:
-    ada = quiet(300)
+    ada = idle_author(300)
     take(store, ada.records)
     store.keep_checkpoint(sign_checkpoint(ada.key, 290, named("another tree")))
-    assert look(store).exit_code is AuditExit.PROVEN
+    assert run_audit(store).exit_code is AuditExit.PROVEN
 
 
-def test_a_breach_on_a_pruned_listing_freezes_the_author_and_is_not_corruption(
+def test_a_stock_violation_on_a_pruned_listing_freezes_the_author_and_is_not_seen_as_corruption(
     store: SqliteStore,
 ) -> None:
-    ada = quiet(BLOCK + 7)
+    ada = idle_author(BLOCK + 7)
     lot = ada.offer(9, until_ms=PAST_MS)
     reserve = ada.reserve(lot, 4)
     ada.reserve(lot, 4)
@@ -379,7 +381,7 @@ def test_a_breach_on_a_pruned_listing_freezes_the_author_and_is_not_corruption(
     lie = ada.release(lot, reserve)
     store.commit([admit(store.view([lie]), [lie], SignatureCheck.EACH)], durable=False)
     assert store.frozen() == {ada.public: lie.entry.seq}
-    report = look(store)
+    report = run_audit(store)
     # The entries that prove it were pruned here, so only the author can supply them.
     assert report.exit_code is AuditExit.INCOMPLETE
     assert "was pruned" in report.findings[-1].text
@@ -388,7 +390,7 @@ def test_a_breach_on_a_pruned_listing_freezes_the_author_and_is_not_corruption(
 def test_a_listing_with_pruned_entries_cannot_be_exported_as_an_audit_bundle(
     store: SqliteStore,
 ) -> None:
-    ada = quiet(9)
+    ada = idle_author(9)
     lot = ada.offer(9, until_ms=PAST_MS)
     notes(ada, BLOCK + 9)
     ada.adjust(lot, 1)
@@ -400,7 +402,7 @@ def test_a_listing_with_pruned_entries_cannot_be_exported_as_an_audit_bundle(
     with pytest.raises(RefusedError, match="pruned to save disk space"):
         gather(store, BundleSubject.LOT, lot.entry.id)
     gather(store, BundleSubject.ENTRY, lot.entry.id)
-    assert look(store).exit_code is AuditExit.CLEAN
+    assert run_audit(store).exit_code is AuditExit.CLEAN
 
 
 # --- the ledger still works after pruning ----------------------------------------------
@@ -500,7 +502,7 @@ def test_pruning_never_causes_an_accusation_and_chains_can_still_grow(
         assert freed[0] == freed[1]
     assert stores[0].pruned(ada.public) == stores[1].pruned(ada.public)
     for held in stores:
-        # After it is set aside and fetched again from the author, the chain is complete.
+        # After the chain is truncated and fetched again from its author, it is complete.
         seq = dice.randrange(1, fed)
         run = whole.run(ada.public, seq, seq, CREDIT_MAX)
         held.cut(ada.public, run[-1].entry.seq, "a test")
@@ -528,7 +530,7 @@ def agree(held: SqliteStore, whole: SqliteStore, market: Market) -> None:
     for lot in found:
         # An open lot can still be exported with its full history.
         gather(held, BundleSubject.LOT, lot.record.entry.id)
-    report = look(held)
+    report = run_audit(held)
     assert report.missing == report.unverified == report.on_word == 0
     bob = held.head(market.bob.public)
     assert bob is not None

@@ -56,7 +56,7 @@ def test_salvaging_a_ledger_hides_only_the_listing_whose_closing_entry_was_lost(
 
 
 @pytest.mark.parametrize("damage", ["DELETE FROM lots", "DROP TABLE lots"])
-def test_salvaging_hides_all_of_an_authors_listings_if_it_cannot_tell_which_changed(
+def test_salvaging_hides_all_of_an_authors_listings_if_it_cannot_tell_which_one_changed(
     tmp_path: Path, damage: str
 ) -> None:
     ada = seller()

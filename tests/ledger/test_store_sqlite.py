@@ -92,7 +92,7 @@ def test_a_truncated_file_raises_damaged_error_when_read(path: Path, store: Sqli
     take(store, ada.records)
     store.close()
     os.truncate(path, path.stat().st_size // 2)
-    with pytest.raises(DamagedError):  # noqa: PT012  # at opening or at reading, as SQLite sees it
+    with pytest.raises(DamagedError):  # noqa: PT012  # SQLite may fail on open or on read
         broken = SqliteStore(path)
         try:
             broken.log(ada.public, None, 500)
@@ -155,7 +155,7 @@ def test_interrupted_migrations_resume_on_the_next_open(path: Path) -> None:
     store.close()
 
 
-def test_every_table_is_strict(store: SqliteStore) -> None:
+def test_every_table_is_an_sqlite_strict_table(store: SqliteStore) -> None:
     tables = store._db.execute(
         "SELECT name, strict FROM pragma_table_list WHERE schema = 'main' AND type = 'table'"
         " AND name NOT LIKE 'sqlite%' AND name NOT LIKE '\\_sqlite%' ESCAPE '\\'"
@@ -231,7 +231,7 @@ def test_a_reader_in_another_thread_sees_whole_commits_only(path: Path, store: S
     def guarded() -> None:
         try:
             read()
-        except BaseException as error:  # noqa: BLE001  # shown by the test's own thread
+        except BaseException as error:  # noqa: BLE001  # reported by the main thread
             failures.append(error)
 
     thread = threading.Thread(target=guarded)
@@ -258,7 +258,9 @@ def test_writer_and_reader_report_the_new_entry_count_after_each_commit(
         assert reader.counts().entries == store.counts().entries == len(records)
 
 
-def test_an_erased_payload_is_nowhere_in_the_files(path: Path, store: SqliteStore) -> None:
+def test_an_erased_payload_leaves_no_trace_in_the_database_files(
+    path: Path, store: SqliteStore
+) -> None:
     secret = b"\xad" + b"the secret sauce".replace(b" ", b"_")[:13]
     ada = Author("ada")
     ada.genesis()
@@ -272,7 +274,9 @@ def test_an_erased_payload_is_nowhere_in_the_files(path: Path, store: SqliteStor
     assert not any(secret in file.read_bytes() for file in files if file.exists())
 
 
-def test_only_the_oldest_erasures_of_evicted_chains_are_remembered(store, monkeypatch):
+def test_past_the_limit_only_the_oldest_payload_erasures_of_deleted_chains_are_remembered(
+    store, monkeypatch
+):
     monkeypatch.setattr("passby.ledger.store_sqlite._ORPHANED_ERASURES_MAX", 1)
     authors = [Author(name) for name in ("ada", "bob", "cyd")]
     for author in authors:

@@ -74,7 +74,7 @@ def test_erased_payloads_are_distinguished_from_those_that_never_arrived(
     assert store.erased(ada.public) == {2}
     report = audit(store, NOW_MS)
     assert (report.erased, report.unsent) == (1, 1)
-    # Neither causes a finding. The only ones are for the two trades that lack their buyer's half.
+    # Neither missing payload causes a finding. The findings are for two trades without a proposal.
     assert [(finding.text, finding.author) for finding in report.findings] == 2 * [
         ("the trade's proposal is missing", ada.public)
     ]
@@ -101,7 +101,7 @@ def test_entries_after_a_corrupt_entry_can_be_restored_once_it_is_refetched(tmp_
     take(store, store.restorable_records(9))
     assert store.derived(ada.public) == whole
     assert store.erased(ada.public) == {6}
-    # A chain truncated to nothing can still be restored, but a forgotten one cannot.
+    # A chain truncated to zero entries can still be restored, but a deleted chain cannot.
     store.cut(ada.public, 0, "damaged")
     assert store.restorable_records(9) != []
     store.forget([ada.public])
@@ -183,7 +183,9 @@ def test_entries_cut_off_a_chain_are_removed_and_can_be_stored_again(
     assert store.log(ada.public, None, 99) == ada.records[::-1]
 
 
-def test_a_chain_is_intact_up_to_the_entry_before_the_flipped_bit(sqlite: SqliteStore) -> None:
+def test_the_intact_prefix_of_a_chain_ends_just_before_the_first_corrupt_entry(
+    sqlite: SqliteStore,
+) -> None:
     ada = busy()
     take(sqlite, ada.records)
     assert sound_to(sqlite, ada.public) == len(ada.records)

@@ -60,7 +60,7 @@ pieces = st.lists(
 frames = st.lists(st.tuples(pieces, st.sampled_from(SignatureCheck)), max_size=12)
 
 
-def said(store: SqliteReader) -> object:
+def store_contents(store: SqliteReader) -> object:
     authors = [author for author, _ in store.heads()]
     return (
         list(store.heads()),
@@ -89,10 +89,10 @@ def test_sqlite_and_the_model_store_agree_after_any_sequence_of_entry_batches(
         for cuts, check in told:
             records = [r for branch, at, size in cuts for r in BRANCHES[branch][at : at + size]]
             assert _outcome(memory, records, check) == _outcome(sqlite, records, check)
-        assert said(memory) == said(sqlite)
+        assert store_contents(memory) == store_contents(sqlite)
         memory.rebuild()
         sqlite.rebuild()
-        assert said(memory) == said(sqlite)
+        assert store_contents(memory) == store_contents(sqlite)
         assert BRANCHES[0][0].entry.author not in memory.frozen()
         sqlite.close()
 

@@ -76,7 +76,7 @@ def agrees_with_all_ids(store: SqliteStore, size: int) -> None:
 
 
 @pytest.mark.parametrize("kept", [(), (1,), (BLOCK,), (BLOCK + 1, 2 * BLOCK), (LONG,)])
-def test_the_tree_matches_the_entry_ids_whichever_checkpoints_were_stored(
+def test_the_merkle_tree_matches_the_entry_ids_whichever_checkpoints_were_stored(
     store: SqliteStore, kept: tuple[int, ...]
 ) -> None:
     take(store, ADA.records[:300])
@@ -89,7 +89,7 @@ def test_the_tree_matches_the_entry_ids_whichever_checkpoints_were_stored(
         agrees_with_all_ids(store, size)
 
 
-def test_the_tree_of_an_unknown_chain_is_empty(store: SqliteStore) -> None:
+def test_the_merkle_tree_of_an_unknown_chain_is_empty(store: SqliteStore) -> None:
     assert list(store.tree(ADA.public)(0, 0, 9)) == []
     assert list(store.tree(ADA.public)(8, 0, 9)) == []
     take(store, ADA.records[:9])
@@ -98,7 +98,7 @@ def test_the_tree_of_an_unknown_chain_is_empty(store: SqliteStore) -> None:
             root_at(store.tree(ADA.public), size)
 
 
-def test_the_tree_is_correct_after_a_truncation_and_a_rebuild(store: SqliteStore) -> None:
+def test_the_merkle_tree_is_correct_after_a_truncation_and_a_rebuild(store: SqliteStore) -> None:
     take(store, ADA.records)
     store.keep_checkpoint(checkpoint(LONG))
     store.cut(ADA.public, BLOCK + 9, "a test")
@@ -185,7 +185,7 @@ def test_a_checkpoint_can_be_stored_before_the_entries_that_it_covers(store: Sql
     agrees_with_all_ids(store, LONG)
 
 
-def test_forgetting_a_chain_deletes_its_checkpoint_but_keeps_the_witness_state(
+def test_deleting_a_chain_deletes_its_checkpoint_but_keeps_the_witness_state(
     store: SqliteStore,
 ) -> None:
     take(store, ADA.records)
@@ -232,7 +232,9 @@ def test_witness_state_is_updated_by_compare_and_swap(store: SqliteStore) -> Non
     assert store.all_witnessed() == [(ORIGIN, second)]
 
 
-def test_the_state_stored_for_one_witness_request_validates_the_next(store: SqliteStore) -> None:
+def test_stored_witness_state_lets_the_witness_cosign_successive_checkpoints_of_a_growing_chain(
+    store: SqliteStore,
+) -> None:
     for old, size in ((0, 3), (3, 3), (3, 300), (300, LONG)):
         proof = consistency_proof(ROWS, old, size)
         request = AddCheckpoint(old, proof, checkpoint(size))

@@ -167,7 +167,7 @@ def test_a_bulk_lookup_of_entry_ids_returns_only_the_stored_ids(
     assert reader.may_hold([]) == set()
 
 
-def test_committed_records_are_read_back(pair: tuple[SqliteStore, SqliteReader]) -> None:
+def test_committed_records_can_be_read_back(pair: tuple[SqliteStore, SqliteReader]) -> None:
     store, reader = pair
     ada, bob = lister(), lister("bob")
     for _ in range(5):
@@ -189,7 +189,7 @@ def test_committed_records_are_read_back(pair: tuple[SqliteStore, SqliteReader])
     assert reader.integrity() == []
 
 
-def test_batches_of_one_commit_may_build_on_each_other(store: SqliteStore) -> None:
+def test_a_batch_may_depend_on_earlier_batches_of_the_same_commit(store: SqliteStore) -> None:
     ada = lister()
     lot = ada.offer(100)
     first = ada.reserve(lot, 10)
@@ -406,7 +406,7 @@ def test_the_summaries_of_open_offers_and_requests_match_the_full_records(
     assert list(reader.opened(UNTIL_MS)) == list(reader.requested(UNTIL_MS)) == []
 
 
-def test_withdrawals_and_ratings_that_refer_to_an_entry_are_looked_up_by_author(
+def test_withdrawals_and_ratings_can_be_looked_up_by_referenced_entry_and_author(
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair
@@ -558,7 +558,7 @@ def test_a_rebuild_gives_the_same_derived_data(store: SqliteStore) -> None:
     bob.vouch(ada.public, stands=False)
     take(store, [*ada.records, *bob.records])
 
-    def folds() -> object:
+    def derived_data() -> object:
         view = store.view([])
         return (
             [view.lot_at(ada.public, seq) for seq in range(1, 9)],
@@ -576,9 +576,9 @@ def test_a_rebuild_gives_the_same_derived_data(store: SqliteStore) -> None:
             store.spoken(bob.public),
         )
 
-    before = folds()
+    before = derived_data()
     store.rebuild()
-    assert folds() == before
+    assert derived_data() == before
     ada.release(lot, second)
     assert take(store, ada.records[-1:]).appended
 
@@ -660,7 +660,9 @@ def test_an_authors_first_seen_time_does_not_change_until_the_chain_is_deleted(
     assert reader.known_since(ada.public) is None
 
 
-def test_a_forgotten_chain_is_deleted_and_can_be_fetched_again(store: SqliteStore) -> None:
+def test_deleting_a_chain_removes_its_data_and_allows_it_to_be_fetched_again(
+    store: SqliteStore,
+) -> None:
     ada, bob = lister(), lister("bob")
     lot = ada.offer(100)
     ada.reserve(lot, 10)

@@ -205,13 +205,13 @@ def test_peers_with_identical_chains_announce_their_heads_once_and_fetch_nothing
     assert not any(isinstance(event, CanFetch) for event in left.seen + right.seen)
 
 
-def test_only_hello_is_sent_before_the_peers_hello() -> None:
+def test_a_session_sends_nothing_but_its_hello_until_the_peers_hello_arrives() -> None:
     node = Node(chain(KEYS[0], 3))
     assert b"".join(node.pieces()) == encode_message(Hello(NETWORK))
 
 
 @given(st.integers(0, 2**32))
-def test_any_split_of_the_bytes_gives_the_same_result(seed: int) -> None:
+def test_sync_gives_the_same_result_however_the_byte_stream_is_split(seed: int) -> None:
     dice = random.Random(seed)
 
     def sizes() -> Iterator[int]:
@@ -268,7 +268,7 @@ def test_deferred_head_announcements_are_batched_and_omit_heads_that_the_peer_ha
     assert not left.session.name_heads()
 
 
-def test_one_recently_changed_head_is_announced_along_with_pushed_entries() -> None:
+def test_a_frame_of_pushed_entries_also_announces_one_other_recently_changed_chain_head() -> None:
     grown = [chain(key, 3) for key in KEYS[:3]]
     left, right = Node(*(records[:1] for records in grown)), Node(*(r[:1] for r in grown))
     talk(left, right)
@@ -278,7 +278,7 @@ def test_one_recently_changed_head_is_announced_along_with_pushed_entries() -> N
         left.append(records[1:2], lazily=True)
     right.hear(b"".join(left.pieces()), whole())
     (named,) = [event for event in right.seen if isinstance(event, CanFetch)]
-    # The next head is announced in its turn, and the earlier one is not repeated.
+    # The next push does not repeat the earlier announcement.
     left.append(grown[0][2:], lazily=True)
     right.hear(b"".join(left.pieces()), whole())
     assert [event for event in right.seen if isinstance(event, CanFetch)] == [named]
@@ -296,7 +296,7 @@ def test_the_first_head_of_an_author_is_announced_immediately() -> None:
     assert heads(left) == heads(right)
 
 
-def test_a_session_marks_requests_and_replies_as_awaited_but_not_pushed_entries() -> None:
+def test_a_session_flags_requests_and_replies_as_awaited_by_the_peer_but_not_pushes() -> None:
     records = chain(KEYS[0], 4)
     left, right = Node(records[:2]), Node(follow=True)
     talk(left, right)
@@ -323,7 +323,7 @@ def test_many_appends_to_a_chain_between_sends_produce_one_head_announcement() -
     assert len(b"".join(left.pieces())) == 2 + 44
 
 
-def test_a_followed_chain_is_pushed_in_one_frame_without_announcements() -> None:
+def test_new_entries_of_a_followed_chain_are_pushed_in_one_frame_and_need_no_reply() -> None:
     records = chain(KEYS[0], 40)
     left, right = Node(records[:2]), Node(follow=True)
     talk(left, right)
@@ -350,7 +350,7 @@ def test_a_peer_that_stops_following_a_chain_gets_head_announcements_for_it_agai
 
 def test_cancelling_a_request_while_its_last_record_is_in_flight_does_not_break_sync() -> None:
     left, right = Node(chain(KEYS[0], 3)), Node()
-    talk_until_asked(left, right)
+    exchange_until_requested(left, right)
     right.session.stop(KEYS[0].public)
     asked_and_stopped = b"".join(right.pieces())
     want, stop = asked_and_stopped[:-42], asked_and_stopped[-42:]
@@ -362,7 +362,7 @@ def test_cancelling_a_request_while_its_last_record_is_in_flight_does_not_break_
     assert heads(left) == heads(right)
 
 
-def talk_until_asked(left: Node, right: Node) -> None:
+def exchange_until_requested(left: Node, right: Node) -> None:
     """Start a sync session, stopping once `right` has queued its request for `left`'s entries."""
     hello = b"".join(right.pieces())
     left.hear(hello, whole())
@@ -395,7 +395,7 @@ def test_a_chain_is_fetched_up_to_its_quota_and_further_when_the_quota_grows() -
 def test_a_request_for_entries_that_the_peer_lacks_ends_as_incomplete() -> None:
     left, right = Node(chain(KEYS[0], 3)), Node()
     left.store = MemoryStore()
-    talk_until_asked(left, right)
+    exchange_until_requested(left, right)
     left.hear(b"".join(right.pieces()), whole())
     right.hear(b"".join(left.pieces()), whole())
     assert right.seen[-1] == Ended(KEYS[0].public, complete=False)
@@ -448,14 +448,14 @@ def test_a_sender_pauses_at_the_flow_control_limit_until_the_receiver_catches_up
             elif isinstance(event, CanFetch):
                 right.fetch(event)
 
-    right.take_events = hold  # type: ignore[method-assign]  # a driver that stops storing
+    right.take_events = hold  # type: ignore[method-assign]  # simulates a stalled reader
     talk(left, right)
     under_way = sum(event.size for event in held)
     assert CREDIT_MAX - 2 * FRAME_MAX < under_way <= CREDIT_MAX
     for event in held:
         right.append(read_records(event.packed, event.count))
         right.session.consumed(event.size)
-    right.take_events = right_take  # type: ignore[method-assign]  # it resumes
+    right.take_events = right_take  # type: ignore[method-assign]  # the reader resumes
     talk(left, right)
     assert heads(left) == heads(right)
 
@@ -463,7 +463,7 @@ def test_a_sender_pauses_at_the_flow_control_limit_until_the_receiver_catches_up
 def test_a_session_stops_serving_entries_while_its_output_buffer_is_full() -> None:
     records = chain(KEYS[0], 400, payload=b"\xc5\x0f\x9d" + bytes(3997))
     left, right = Node(records), Node()
-    talk_until_asked(left, right)
+    exchange_until_requested(left, right)
     left.hear(b"".join(right.pieces()), whole())
     left.serve()
     assert left.session.next_wanted() is None
@@ -487,7 +487,7 @@ def test_both_peers_detect_a_fork_when_the_one_behind_catches_up_on_another_bran
     common = chain(key, 2)
     left = Node(chain(key, 3, after=common))
     right = Node(common)
-    right.fetch = lambda event: None  # type: ignore[method-assign]  # asks somebody else
+    right.fetch = lambda event: None  # type: ignore[method-assign]  # fetches elsewhere
     talk(left, right)
     right.append(chain(key, 3, after=common, payload=b"\x81\xa1x\xc0")[2:])
     talk(left, right)
@@ -527,7 +527,7 @@ def test_cancelling_the_search_for_a_fork_point_ends_the_request_as_incomplete()
         right.session.stop(author)
         compared(compare, own_id)
 
-    right.session.compared = stopped_meanwhile  # type: ignore[method-assign]  # as if set aside
+    right.session.compared = stopped_meanwhile  # type: ignore[method-assign]  # cancels midway
     talk(left, right)
     assert Ended(author, complete=False) in right.seen
     assert not right.session.is_asking(author)
@@ -537,7 +537,7 @@ def test_a_node_that_truncates_a_chain_announces_it_and_fetches_the_peers_branch
     common = chain(KEYS[0], 2)
     author = KEYS[0].public
     left, right = Node(chain(KEYS[0], 2, after=common)), Node(common)
-    right.fetch = lambda event: None  # type: ignore[method-assign]  # it is frozen here
+    right.fetch = lambda event: None  # type: ignore[method-assign]  # as if frozen
     talk(left, right)
     kept = chain(KEYS[0], 1, after=common, payload=b"\x81\xa1x\xc0")
     right.append(kept[2:])
@@ -550,7 +550,7 @@ def test_a_node_that_truncates_a_chain_announces_it_and_fetches_the_peers_branch
     assert heads(left)[author] == kept[2].entry.id
 
 
-def test_announcing_a_head_without_having_its_entry_is_a_peer_error() -> None:
+def test_announcing_a_chain_head_without_having_its_entry_raises_remote_error() -> None:
     records = chain(KEYS[0], 4)
     left, right = Node(records), Node(records)
     left.heads[KEYS[0].public] = Head(4, b"\x00" * 32, 0)
@@ -563,7 +563,7 @@ def test_a_sync_session_parses_only_one_frame_ahead_of_validation() -> None:
     """Later frames are not parsed until the current frame's records have been validated."""
     records = chain(KEYS[0], 600)
     left, right = Node(records), Node()
-    talk_until_asked(left, right)
+    exchange_until_requested(left, right)
     left.hear(b"".join(right.pieces()), whole())
     right.session.receive_data(b"".join(left.pieces()))
     found = right.session.next_event()
@@ -599,7 +599,7 @@ def test_simultaneous_done_messages_end_both_sessions() -> None:
 
 def test_records_in_flight_are_still_received_after_the_session_starts_to_close() -> None:
     left, right = Node(chain(KEYS[0], 3)), Node()
-    talk_until_asked(left, right)
+    exchange_until_requested(left, right)
     left.hear(b"".join(right.pieces()), whole())
     served = b"".join(left.pieces())
     right.session.finish()

@@ -144,7 +144,7 @@ def agree(left: Side, right: Side) -> bool:
     return heads(left) == heads(right)
 
 
-def met() -> tuple[Side, Side]:
+def synced_pair() -> tuple[Side, Side]:
     left, right = Side(b"l" * 16), Side(b"r" * 16)
     for key in KEYS[:60]:
         left.write(key)
@@ -160,7 +160,7 @@ def met() -> tuple[Side, Side]:
 
 
 def test_after_a_disconnect_only_changed_heads_are_announced() -> None:
-    left, right = met()
+    left, right = synced_pair()
     for key in KEYS[:5]:
         left.write(key, 3)
     left.connect()
@@ -172,7 +172,7 @@ def test_after_a_disconnect_only_changed_heads_are_announced() -> None:
 
 
 def test_the_resume_state_carries_over_several_disconnects() -> None:
-    left, right = met()
+    left, right = synced_pair()
     for _ in range(3):
         left.connect()
         right.connect()
@@ -187,7 +187,7 @@ def test_the_resume_state_carries_over_several_disconnects() -> None:
 
 
 def test_after_a_restart_all_heads_are_announced_again() -> None:
-    left, right = met()
+    left, right = synced_pair()
     left.restart(b"m" * 16)
     left.connect()
     right.connect()
@@ -228,7 +228,7 @@ def test_too_many_unfetched_heads_discard_the_resume_state() -> None:
 
 
 def test_an_unchanged_conflicting_head_is_not_announced_again_on_resume() -> None:
-    left, right = met()
+    left, right = synced_pair()
     right.heads[KEYS[0].public] = LocalHead(1, b"another fork" * 3, 0)
     left.write(KEYS[1])
     left.connect()
@@ -239,13 +239,13 @@ def test_an_unchanged_conflicting_head_is_not_announced_again_on_resume() -> Non
     right.connect()
     left.connect()
     talk(left, right)
-    # A chain truncated or resolved here is not announced again. A node that sets a chain aside
-    # requests all heads.
+    # The conflicting head is not announced again, even if the receiver has since truncated the
+    # chain or resolved the fork. A node that discards a chain requests all heads instead.
     assert not any(isinstance(event, HeadConflict) for event in right.seen)
 
 
 def test_a_disconnect_before_hello_keeps_the_resume_state() -> None:
-    left, right = met()
+    left, right = synced_pair()
     before = right.heard
     right.connect()
     right.part()
@@ -254,7 +254,7 @@ def test_a_disconnect_before_hello_keeps_the_resume_state() -> None:
 
 
 def test_resuming_from_an_unknown_change_number_announces_all_chain_heads() -> None:
-    left, right = met()
+    left, right = synced_pair()
     right.heard = ResumeState(b"l" * 16, left.changes.number + 1, {})
     left.connect()
     right.connect()
@@ -322,7 +322,7 @@ def test_resuming_with_100_new_chains_among_10000_costs_one_round_trip_and_under
     assert agree(left, right)
 
 
-def test_a_single_chain_is_requested_by_author_and_several_by_index() -> None:
+def test_one_chain_is_requested_by_author_key_and_several_by_their_announcement_index() -> None:
     heads = NamedHeads()
     heads.heard([])
     wants = [Want(key.public, 1, SEQ_MAX) for key in KEYS[:3]]

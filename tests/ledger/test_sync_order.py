@@ -75,7 +75,7 @@ TO_PHASE = {
 ILLEGAL = [(phase, kind) for phase in Phase for kind in SAID if kind not in TRANSITIONS[phase]]
 
 
-def met(local: dict[bytes, LocalHead] | None = None) -> SyncSession:
+def open_session(local: dict[bytes, LocalHead] | None = None) -> SyncSession:
     session = SyncSession(NETWORK, local or {}, lambda _: SEQ_MAX)
     hear(session, TO_PHASE[Phase.LIVE])
     session.data_to_send()
@@ -93,7 +93,7 @@ def hear(session: SyncSession, data: bytes) -> list[object]:
 def refused(session: SyncSession, data: bytes) -> Code:
     with pytest.raises(RemoteError) as caught:
         hear(session, data)
-    # The error is raised again if the driver keeps reading.
+    # The error is raised again if the caller keeps reading events.
     with pytest.raises(RemoteError):
         session.next_event()
     return caught.value.code
@@ -108,13 +108,13 @@ def test_a_message_in_the_wrong_phase_is_refused(phase: Phase, kind: FrameKind) 
 
 
 @pytest.mark.parametrize("phase", [Phase.START, Phase.OVER])
-def test_not_even_an_unknown_message_may_come_before_hello_or_after_done(phase: Phase) -> None:
+def test_even_an_unknown_message_is_refused_before_hello_or_after_done(phase: Phase) -> None:
     session = SyncSession(NETWORK, {}, lambda _: SEQ_MAX)
     hear(session, TO_PHASE[phase])
     assert refused(session, frame(99, b"hint")) is Code.OUT_OF_ORDER
 
 
-def test_every_phase_is_reachable_and_only_the_last_is_terminal() -> None:
+def test_every_session_phase_is_reachable_and_only_the_last_is_terminal() -> None:
     reached = {after for allowed in TRANSITIONS.values() for after in allowed.values()}
     assert reached | {Phase.START} == set(Phase)
     assert [phase for phase, allowed in TRANSITIONS.items() if not allowed] == [Phase.OVER]
@@ -133,44 +133,44 @@ def test_a_peer_from_another_network_is_refused_without_a_penalty() -> None:
 def test_a_session_negotiates_only_the_features_that_both_peers_support() -> None:
     session = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, features=0b0110)
     (event,) = hear(session, encode_message(Hello(NETWORK, features=0b1100)))
-    assert event.features == 0b0100  # type: ignore[attr-defined]  # a HelloReceived
+    assert event.features == 0b0100  # type: ignore[attr-defined]  # the event is HelloReceived
 
 
 def test_an_unrequested_entry_is_refused() -> None:
-    assert refused(met(), entries(1)) is Code.OUT_OF_ORDER
+    assert refused(open_session(), entries(1)) is Code.OUT_OF_ORDER
 
 
 @pytest.mark.parametrize("seqs", [(2,), (1, 1), (1, 3), (1, 2, 3, 4)], ids=str)
 def test_entries_outside_the_requested_range_are_refused(seqs: tuple[int, ...]) -> None:
-    session = met()
+    session = open_session()
     session.want(A, 1, 3)
     assert refused(session, entries(*seqs)) is Code.OUT_OF_ORDER
 
 
 def test_an_end_frame_for_a_chain_that_was_not_requested_is_refused() -> None:
-    assert refused(met(), SAID[FrameKind.END]) is Code.OUT_OF_ORDER
+    assert refused(open_session(), SAID[FrameKind.END]) is Code.OUT_OF_ORDER
 
 
 def test_an_end_frame_at_the_wrong_seq_is_refused() -> None:
-    session = met()
+    session = open_session()
     session.want(A, 2, 3)
     assert refused(session, SAID[FrameKind.END]) is Code.OUT_OF_ORDER
 
 
 def test_a_second_request_for_a_chain_is_refused_while_the_first_is_open() -> None:
-    session = met()
+    session = open_session()
     hear(session, SAID[FrameKind.WANT])
     assert refused(session, SAID[FrameKind.WANT]) is Code.OUT_OF_ORDER
 
 
 def test_a_flow_control_credit_for_more_bytes_than_were_sent_is_refused() -> None:
-    assert refused(met(), SAID[FrameKind.CREDIT]) is Code.FLOOD
+    assert refused(open_session(), SAID[FrameKind.CREDIT]) is Code.FLOOD
 
 
 @pytest.mark.slow
 def test_records_beyond_the_flow_control_credit_are_refused() -> None:
     """The reader has not consumed anything yet, and the peer keeps sending."""
-    session = met()
+    session = open_session()
     session.want(A, 1, 2**31)
     seq = 1
     while session.in_flight + 1500 * record(2).size <= CREDIT_MAX:
@@ -180,7 +180,7 @@ def test_records_beyond_the_flow_control_credit_are_refused() -> None:
 
 
 def test_too_many_open_chain_requests_are_refused_as_a_flood() -> None:
-    session = met()
+    session = open_session()
     batches = WANTS_OPEN_MAX // WANTS_PER_FRAME_MAX
     for batch in range(batches):
         hear(session, wants(batch))
@@ -197,7 +197,7 @@ def wants(batch: int, to_seq: int = 1) -> bytes:
 
 
 def test_repeatedly_requesting_and_cancelling_without_reading_is_refused_as_a_flood() -> None:
-    session = met()
+    session = open_session()
     for _ in range(WANTS_OPEN_MAX // WANTS_PER_FRAME_MAX):
         hear(session, wants(0))
         hear(session, wants(0, to_seq=0))
@@ -206,14 +206,14 @@ def test_repeatedly_requesting_and_cancelling_without_reading_is_refused_as_a_fl
 
 
 def test_unknown_messages_are_ignored_up_to_the_flood_limit() -> None:
-    session = met()
+    session = open_session()
     hint = frame(99, bytes(SMALL_FRAME))
     assert hear(session, hint * UNKNOWN_FRAMES_MAX) == []
     assert refused(session, hint) is Code.FLOOD
 
 
 def test_the_number_of_remembered_peer_heads_is_bounded() -> None:
-    session = met()
+    session = open_session()
     for start in range(0, PEER_HEADS_MAX + 4096, 4096):
         named = (
             NamedHead(number.to_bytes(32, "big"), 1, b"12345678")
@@ -224,13 +224,13 @@ def test_the_number_of_remembered_peer_heads_is_bounded() -> None:
 
 
 def test_a_chain_head_announced_twice_emits_only_one_event() -> None:
-    session = met()
+    session = open_session()
     assert len(hear(session, SAID[FrameKind.HEADS])) == 1
     assert hear(session, SAID[FrameKind.HEADS]) == []
 
 
 def test_a_done_message_from_the_peer_cancels_our_open_requests() -> None:
-    session = met()
+    session = open_session()
     session.want(A, 1, 3)
     hear(session, SAID[FrameKind.DONE])
     assert not session.is_asking(A)
@@ -241,14 +241,14 @@ def test_a_done_message_from_the_peer_cancels_our_open_requests() -> None:
 
 
 def test_a_request_to_follow_a_chain_that_was_never_announced_raises_remote_error() -> None:
-    session = met()
+    session = open_session()
     with pytest.raises(RemoteError) as caught:
         hear(session, encode_message(Follows((Follow(0, 1),))))
     assert caught.value.code is Code.BAD_FIELD
 
 
 def test_requesting_one_chain_twice_raises_value_error() -> None:
-    session = met()
+    session = open_session()
     session.want(A, 1, 3)
     with pytest.raises(ValueError, match="open"):
         session.follow(A, 4)
@@ -257,7 +257,7 @@ def test_requesting_one_chain_twice_raises_value_error() -> None:
 
 
 def test_a_chain_can_be_requested_again_after_its_bisection_is_stopped() -> None:
-    session = met({A: LocalHead(3, b"i" * 32, 0)})
+    session = open_session({A: LocalHead(3, b"i" * 32, 0)})
     session.bisect(A, 3)
     session.bisect(A, 3)
     (compare,) = hear(session, entries(3))
@@ -273,7 +273,7 @@ def test_a_chain_can_be_requested_again_after_its_bisection_is_stopped() -> None
 
 
 def test_sending_entries_out_of_the_requested_order_raises_value_error() -> None:
-    session = met({A: LocalHead(3, record(3).entry.id, 0)})
+    session = open_session({A: LocalHead(3, record(3).entry.id, 0)})
     hear(session, SAID[FrameKind.WANT])
     assert session.next_wanted() is not None
     with pytest.raises(ValueError, match="next"):
@@ -282,7 +282,7 @@ def test_sending_entries_out_of_the_requested_order_raises_value_error() -> None
 
 @given(st.lists(st.one_of(st.sampled_from(sorted(SAID.values())), st.binary(max_size=60))))
 def test_arbitrary_peer_input_yields_events_or_a_remote_error(parts: list[bytes]) -> None:
-    session = met({A: LocalHead(2, b"i" * 32, 0)})
+    session = open_session({A: LocalHead(2, b"i" * 32, 0)})
     session.want(A, 3, 5)
     try:
         for part in parts:

@@ -22,7 +22,7 @@ def fork(name: str, at_seq: int = 3) -> Proof:
     for _ in range(4):
         one.note()
     other = one.fork(at_seq)
-    other.say(201)
+    other.outgoing_bytes(201)
     elements = sorted(
         ((author.records[at_seq - 1].entry,) for author in (one, other)), key=lambda at: at[0].id
     )
@@ -48,7 +48,7 @@ class Side:
         self.proofs[proof.author] = proof
         self.session.proven_false([proof.author])
 
-    def say(self) -> bytes:
+    def outgoing_bytes(self) -> bytes:
         said = b""
         while True:
             author = self.session.next_to_prove()
@@ -59,7 +59,7 @@ class Side:
                 return said
             said += piece
 
-    def hear(self, data: bytes) -> None:
+    def receive(self, data: bytes) -> None:
         while data:
             piece, data = data[: self.session.room], data[self.session.room :]
             self.session.receive_data(piece)
@@ -74,10 +74,10 @@ class Side:
                             self.learn(proof)
 
 
-def talk(left: Side, right: Side) -> None:
-    while (said := (left.say(), right.say())) != (b"", b""):
-        right.hear(said[0])
-        left.hear(said[1])
+def exchange(left: Side, right: Side) -> None:
+    while (said := (left.outgoing_bytes(), right.outgoing_bytes())) != (b"", b""):
+        right.receive(said[0])
+        left.receive(said[1])
 
 
 def kinds(data: bytes) -> list[int]:
@@ -93,34 +93,34 @@ def test_a_proof_is_sent_once_to_a_peer_that_announces_its_author_and_never_echo
     proof = fork("anna")
     left, right = Side(proof), Side(proof)
     left.learn(proof)
-    talk(left, right)
+    exchange(left, right)
     assert right.heard == [proof]
     assert left.heard == []
     for side in (left, right):
         side.session.proven_false([proof.author])
-    talk(left, right)
+    exchange(left, right)
     assert (left.heard, right.heard) == ([], [proof])
 
 
 def test_a_proof_learned_during_a_session_is_sent_immediately() -> None:
     proof = fork("anna")
     left, right = Side(proof), Side(proof)
-    talk(left, right)
+    exchange(left, right)
     left.learn(proof)
-    talk(left, right)
+    exchange(left, right)
     assert right.heard == [proof]
 
 
 def test_a_peer_that_sends_proof_of_a_later_fork_gets_the_proof_of_the_earlier_fork() -> None:
     early, late = fork("anna", 2), fork("anna", 4)
     left, right = Side(early), Side(early)
-    talk(left, right)
+    exchange(left, right)
     left.proofs[early.author] = early
     right.learn(late)
-    right_says = right.say()
-    left.hear(right_says)
+    right_says = right.outgoing_bytes()
+    left.receive(right_says)
     left.session.proven_false([early.author])
-    talk(left, right)
+    exchange(left, right)
     assert left.heard == [late]
     assert right.heard == [early]
     assert right.proofs[early.author] == early
@@ -129,18 +129,18 @@ def test_a_peer_that_sends_proof_of_a_later_fork_gets_the_proof_of_the_earlier_f
 def test_a_fraud_proof_is_resent_once_when_the_peer_starts_storing_the_accused_chain() -> None:
     proof = fork("anna")
     left, right = Side(proof), Side()
-    talk(left, right)
+    exchange(left, right)
     left.learn(proof)
-    talk(left, right)
+    exchange(left, right)
     for _ in range(3):
         # Repeated calls do not resend the proof.
         left.session.proven_false([proof.author])
-        talk(left, right)
+        exchange(left, right)
     assert right.heard == [proof]
     right.heads[proof.author] = LocalHead(6, b"what came after" + bytes(17), 0)
     right.session.local_changed(proof.author)
-    talk(left, right)
-    talk(left, right)
+    exchange(left, right)
+    exchange(left, right)
     assert right.heard == [proof, proof]
     assert right.proofs[proof.author] == proof
 
@@ -150,36 +150,36 @@ def test_proofs_are_sent_only_if_both_sides_have_the_feature(ours: int, theirs: 
     proof = fork("anna")
     left, right = Side(proof, features=ours), Side(proof, features=theirs)
     left.learn(proof)
-    said = left.say()
-    right.hear(said)
-    left.hear(right.say())
-    assert FrameKind.PROOF not in kinds(said + left.say())
+    said = left.outgoing_bytes()
+    right.receive(said)
+    left.receive(right.outgoing_bytes())
+    assert FrameKind.PROOF not in kinds(said + left.outgoing_bytes())
 
 
-def test_proof_frames_count_as_unknown_unless_negotiated() -> None:
+def test_proof_frames_count_towards_the_unknown_frame_limit_unless_negotiated() -> None:
     left, right = Side(features=0), Side()
-    right.hear(left.say())
-    right.hear(frame(FrameKind.PROOF, b"whatever it says") * UNKNOWN_FRAMES_MAX)
+    right.receive(left.outgoing_bytes())
+    right.receive(frame(FrameKind.PROOF, b"whatever it says") * UNKNOWN_FRAMES_MAX)
     with pytest.raises(RemoteError) as caught:
-        right.hear(frame(FrameKind.PROOF, b"whatever it says"))
+        right.receive(frame(FrameKind.PROOF, b"whatever it says"))
     assert caught.value.code == Code.FLOOD
 
 
 def test_fraud_proofs_beyond_the_session_limit_are_refused_as_a_flood() -> None:
     proof = fork("anna")
     left, right = Side(), Side()
-    right.hear(left.say())
+    right.receive(left.outgoing_bytes())
     packed = b"".join(proof_frames(proof))
     for _ in range(PROOFS_PER_SESSION_MAX):
-        right.hear(packed)
+        right.receive(packed)
     with pytest.raises(RemoteError) as caught:
-        right.hear(packed)
+        right.receive(packed)
     assert caught.value.code == Code.FLOOD
 
 
 @pytest.mark.parametrize("body", [b"", b"\x01\x01", b"\x02\x02x", b"\x01\x01garbage"])
 def test_a_malformed_proof_frame_is_a_peer_error(body: bytes) -> None:
     left, right = Side(), Side()
-    right.hear(left.say())
+    right.receive(left.outgoing_bytes())
     with pytest.raises(RemoteError):
-        right.hear(frame(FrameKind.PROOF, body))
+        right.receive(frame(FrameKind.PROOF, body))

@@ -15,7 +15,7 @@ HERE, THERE = 11, 22
 OWN = [b"L" * 32, b"R" * 32]
 
 
-class Scoped(Side):
+class ScopedSide(Side):
     """One side of a session, with a scope and a table of each author's active cells."""
 
     def __init__(self, instance: bytes, scope: Scope | None) -> None:
@@ -38,7 +38,7 @@ class Scoped(Side):
         self.scope = scope
         self.session.rescope(scope)
 
-    def speaks(self, number: int, cell: int) -> None:
+    def mark_active(self, number: int, cell: int) -> None:
         """Make an author active in a cell, and notify the session."""
         author = KEYS[number].public
         self.spoken.setdefault(author, set()).add(cell)
@@ -50,25 +50,25 @@ def scope(own: bytes, *cells: int, authors: tuple[int, ...] = ()) -> Scope:
     return Scope(own, frozenset(cells), frozenset(KEYS[number].public for number in authors))
 
 
-def pair(theirs: Scope | None) -> tuple[Scoped, Scoped]:
+def pair(theirs: Scope | None) -> tuple[ScopedSide, ScopedSide]:
     """Return two sync peers. The first has four chains in each of two cells, and two in none."""
-    left = Scoped(b"l" * 16, scope(OWN[0], HERE))
-    right = Scoped(b"r" * 16, theirs)
+    left = ScopedSide(b"l" * 16, scope(OWN[0], HERE))
+    right = ScopedSide(b"r" * 16, theirs)
     for number in range(10):
         left.write(KEYS[number])
         if number < 8:
-            left.speaks(number, HERE if number < 4 else THERE)
+            left.mark_active(number, HERE if number < 4 else THERE)
     return left, right
 
 
-def held(side: Side) -> set[int]:
+def stored_authors(side: Side) -> set[int]:
     return {number for number, key in enumerate(KEYS) if key.public in side.heads}
 
 
 def test_a_peer_receives_only_the_chains_of_authors_active_in_its_cells() -> None:
     left, right = pair(scope(OWN[1], HERE))
     talk(left, right)
-    assert held(right) == {0, 1, 2, 3}
+    assert stored_authors(right) == {0, 1, 2, 3}
     assert Introduced(OWN[0]) in right.seen
     assert ListRead() in right.seen
 
@@ -78,14 +78,14 @@ def test_a_peer_receives_the_chains_named_in_its_scope_and_the_senders_own_chain
     left.scope = scope(KEYS[9].public, HERE)
     left.connect()
     talk(left, right)
-    assert held(right) == {5, 8, 9}
+    assert stored_authors(right) == {5, 8, 9}
 
 
 @pytest.mark.parametrize("theirs", [None, Scope(OWN[1], None)], ids=["knows no scopes", "all"])
 def test_a_peer_with_an_unrestricted_scope_receives_everything(theirs: Scope | None) -> None:
     left, right = pair(theirs)
     talk(left, right)
-    assert held(right) == set(range(10))
+    assert stored_authors(right) == set(range(10))
 
 
 def test_no_head_is_announced_before_the_scope_is_received() -> None:
@@ -106,10 +106,10 @@ def test_an_author_that_becomes_active_in_a_peers_cell_is_announced() -> None:
     talk(left, right)
     left.write(KEYS[4], 2)
     talk(left, right)
-    assert 4 not in held(right)
-    left.speaks(4, HERE)
+    assert 4 not in stored_authors(right)
+    left.mark_active(4, HERE)
     talk(left, right)
-    assert held(right) == {0, 1, 2, 3, 4}
+    assert stored_authors(right) == {0, 1, 2, 3, 4}
     assert right.heads[KEYS[4].public].seq == 3
 
 
@@ -119,10 +119,10 @@ def test_a_scope_change_announces_only_the_newly_included_heads() -> None:
     named = left.named
     right.rescope(scope(OWN[1], HERE, authors=(8,)))
     talk(left, right)
-    assert held(right) == {0, 1, 2, 3, 8}
+    assert stored_authors(right) == {0, 1, 2, 3, 8}
     right.rescope(scope(OWN[1], THERE))
     talk(left, right)
-    assert held(right) == {0, 1, 2, 3, 4, 5, 6, 7, 8}
+    assert stored_authors(right) == {0, 1, 2, 3, 4, 5, 6, 7, 8}
     assert left.named == named + 1 + 4
     # Changing back does not repeat earlier announcements.
     right.rescope(scope(OWN[1], HERE, THERE))
@@ -130,7 +130,7 @@ def test_a_scope_change_announces_only_the_newly_included_heads() -> None:
     assert left.named == named + 5
 
 
-def parted(left: Scoped, right: Scoped) -> None:
+def after_first_session(left: ScopedSide, right: ScopedSide) -> None:
     for side in (left, right):
         side.part()
     left.write(KEYS[0])
@@ -143,7 +143,7 @@ def parted(left: Scoped, right: Scoped) -> None:
 def test_resuming_with_the_same_cells_announces_only_changes() -> None:
     left, right = pair(scope(OWN[1], HERE))
     talk(left, right)
-    parted(left, right)
+    after_first_session(left, right)
     assert left.named == 1
     assert right.heads[KEYS[0].public].seq == 2
 
@@ -152,9 +152,9 @@ def test_resuming_with_more_authors_also_announces_those_authors() -> None:
     left, right = pair(scope(OWN[1], HERE))
     talk(left, right)
     right.scope = scope(OWN[1], HERE, authors=(8,))
-    parted(left, right)
+    after_first_session(left, right)
     assert left.named == 2
-    assert held(right) == {0, 1, 2, 3, 8}
+    assert stored_authors(right) == {0, 1, 2, 3, 8}
 
 
 @pytest.mark.parametrize("live", [True, False], ids=["in the session", "between two"])
@@ -168,8 +168,8 @@ def test_resuming_with_more_cells_announces_all_authors_in_them(*, live: bool) -
         assert right.say()
         assert right.session.heard() is None
     right.scope = wider
-    parted(left, right)
-    assert held(right) == set(range(8))
+    after_first_session(left, right)
+    assert stored_authors(right) == set(range(8))
 
 
 def test_a_peer_that_changes_its_scope_too_often_is_disconnected() -> None:

@@ -34,14 +34,14 @@ def pair(left: int = ALL, right: int = ALL) -> tuple[SyncSession, SyncSession]:
     return made
 
 
-def said(session: SyncSession) -> bytes:
+def outgoing_bytes(session: SyncSession) -> bytes:
     written = b""
     while piece := session.data_to_send():
         written += piece
     return written
 
 
-def hear(session: SyncSession, data: bytes) -> list[SyncEvent]:
+def receive(session: SyncSession, data: bytes) -> list[SyncEvent]:
     session.receive_data(data)
     events = []
     while (event := session.next_event()) is not None:
@@ -50,7 +50,7 @@ def hear(session: SyncSession, data: bytes) -> list[SyncEvent]:
 
 
 def carry(source: SyncSession, target: SyncSession) -> list[SyncEvent]:
-    return hear(target, said(source))
+    return receive(target, outgoing_bytes(source))
 
 
 def test_revocation_and_fork_resolution_messages_reach_a_peer_that_supports_them() -> None:
@@ -65,15 +65,15 @@ def test_optional_sync_messages_are_sent_only_if_the_feature_was_negotiated(
 ) -> None:
     one, other = pair(left, right)
     one.state([b"one"])
-    assert not said(one)
+    assert not outgoing_bytes(one)
     assert not one.can_ask_copies
     with pytest.raises(ValueError, match="open"):
         one.ask_copies(IDS[:1])
     # Frames of a type that was not negotiated are ignored, up to a limit.
     statement = encode_message(Statements((b"told all the same",)))
-    assert hear(other, statement * UNKNOWN_FRAMES_MAX) == []
+    assert receive(other, statement * UNKNOWN_FRAMES_MAX) == []
     with pytest.raises(RemoteError):
-        hear(other, statement)
+        receive(other, statement)
 
 
 def test_requested_payloads_are_returned_in_order_across_several_frames() -> None:
@@ -105,16 +105,16 @@ def test_unrequested_payloads_are_refused(answer: Payloads) -> None:
     left, _ = pair()
     left.ask_copies(IDS[:1])
     with pytest.raises(RemoteError) as caught:
-        hear(left, encode_message(answer))
+        receive(left, encode_message(answer))
     assert caught.value.code is Code.OUT_OF_ORDER
 
 
 def test_a_second_payload_request_is_refused_until_the_first_is_fully_answered() -> None:
     _, right = pair()
-    hear(right, encode_message(Ask(tuple(IDS[:40]))))
+    receive(right, encode_message(Ask(tuple(IDS[:40]))))
     right.send_copies([EntryCopy(each) for each in right.next_owed()])
     with pytest.raises(RemoteError) as caught:
-        hear(right, encode_message(Ask(tuple(IDS[:1]))))
+        receive(right, encode_message(Ask(tuple(IDS[:1]))))
     assert caught.value.code is Code.OUT_OF_ORDER
 
 
@@ -122,7 +122,7 @@ def test_sending_more_payloads_than_the_peer_requested_raises_value_error() -> N
     _, right = pair()
     with pytest.raises(ValueError, match="asks for next"):
         right.send_copies([EntryCopy(IDS[0])])
-    hear(right, encode_message(Ask(tuple(IDS[:1]))))
+    receive(right, encode_message(Ask(tuple(IDS[:1]))))
     with pytest.raises(ValueError, match="asks for next"):
         right.send_copies([EntryCopy(IDS[0]), EntryCopy(IDS[1])])
 

@@ -29,7 +29,7 @@ def outcome(
     return batch.outcomes[0]
 
 
-class Street:
+class FrozenSellerLedger:
     """A ledger in which a seller has reserved goods for a buyer and is then frozen for a fork."""
 
     def __init__(self, store: SqliteStore) -> None:
@@ -60,7 +60,7 @@ class Street:
 def test_a_frozen_author_can_still_cancel_a_trade_and_release_its_stock(
     store: SqliteStore, check: SignatureCheck
 ) -> None:
-    street = Street(store)
+    street = FrozenSellerLedger(store)
     cancel = street.anna.say(EntryType.CANCEL, refs=(street.propose.entry.id,), facts=(0,))
     assert isinstance(outcome(store, cancel, check), Append)
     release = street.anna.release(street.lot, street.reserve)
@@ -79,7 +79,7 @@ def test_a_frozen_author_can_still_cancel_a_trade_and_release_its_stock(
 def test_a_frozen_authors_entries_are_refused_unless_they_validly_end_a_known_trade(
     store: SqliteStore,
 ) -> None:
-    street = Street(store)
+    street = FrozenSellerLedger(store)
     trade = street.propose.entry.id
     for kind, changes in (
         (200, {}),
@@ -95,7 +95,7 @@ def test_a_frozen_authors_entries_are_refused_unless_they_validly_end_a_known_tr
 
 
 def test_a_cancellation_that_follows_a_refused_entry_is_refused_too(store: SqliteStore) -> None:
-    street = Street(store)
+    street = FrozenSellerLedger(store)
     note = street.anna.note()
     cancel = street.anna.say(EntryType.CANCEL, refs=(street.propose.entry.id,), facts=(0,))
     batch = admit(store.view([note, cancel]), [note, cancel], SignatureCheck.RUNS)
@@ -105,7 +105,7 @@ def test_a_cancellation_that_follows_a_refused_entry_is_refused_too(store: Sqlit
 def test_a_frozen_author_cannot_cancel_a_proposal_that_the_seller_never_answered(
     store: SqliteStore,
 ) -> None:
-    street = Street(store)
+    street = FrozenSellerLedger(store)
     other = street.bo.fork(2)
     other.say(201)
     sides = ((street.propose.entry,), (other.records[1].entry,))
@@ -122,7 +122,7 @@ def test_a_frozen_author_cannot_cancel_a_proposal_that_the_seller_never_answered
 
 
 def test_a_stock_breach_after_the_freeze_is_still_refused(store: SqliteStore) -> None:
-    street = Street(store)
+    street = FrozenSellerLedger(store)
     street.anna.release(street.lot, street.reserve)
     lie = replace_stock(street.anna, -1, remaining=11)
     assert isinstance(outcome(store, lie), Breach)
@@ -131,7 +131,7 @@ def test_a_stock_breach_after_the_freeze_is_still_refused(store: SqliteStore) ->
 
 
 def test_entries_per_trade_are_limited_after_a_freeze(store: SqliteStore) -> None:
-    street = Street(store)
+    street = FrozenSellerLedger(store)
     refs = (street.propose.entry.id, street.reserve.entry.id)
     for number in range(2 * TRADE_STEPS_MAX):
         outcome(store, street.anna.say(EntryType.RECEIPT, refs=refs, facts=(2, number)))
@@ -141,7 +141,7 @@ def test_entries_per_trade_are_limited_after_a_freeze(store: SqliteStore) -> Non
 
 
 def test_a_frozen_device_can_compose_only_entries_that_end_its_trades(store: SqliteStore) -> None:
-    street = Street(store)
+    street = FrozenSellerLedger(store)
     view = store.view([])
     trade = street.propose.entry.id
 

@@ -117,7 +117,7 @@ def test_cosignature_times_do_not_decrease_when_the_clock_goes_back() -> None:
     assert verdict.held.at_s == AT_S
 
 
-def test_the_cosignature_matches_the_stored_tree_and_time() -> None:
+def test_a_cosignature_verifies_for_the_stored_checkpoint_and_carries_the_stored_time() -> None:
     held = cosigned(EMPTY, request(0, 0, 7))
     signed = checkpoint(0, 7).with_lines((cosignature(held, WITNESS),))
     assert cosigned_at(signed.note, WITNESS.verifier) == AT_S
@@ -339,7 +339,7 @@ def test_damaged_messages_are_refused_or_round_trip_exactly(put: bytes, at: int,
 # --- any order, any crash -------------------------------------------------------------------
 
 
-class Witnessed(RuleBasedStateMachine):
+class WitnessMachine(RuleBasedStateMachine):
     """A state machine of a witness that gets requests for four forks, amid races and crashes.
 
     A request is checked against the state that was read, stored later by compare-and-swap, and
@@ -360,7 +360,7 @@ class Witnessed(RuleBasedStateMachine):
         self._judge(request(branch, old, max(1, min(40, old + more))))
 
     @rule(branch=st.integers(0, 3), old=st.integers(0, 40), size=st.integers(1, 40))
-    def ask_in_the_dark(self, branch: int, old: int, size: int) -> None:
+    def request_with_reversed_proof(self, branch: int, old: int, size: int) -> None:
         asked = request(branch, old, size)
         self._judge(AddCheckpoint(asked.old, asked.proof[::-1], asked.signed))
 
@@ -401,13 +401,13 @@ class Witnessed(RuleBasedStateMachine):
 
     @precondition(lambda self: self.judged or self.to_answer)
     @rule()
-    def die(self) -> None:
+    def crash(self) -> None:
         """Simulate a witness crash: drop pending requests and responses, keep the stored state."""
         self.judged.clear()
         self.to_answer.clear()
 
     @invariant()
-    def it_vouched_for_one_history(self) -> None:
+    def cosigned_only_one_history(self) -> None:
         roots: dict[int, bytes] = {}
         largest = 0
         for at_s, size, root in sorted(self.answered):
@@ -421,7 +421,7 @@ class Witnessed(RuleBasedStateMachine):
 
     @precondition(lambda self: self.stored.size)
     @rule()
-    def the_author_can_always_go_on(self) -> None:
+    def retry_is_cosigned(self) -> None:
         """Assert that the witness cosigns a retry that starts from its stored tree size."""
         branch = next(
             at for at, known in enumerate(ROOTS) if known[self.stored.size] == self.stored.root
@@ -439,7 +439,7 @@ class Witnessed(RuleBasedStateMachine):
         )
 
 
-TestWitnessed = pytest.mark.slow(Witnessed.TestCase)
+TestWitnessed = pytest.mark.slow(WitnessMachine.TestCase)
 TestWitnessed.settings = settings(max_examples=examples(100), stateful_step_count=40, deadline=None)
 
 

@@ -87,7 +87,7 @@ def test_even_an_empty_policy_refuses_a_checkpoint_that_the_author_did_not_sign(
         satisfied(forged, Policy({}, {}), NOW_S)
 
 
-def test_the_empty_quorum_is_always_satisfied() -> None:
+def test_a_policy_that_requires_no_witnesses_is_always_satisfied() -> None:
     assert satisfied(SIGNED, parse_policy(b"quorum none\n"), NOW_S).reached
 
 
@@ -217,7 +217,7 @@ def test_a_cosignature_by_another_key_with_the_same_name_is_invalid() -> None:
         satisfied(SIGNED.with_lines((renamed,)), k_of(1, [key]), NOW_S)
 
 
-def test_filtering_keeps_the_author_signature_and_the_newest_valid_one_per_listed_witness() -> None:
+def test_filtering_a_checkpoint_drops_forged_outdated_and_unlisted_cosignatures() -> None:
     asked, stranger, forger = KEYS[:3]
     signed = cosigned(asked, stranger)
     late = asked.cosign(signed.note.text, NOW_S + 5)

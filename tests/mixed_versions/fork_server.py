@@ -55,7 +55,7 @@ def _serve() -> list[str]:
             with Path(os.devnull).open("rb") as null, Path(request["log"]).open("ab") as log:
                 for number, file in enumerate((null, log, log)):
                     os.dup2(file.fileno(), number)
-            if sys.platform == "darwin":  # its frameworks do not work after a fork
+            if sys.platform == "darwin":  # macOS frameworks are not fork-safe
                 os.execv(sys.executable, [*sys.orig_argv, *request["argv"]])  # noqa: S606 - this file
             return list(request["argv"])
     sys.exit()

@@ -51,7 +51,8 @@ def assert_survives_interruptions(original, scratch):
         assert len(leftovers) > 5
         print(f"checked {len(leftovers)} directories")
         for path in leftovers:
-            assert collections(path) == expected[0]  # what a command reads before the next start
+            # The data is already readable before the migration resumes.
+            assert collections(path) == expected[0]
             Upgrade(path).run()
             assert (collections(path), entries(path)) == expected
             assert all_aside(path) == _state_files.present(path) == []
@@ -102,7 +103,7 @@ def test_undoing_an_upgrade_keeps_newer_user_data_readable_by_the_latest_release
         routes = ("places", "routes", "away", "reminders", "blocked")
         expected = {f"/v1/{route}": new.get(f"/v1/{route}") for route in routes}
     for route in expected["/v1/routes"]["routes"]:
-        del route["detours"]  # computed, and new since that release
+        del route["detours"]  # a computed field that the older release lacks
     new.command("node", "upgrade", "--undo")
     recorded = json.loads(RESPONSES.read_bytes())["directory"]
     expected |= {

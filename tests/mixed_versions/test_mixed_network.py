@@ -33,7 +33,7 @@ Node = Any
 """A participant of either version. The attributes used here have the same names in both."""
 
 
-def quick(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
+def fast_hash(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
     """Hash a handover code with SHA-256, because virtual time would race ahead during Argon2id."""
     return sha256(b"\x00".join((code.encode(), propose, giver, holder))).digest()[:16]
 
@@ -77,7 +77,7 @@ async def finish(taker: Node, lister: Node, trade: bytes) -> None:
     await see(trade, "SETTLED", taker, lister)
 
 
-async def change_mind(node: Node, lot: bytes, times: int) -> None:
+async def keep_editing_offer(node: Node, lot: bytes, times: int) -> None:
     """Repeatedly edit, pause and resume an offer, waiting a minute before each round."""
     for turn in range(times):
         await trio.sleep(60)
@@ -88,7 +88,7 @@ async def change_mind(node: Node, lot: bytes, times: int) -> None:
         await node.own_offers.resume(lot)
 
 
-async def trade_on(new: Node, old: Node, things: bytes, others: bytes, rounds: int) -> None:
+async def keep_trading(new: Node, old: Node, things: bytes, others: bytes, rounds: int) -> None:
     """Trade in both directions. The new node edits its offer and cancels every second trade."""
     for turn in range(rounds):
         sold = await agree(old, new, new.own_offers.newest(things), 120)
@@ -109,8 +109,8 @@ def test_old_and_new_nodes_do_not_penalise_each_other_during_an_hour_of_new_feat
 ) -> None:
     with (
         former_imported(first_release.sources, tmp_path),
-        patch.object(handover, "stretch", quick),
-        patch.object(former("node.codes"), "stretch", quick),
+        patch.object(handover, "stretch", fast_hash),
+        patch.object(former("node.codes"), "stretch", fast_hash),
     ):
         simulate(1, an_hour)
 
@@ -139,8 +139,8 @@ async def an_hour(dice: random.Random) -> None:
                     await node.circle.vouch(other.chains.author, stands=True)
         jam, eggs, plums = [await villagers[at].offer("Thing") for at in (0, 0, 2)]
         async with trio.open_nursery() as busy:
-            busy.start_soon(change_mind, ann, jam, 40)
-            busy.start_soon(trade_on, ann, bo, eggs, plums, 4)
+            busy.start_soon(keep_editing_offer, ann, jam, 40)
+            busy.start_soon(keep_trading, ann, bo, eggs, plums, 4)
         await trio.sleep(HOUR_S - trio.current_time())
         assert [villager.network.connected_since() for villager in villagers] == since
         for villager in villagers:

@@ -80,7 +80,8 @@ async def test_an_older_and_a_current_node_agree_on_trades_without_being_online_
         async with turn(new):
             wait_until_listed(new, to_bo, "CONFIRMED")
             wait_until_listed(new, to_ann, "'type': 'confirm'")
-            # An older seller may still miss its deadline to commit.
+            # The buyer gets no pickup code yet, because an older seller may miss its commit
+            # deadline.
             assert new.call("GET", to_ann)["code"] is None
         async with turn(old), turn(new):  # both are online for the handover
             for seller, buyer, path in ((new, old, to_bo), (old, new, to_ann)):

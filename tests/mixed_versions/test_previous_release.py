@@ -99,11 +99,11 @@ class Lane:
     async def bo_hears(self, trade: bytes, words: str) -> None:
         """Wait until the older node has received a message about a trade."""
 
-        def hears() -> bool:
+        def has_message() -> bool:
             talk = self.bo.client.call("GET", f"/v1/trades/{trade.hex()}")["talk"]
             return any(said.get("text") == words for said in talk)
 
-        await self.bo.until(hears)
+        await self.bo.until(has_message)
 
     async def both_see(self, trade: bytes, state: TradeState) -> Trade:
         """Wait until both versions see a trade in the same state, and assert it has no faults."""
@@ -135,20 +135,20 @@ async def test_an_older_node_treats_no_new_feature_as_misbehaviour(
         await cleo.join(ann)
         lane = Lane(here, ann, cleo, bo)
         await lane.meet_bo(ann, cleo)
-        jam = await an_offer_changes(lane)
-        await a_request_changes(lane)
-        trade = await a_yes_comes_hours_later_and_is_called_off(lane, jam)
-        await a_taker_calls_off(lane)
-        await a_handover_is_put_off(lane, jam)
-        await devices_of_one_person_talk(lane, trade)
+        jam = await edit_offer(lane)
+        await edit_request(lane)
+        trade = await accept_late_then_cancel(lane, jam)
+        await cancel_as_buyer(lane)
+        await reschedule_handover(lane, jam)
+        await send_inter_device_messages(lane, trade)
         await lane.nobody_minds()
-        await ann_moves_house(lane, jam)
-        await they_trade_as_ever(lane, jam)
+        await change_location(lane, jam)
+        await trade_both_ways(lane, jam)
         await lane.nobody_minds()
         dora.turn(here.clock.ahead_ms)
         async with dora.running():
-            await all_of_it_comes_by_sync(lane, dora)
-        await a_real_offence_is_seen(lane)
+            await sync_late_joiner(lane, dora)
+        await provoke_penalty(lane)
     assert not bo.complaints()
     assert not dora.complaints()
     # Every node has every chain.
@@ -168,7 +168,7 @@ def left(household: Household, lot: bytes) -> int:
     return found.remaining if found else 0
 
 
-async def an_offer_changes(lane: Lane) -> bytes:
+async def edit_offer(lane: Lane) -> bytes:
     """Edit, pause and resume an offer. The older node never sees more than one version of it."""
     ann, own = lane.ann, lane.ann.participant.own_offers
     jam = await ann.list(**JAM, pictures=("ab" * 44,))
@@ -187,7 +187,7 @@ async def an_offer_changes(lane: Lane) -> bytes:
     return jam
 
 
-async def a_request_changes(lane: Lane) -> None:
+async def edit_request(lane: Lane) -> None:
     own = lane.ann.participant.own_offers
     ladder = await lane.ann.list(**JAM | {"side": "request", "name": "Ladder", "amount": 1})
     await lane.bo_finds(("Ladder", 1, 300), side="request")
@@ -195,7 +195,7 @@ async def a_request_changes(lane: Lane) -> None:
     await lane.bo_finds(("Ladder", 1, 900), side="request")
 
 
-async def a_yes_comes_hours_later_and_is_called_off(lane: Lane, jam: bytes) -> bytes:
+async def accept_late_then_cancel(lane: Lane, jam: bytes) -> bytes:
     """Accept the older node's request late, edit the price, try to reschedule, then cancel."""
     node = lane.ann.participant
     trade = await lane.bo_asks(node.own_offers.newest(jam), 2, respond_within_s=DAY_S)
@@ -215,7 +215,7 @@ async def a_yes_comes_hours_later_and_is_called_off(lane: Lane, jam: bytes) -> b
     return trade
 
 
-async def a_taker_calls_off(lane: Lane) -> None:
+async def cancel_as_buyer(lane: Lane) -> None:
     desk, eggs = lane.ann.participant.desk, await lane.bo_lists_eggs()
     trade = (await desk.propose(eggs, 6)).id
     await lane.bo.sees(trade.hex(), "PROPOSED")
@@ -228,7 +228,7 @@ async def a_taker_calls_off(lane: Lane) -> None:
     await eventually(lambda: left(lane.ann, eggs) == EGGS["amount"])
 
 
-async def a_handover_is_put_off(lane: Lane, jam: bytes) -> None:
+async def reschedule_handover(lane: Lane, jam: bytes) -> None:
     """Reschedule a pickup between two current nodes. The older node sees it as a late handover."""
     ann, cleo = lane.ann, lane.cleo
     lot = ann.participant.own_offers.newest(jam)
@@ -252,7 +252,7 @@ async def a_handover_is_put_off(lane: Lane, jam: bytes) -> None:
     await lane.bo_finds(("Plum jam", 4, 250))
 
 
-async def devices_of_one_person_talk(lane: Lane, trade: bytes) -> None:
+async def send_inter_device_messages(lane: Lane, trade: bytes) -> None:
     """Send the older node inter-device messages, which it refuses or shows as plain trade chat."""
     talk, genesis = lane.ann.participant.messenger, lane.bo_genesis()
     largest = bytes(ORDER_MAX)
@@ -271,7 +271,7 @@ async def devices_of_one_person_talk(lane: Lane, trade: bytes) -> None:
     await eventually(lambda: [held.state for held in talk.about(genesis)] == refused)
 
 
-async def ann_moves_house(lane: Lane, jam: bytes) -> None:
+async def change_location(lane: Lane, jam: bytes) -> None:
     lane.ann.home = NEXT_STREET
     await lane.ann.restart(lane.cleo)
     await lane.meet_bo(lane.ann)
@@ -285,7 +285,7 @@ async def ann_moves_house(lane: Lane, jam: bytes) -> None:
     assert lane.ann.participant.own_offers.first(jam) == jam
 
 
-async def they_trade_as_ever(lane: Lane, jam: bytes) -> None:
+async def trade_both_ways(lane: Lane, jam: bytes) -> None:
     """Complete a trade in each direction, from the proposal to the payment."""
     ann, bo, desk = lane.ann, lane.bo, lane.ann.participant.desk
     trade = await lane.bo_asks(ann.participant.own_offers.newest(jam), 1)
@@ -312,7 +312,7 @@ async def they_trade_as_ever(lane: Lane, jam: bytes) -> None:
     await lane.both_see(trade, TradeState.SETTLED)
 
 
-async def all_of_it_comes_by_sync(lane: Lane, dora: FormerNode) -> None:
+async def sync_late_joiner(lane: Lane, dora: FormerNode) -> None:
     """Have an older node join at the end, so that it gets everything by sync, not gossip."""
     ann = lane.ann.participant
     link = ann.joining.invite(ann.location_privacy.topic, "Ann").link()
@@ -329,15 +329,15 @@ async def all_of_it_comes_by_sync(lane: Lane, dora: FormerNode) -> None:
     assert lane.ann.network.gate.standing.worst(9, 0) == []
 
 
-async def a_real_offence_is_seen(lane: Lane) -> None:
+async def provoke_penalty(lane: Lane) -> None:
     """Send the older node a malformed message, to show that it does penalise real violations."""
     peer = lane.bo_peer
     stream = await lane.ann.network.open_stream(peer, TALK_PROTOCOL)
     await stream.send_all(b"\xff" * 9)  # a length prefix that never ends
     await stream.close()
 
-    def minds() -> bool:
+    def has_penalised() -> bool:
         peers = lane.bo.client.call("GET", "/v1/peers")["peers"]
         return any(seen["score"] < 0 for seen in peers)
 
-    await lane.bo.until(minds)
+    await lane.bo.until(has_penalised)

@@ -34,7 +34,7 @@ async def test_an_older_seller_refuses_a_question_without_a_penalty_but_can_chat
         talks = ThreadsApi(ann.participant, MessagesApi(ann.participant))
         thread = (await talks.ask(lot.hex(), "Is it still there?"))["id"]
         await eventually(lambda: talks.one(thread)["last"]["state"] == "refused")
-        # The older version only supports price requests.
+        # Outside a trade, the older version accepts only price requests.
         (line,) = await talk_of(cast(RequestContext, None), talks.one(thread))
         assert "older version of passby" in line.lost
         page = make_environment().get_template("chat.html").module

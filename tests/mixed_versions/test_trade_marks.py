@@ -66,7 +66,7 @@ class Pair:
         await self.bo.post(f"{path}/receive", **amount)
         await self.both_see(trade, TradeState.SETTLED)
 
-    def marks(self, trade: bytes) -> list[tuple[str, bool]]:
+    def incidents(self, trade: bytes) -> list[tuple[str, bool]]:
         node = self.ann.participant
         found = node.reputations.marks_in(node.desk.trade(trade))
         return [(str(mark.kind), mark.is_put_right) for mark in found]
@@ -83,21 +83,21 @@ async def test_an_older_node_does_not_treat_trade_incidents_as_protocol_violatio
         pair = Pair(here, ann, bo)
         eggs = await pair.bo_takes(**EGGS)
         await pair.bo_gets(eggs, amount=10)
-        assert pair.marks(eggs) == [("less_came", True)]
-        await ann_replies_to_a_review(pair, eggs)
-        await ann_brings_back_at_once(pair)
+        assert pair.incidents(eggs) == [("less_came", True)]
+        await reply_to_review(pair, eggs)
+        await return_loan_before_receipt(pair)
         ladder = await pair.bo_takes(**LADDER)
         await pair.bo_gets(ladder)
         missed = await pair.bo_takes(**EGGS | {"name": "Duck eggs"})
         pair.pass_time(8 * DAY_MS)
         await pair.both_see(missed, TradeState.NO_SHOW)
-        assert pair.marks(missed) == [("nobody_came", False)]
-        assert pair.marks(ladder) == [("late", False)]
+        assert pair.incidents(missed) == [("nobody_came", False)]
+        assert pair.incidents(ladder) == [("late", False)]
         desk = ann.participant.desk
         code = desk.return_code(desk.trade(ladder))
         await bo.post(f"/v1/trades/{ladder.hex()}/return", code=code)
         await pair.both_see(ladder, TradeState.RETURNED)
-        assert pair.marks(ladder) == [("late", True)]
+        assert pair.incidents(ladder) == [("late", True)]
     assert not bo.complaints()
     former = first_release.audit(bo.ledger, here.clock())
     assert (former.exit_code, former.trades, former.findings) == (0, 4, [])
@@ -106,7 +106,7 @@ async def test_an_older_node_does_not_treat_trade_incidents_as_protocol_violatio
     assert all("trade incident" in finding for finding in today.findings)
 
 
-async def ann_brings_back_at_once(pair: Pair) -> None:
+async def return_loan_before_receipt(pair: Pair) -> None:
     """Have Ann borrow an item from Bo and return it before she has confirmed receipt."""
     ann, bo, desk = pair.ann, pair.bo, pair.ann.participant.desk
     (listed,) = (await bo.post("/v1/lots", lots=[LADDER | {"name": "Drill"}]))["results"]
@@ -122,10 +122,10 @@ async def ann_brings_back_at_once(pair: Pair) -> None:
     await desk.give_back(trade, (await bo.get(path))["return_code"])
     await pair.both_see(trade, TradeState.RETURNED)
     assert (await bo.get(path))["legs"][0]["received"]
-    assert pair.marks(trade) == []
+    assert pair.incidents(trade) == []
 
 
-async def ann_replies_to_a_review(pair: Pair, trade: bytes) -> None:
+async def reply_to_review(pair: Pair, trade: bytes) -> None:
     """Reply to the older node's review. That node ignores the reply as a duplicate rating."""
     node, path = pair.ann.participant, f"/v1/trades/{trade.hex()}"
     people = PeopleApi(node)

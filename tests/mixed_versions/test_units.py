@@ -34,7 +34,7 @@ async def test_an_older_node_orders_goods_priced_per_pound_and_ignores_listings_
         await cleo.participant.desk.propose(cable, 4500)
         hay = await ann.list(name="Hay", unit="GRM", amount=45_359, step=1, price=per_pound)
         await lane.bo_finds(("Hay", 45_359, 200))
-        trade = await lane.bo_asks(hay, 4536)  # for 19.99, where a new node computes 20.00
+        trade = await lane.bo_asks(hay, 4536)  # the older node pays 19.99, a newer one 20.00
         await ann.participant.desk.accept(trade)
         path = f"/v1/trades/{trade.hex()}"
         await bo.until(lambda: bo.client.call("GET", path)["legs"][0]["reserved"])

@@ -99,7 +99,8 @@ class Party:
         """Update `lot` and return the stock fields for its next entry."""
         previous, lot.last_seq = lot.last_seq, len(self.chain) + 1
         lot.remaining += back
-        # Negative only if a test breaches on purpose. The trade fold ignores these two fields.
+        # The reserved amount would be negative only if a test breaks the stock rule on purpose. The
+        # trade state ignores the last two fields.
         lot.reserved = max(0, lot.reserved + held)
         return (lot.offer.seq, previous, reserve_seq, amount, lot.remaining, lot.reserved)
 

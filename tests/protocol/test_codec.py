@@ -38,7 +38,7 @@ def test_non_minimal_encodings_are_refused(data: bytes) -> None:
 @pytest.mark.parametrize("value", [1.0, float("nan")])
 def test_floats_are_refused_by_the_encoder_and_the_decoder(value: float) -> None:
     with pytest.raises(ValueError, match="not allowed"):
-        encode([value])  # type: ignore[list-item]  # what is tested
+        encode([value])  # type: ignore[list-item]  # invalid on purpose
     refused(msgpack.packb(value), Code.MALFORMED)
 
 
@@ -72,11 +72,11 @@ def test_nesting_depth_is_limited() -> None:
     deep: object = 1
     for _ in range(NESTING_MAX):
         deep = [deep]
-    assert decode(encode(deep), 100) == deep  # type: ignore[arg-type]  # lists all the way
+    assert decode(encode(deep), 100) == deep  # type: ignore[arg-type]  # nested lists
     refused(msgpack.packb([deep]), Code.MALFORMED)
 
 
-def test_integers_fit_in_64_bits() -> None:
+def test_integers_are_limited_to_64_bits() -> None:
     assert decode(encode([2**64 - 1, -(2**63)]), 100) == [2**64 - 1, -(2**63)]
     with pytest.raises(ValueError, match="64 bits"):
         encode(2**64)
@@ -95,7 +95,7 @@ def test_encoded_values_round_trip(value: object) -> None:
     try:
         data = encode(value)  # type: ignore[arg-type]  # the strategy draws values
     except ValueError:
-        return  # nested too deep
+        return  # nested too deeply to encode
     assert decode(data, 10_000) == value
 
 

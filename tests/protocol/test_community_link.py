@@ -78,7 +78,7 @@ def test_a_link_is_recovered_from_pasted_text(pasted: str) -> None:
     assert Invite.link_in(pasted) == PRINTED
 
 
-def test_a_personal_invite_is_preferred_if_it_comes_first() -> None:
+def test_the_first_link_in_pasted_text_wins_whether_it_is_personal_or_a_community_link() -> None:
     invite = Invite(COMMUNITY.multiaddrs(), "", "Anna").link()
     assert Invite.link_in(f"{invite} or {PRINTED}") == invite
     assert Invite.link_in(f"{PRINTED} or {invite}") == PRINTED

@@ -29,7 +29,7 @@ def test_a_cell_is_valid_only_at_its_own_resolution(
 
 
 @given(st.integers(0, 63), places)
-def test_a_cell_with_a_flipped_bit_is_accepted_if_h3_accepts_it(
+def test_a_cell_with_a_flipped_bit_is_accepted_whenever_the_h3_library_accepts_it(
     bit: int, at: tuple[float, float]
 ) -> None:
     cell = h3.latlng_to_cell(*at, TOPIC_RESOLUTION) ^ 1 << bit

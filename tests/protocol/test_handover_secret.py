@@ -31,7 +31,7 @@ def test_a_code_is_four_words_that_encode_44_bits() -> None:
     assert code_from((2**33 + 1).to_bytes(8, "big")) == "ability abandon abandon ability"
 
 
-def test_the_secret_ignores_the_codes_case_and_spacing_but_depends_on_the_giver() -> None:
+def test_the_handover_secret_depends_on_the_parties_but_not_on_case_or_spacing() -> None:
     secret = stretch("able baby cabin dad", PROPOSE, GIVER, HOLDER)
     assert len(secret) == SECRET_BYTES
     assert stretch(" Able-BABY cabin  dad ", PROPOSE, GIVER, HOLDER) == secret

@@ -16,7 +16,7 @@ JAR = Product(name="Honey", unit=Unit.GRAM, content=500, batch="7", serial="12",
 CODE = short_code(KEY, b"mint and more", JAR)
 
 
-def test_a_makers_signed_product_code_round_trips_and_covers_the_batch_but_not_the_name() -> None:
+def test_a_product_code_round_trips_and_its_signature_covers_the_batch_but_not_the_name() -> None:
     signed = msgspec.structs.replace(JAR, maker=KEY.public, code=CODE)
     assert read_short_code(CODE) == (b"mint", signed)
     assert serial_is_true(msgspec.structs.replace(signed, name="My honey"), ())

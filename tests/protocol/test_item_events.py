@@ -27,16 +27,16 @@ FLUID = Product(name="Brake fluid DOT 4", unit=Unit.MILLILITRE, opened_for_s=100
 SALT = bytes(16)
 
 
-def life_of(*happened: tuple[ItemEventKind, int]) -> list[LifeStep]:
+def build_history(*happened: tuple[ItemEventKind, int]) -> list[LifeStep]:
     steps = [next_step(None, 1, ItemEventKind.MADE, FLUID, SALT, amount=946)]
     for at_ms, (kind, amount) in enumerate(happened, 2):
         steps.append(next_step(steps[-1].id, at_ms, kind, Detail(), SALT, amount=amount))
     return steps
 
 
-def test_using_and_giving_away_reduce_the_amount() -> None:
+def test_using_or_giving_away_part_of_an_item_reduces_its_amount() -> None:
     life = replay_item_events(
-        life_of(
+        build_history(
             (ItemEventKind.OPENED, 0), (ItemEventKind.USED, 246), (ItemEventKind.HANDED_ON, 500)
         )
     )
@@ -49,13 +49,13 @@ def test_using_and_giving_away_reduce_the_amount() -> None:
 
 
 def test_receiving_part_of_an_item_creates_a_new_item() -> None:
-    steps = life_of((ItemEventKind.RECEIVED, 473))
+    steps = build_history((ItemEventKind.RECEIVED, 473))
     life = replay_item_events(steps)
     assert (life.thing, life.amount, life.owners) == (steps[-1].id, 473, 2)
 
 
 def test_receiving_the_whole_amount_keeps_the_item_id() -> None:
-    steps = life_of((ItemEventKind.RECEIVED, 946))
+    steps = build_history((ItemEventKind.RECEIVED, 946))
     assert replay_item_events(steps).thing == steps[0].id
 
 
@@ -71,11 +71,11 @@ def test_receiving_the_whole_amount_keeps_the_item_id() -> None:
 )
 def test_an_impossible_event_sequence_is_refused(happened: list[tuple[ItemEventKind, int]]) -> None:
     with pytest.raises(RemoteError):
-        replay_item_events(life_of(*happened))
+        replay_item_events(build_history(*happened))
 
 
 def test_a_history_with_withheld_payloads_still_replays() -> None:
-    steps = life_of((ItemEventKind.OPENED, 0), (ItemEventKind.USED, 46))
+    steps = build_history((ItemEventKind.OPENED, 0), (ItemEventKind.USED, 46))
     read = read_steps(encode_steps(step.withheld() for step in steps))
     life = replay_item_events(read)
     assert life.product is None
@@ -83,7 +83,7 @@ def test_a_history_with_withheld_payloads_still_replays() -> None:
 
 
 def test_a_payload_must_match_its_events_hash() -> None:
-    (step,) = life_of()
+    (step,) = build_history()
     other = next_step(None, 1, ItemEventKind.MADE, Product(name="Water"), SALT, amount=946)
     swapped = LifeStep(step.event, step.id, other.salt, other.payload)
     with pytest.raises(RemoteError):

@@ -73,7 +73,7 @@ def test_a_certificate_round_trips() -> None:
 
 
 def statement(*fields: object, key: SigningKey = ROOT) -> bytes:
-    message = STATEMENT_PREFIX + encode(list(fields))  # type: ignore[arg-type]  # odd ones too
+    message = STATEMENT_PREFIX + encode(list(fields))  # type: ignore[arg-type]  # may be invalid
     return key.sign(message) + message
 
 
@@ -110,6 +110,6 @@ def test_a_recovery_phrase_is_accepted_with_numbers_and_punctuation(layout):
     phrase = root_words(bytes(range(32)))
     numbered = [layout.format(*pair) for pair in enumerate(phrase.split(), 1)]
     texts = ["".join(numbered).upper()]
-    if "{0" in layout:  # numbers allow a heading, and columns
+    if "{0" in layout:  # with numbers, a heading and columns are accepted too
         texts.append("Write down these 24 words:\n" + "".join(numbered[::2] + numbered[1::2]))
     assert {root_from_words(text).public for text in texts} == {root_from_words(phrase).public}

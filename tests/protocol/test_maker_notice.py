@@ -121,14 +121,14 @@ YES, NO, MAYBE = NoticeFit.SURE, NoticeFit.NO, NoticeFit.MAYBE
         ({"opened": True}, {}, NO),
     ],
 )
-def test_a_notice_applies_unless_an_item_detail_rules_it_out(
+def test_a_maker_notice_applies_to_an_item_unless_one_of_the_items_details_rules_it_out(
     asked: dict[str, Any], thing: dict[str, Any], fit: NoticeFit
 ) -> None:
     product = Product(**{"name": "Brake fluid", "gtin": GTIN, **thing})
     assert fits(notice(**asked), product, None, AT_MS) is fit
 
 
-def test_a_notice_can_apply_to_an_item_once_it_is_opened() -> None:
+def test_a_maker_notice_for_opened_items_applies_to_an_opened_item() -> None:
     product = Product(name="Brake fluid", gtin=GTIN)
     assert fits(notice(opened=True), product, AT_MS, AT_MS) is YES
 

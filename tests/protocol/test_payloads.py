@@ -103,7 +103,7 @@ def test_an_invalid_field_is_refused(key: str, wrong: object) -> None:
     value = to_value(OFFER)
     assert isinstance(value, dict)
     with pytest.raises(RemoteError) as caught:
-        decode_payload(encode({**value, key: wrong}), Offer)  # type: ignore[dict-item]  # wrong ones
+        decode_payload(encode({**value, key: wrong}), Offer)  # type: ignore[dict-item]  # invalid
     assert caught.value.code is Code.BAD_PAYLOAD
 
 

@@ -98,7 +98,7 @@ def test_an_invalid_private_proposal_is_rejected_even_with_the_right_key(changes
     assert wire.open_proposal(proposal, opening) is None
 
 
-def test_a_rating_does_not_identify_the_buyer_of_a_different_private_trade():
+def test_a_rating_does_not_reveal_a_buyer_when_checked_against_another_private_trade():
     assert wire.revealed_in(made.RATING, made.proposal(key=VICTIM)) is None
 
 

@@ -14,18 +14,18 @@ NOW_MS = 1_800_000_000_000
 DAY = range(NOW_MS, NOW_MS + ROTATION_MS + 1, 600_000)
 
 
-def test_the_key_matches_the_example_in_the_protocol_reference():
+def test_the_dht_key_matches_the_example_in_the_protocol_reference():
     assert lookup_key(NETWORK, CELL, NOW_MS).hex() == (
         "12209bd3c96e48d0431933cd3504d71f2b90e2d9f61eca3078aa958415fb6ba15e0f"
     )
 
 
-def test_each_network_and_cell_has_its_own_key():
+def test_each_network_and_cell_has_its_own_dht_key():
     pairs = [(NETWORK, CELL), (NETWORK, OTHER_CELL), (bytes(32), CELL)]
     assert len({lookup_key(network, cell, NOW_MS) for network, cell in pairs}) == 3
 
 
-def test_keys_rotate_once_a_day_at_a_time_that_depends_on_the_cell():
+def test_dht_keys_rotate_once_a_day_at_a_time_that_depends_on_the_cell():
     def rotations(cell: int) -> list[int]:
         return [
             at_ms
@@ -48,5 +48,5 @@ def test_a_cell_is_announced_under_two_dht_keys_for_only_two_hours_a_day():
     assert (counts.count(2), counts.count(1)) == (12, 132)
 
 
-def test_a_clock_that_was_never_set_still_gives_keys():
+def test_announcement_and_lookup_keys_agree_when_the_clock_is_at_the_epoch():
     assert announcement_keys(NETWORK, CELL, 0)[0] == lookup_key(NETWORK, CELL, 0)

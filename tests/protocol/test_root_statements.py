@@ -32,7 +32,7 @@ OTHERS = Certificate.issue(OTHER, DEVICE.public, 5)
 
 
 def signed(*fields: object, key: SigningKey = ROOT) -> bytes:
-    message = STATEMENT_PREFIX + encode(list(fields))  # type: ignore[arg-type]  # odd ones too
+    message = STATEMENT_PREFIX + encode(list(fields))  # type: ignore[arg-type]  # may be invalid
     return key.sign(message) + message
 
 
@@ -94,14 +94,14 @@ def test_a_revocation_with_any_flipped_bit_is_refused(statement: Revocation) -> 
             parse_statement(bytes(bent))
 
 
-def test_the_revocation_with_the_lowest_seq_counts_in_any_order() -> None:
+def test_the_revocation_with_the_lowest_seq_takes_effect_in_any_order_of_arrival() -> None:
     later = Revocation.issue(ROOT, DEVICE.public, 9, B, 1)
     rival = Revocation.issue(ROOT, DEVICE.public, 3, B, 0)
     for order in itertools.permutations([later, SEAL, rival, CERTIFICATE, SEAL]):
         assert effective_revocation(order, ROOT.public, DEVICE.public) == SEAL
 
 
-def test_revocations_and_fork_resolutions_need_the_right_root_key_and_device() -> None:
+def test_revocations_and_fork_resolutions_for_another_root_key_or_device_have_no_effect() -> None:
     strange = [
         Revocation.issue(OTHER, DEVICE.public, 1, A, 0),
         ForkResolution.issue(OTHER, DEVICE.public, 1, A, 0),
@@ -121,7 +121,7 @@ def test_a_repeated_fork_resolution_counts_once_and_conflicting_ones_are_void() 
         assert effective_fork_resolution([other, HEAL], ROOT.public, DEVICE.public) is None
 
 
-def test_only_a_branch_without_trade_entries_may_be_abandoned() -> None:
+def test_a_fork_resolution_may_abandon_only_a_branch_without_trade_entries() -> None:
     assert may_be_abandoned([EntryType.OFFER, EntryType.CLOSE, EntryType.STATEMENT, 200])
     for kind in range(EntryType.PROPOSE, EntryType.CANCEL + 1):
         assert not may_be_abandoned([EntryType.OFFER, kind])

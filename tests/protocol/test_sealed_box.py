@@ -25,7 +25,7 @@ def sealed_to(*keys: BoxKey, content: bytes = NOTE) -> Sealed:
     return seal(content, [key.public for key in keys], AUTHOR, CONTEXT, entropy)
 
 
-def travelled(sealed: Sealed) -> Sealed:
+def round_trip(sealed: Sealed) -> Sealed:
     data = encode_payload(Note(sealed=sealed))
     found = decode_payload(data, Note).sealed
     assert found is not None
@@ -33,7 +33,7 @@ def travelled(sealed: Sealed) -> Sealed:
 
 
 def test_every_recipient_can_decrypt() -> None:
-    sealed = travelled(sealed_to(ANN, BO))
+    sealed = round_trip(sealed_to(ANN, BO))
     for key in (ANN, BO):
         assert unseal(sealed, key, AUTHOR, CONTEXT) == NOTE
 
@@ -44,7 +44,7 @@ def test_a_non_recipient_cannot_decrypt_or_see_the_plaintext() -> None:
     assert b"dog" not in encode_payload(Note(sealed=sealed))
 
 
-def test_relabelling_a_sealed_key_with_another_key_id_does_not_decrypt_it() -> None:
+def test_a_non_recipient_cannot_decrypt_by_putting_its_own_key_id_on_a_sealed_key() -> None:
     sealed = sealed_to(ANN, BO)
     stolen = Sealed(sealed.box, ((EVE.public[:KEY_ID_BYTES], sealed.to[0][1]),))
     with pytest.raises(RemoteError) as caught:
@@ -89,11 +89,11 @@ def test_a_flipped_bit_never_yields_different_plaintext(data: st.DataObject) -> 
 
 
 @given(st.binary(max_size=200), st.binary(min_size=80, max_size=80))
-def test_arbitrary_peer_input_is_refused_or_not_addressed_to_us(
+def test_an_arbitrary_sealed_box_is_refused_or_treated_as_meant_for_another_recipient(
     box: bytes, sealed_key: bytes
 ) -> None:
     try:
-        found = travelled(Sealed(box, ((ANN.public[:KEY_ID_BYTES], sealed_key),)))
+        found = round_trip(Sealed(box, ((ANN.public[:KEY_ID_BYTES], sealed_key),)))
         assert unseal(found, ANN, AUTHOR, CONTEXT) is None
     except RemoteError:
         pass

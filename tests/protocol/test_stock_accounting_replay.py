@@ -152,7 +152,7 @@ def honest(chain: Chain, data: st.DataObject) -> Entry:
     return chain.entry(EntryType.ADJUST, (*where, 0, amount, left + amount, held), (lot.lot_id,))
 
 
-def bent(chain: Chain, entry: Entry, data: st.DataObject) -> Entry:
+def altered_entry(chain: Chain, entry: Entry, data: st.DataObject) -> Entry:
     """Draw a copy of a valid entry whose stock fields or references may be altered."""
     body = entry.body
     stock = list(body.stock)
@@ -179,7 +179,7 @@ def test_incremental_stock_validation_agrees_with_a_full_replay_of_any_history(
         step = chain.judge(entry)
         assert isinstance(step, StockStep), "no honest chain is accused"
         if data.draw(st.booleans()):
-            cheat = bent(chain, entry, data)
+            cheat = altered_entry(chain, entry, data)
             judged = chain.judge(cheat)
             assert isinstance(judged, StockStep) == book_keeping(chain.history, cheat)
             if isinstance(judged, StockBreach):

@@ -184,7 +184,7 @@ def test_unsupported_frame_types_decode_as_unknown(kind: int) -> None:
         (FrameKind.DONE, b"\x00", Code.MALFORMED),
     ],
 )
-def test_a_body_that_does_not_fit_its_frame_type_is_refused(
+def test_a_frame_body_that_is_invalid_for_its_frame_type_is_refused(
     kind: int, body: bytes, code: Code
 ) -> None:
     with pytest.raises(RemoteError) as caught:
@@ -213,7 +213,7 @@ def test_frames_come_out_the_same_however_the_stream_is_split(
     assert found == [message for message, _ in said]
 
 
-def test_the_largest_frame_passes_and_a_larger_one_is_refused_from_its_length() -> None:
+def test_the_largest_frame_is_accepted_and_a_larger_one_is_refused_by_its_length_prefix() -> None:
     body = bytes(FRAME_MAX - 1)
     assert taken(frame(200, body)) == [Unknown(200, FRAME_MAX - 1)]
     with pytest.raises(ValueError, match="frame"):
@@ -251,7 +251,7 @@ def test_the_frame_reader_refuses_more_bytes_than_its_buffer_has_room_for() -> N
         reader.feed(b"\x00")
 
 
-def test_a_long_sequence_of_tiny_frames_is_a_flood() -> None:
+def test_a_long_sequence_of_tiny_frames_is_refused_as_a_flood() -> None:
     reader = FrameReader()
     reader.feed(frame(200, b"") * (SMALL_FRAMES_MAX + 1))
     for _ in range(SMALL_FRAMES_MAX):

@@ -23,7 +23,7 @@ from passby.protocol.trade import OPEN_STATES, TAKER, TIMEOUTS, TradeState, fold
 # --- the happy path --------------------------------------------------------------------
 
 
-def test_two_parties_go_from_propose_to_settled(deal: Deal) -> None:
+def test_a_two_party_trade_passes_through_each_state_from_proposed_to_settled(deal: Deal) -> None:
     expect(deal, TradeState.PROPOSED)
     deal.reserve(1)
     expect(deal, TradeState.RESERVED)
@@ -90,7 +90,7 @@ def test_without_a_receipt_goods_count_as_delivered_a_day_after_a_late_handover(
     expect(deal, TradeState.DELIVERED, at_ms + DAY + 1)
 
 
-def test_less_may_be_handed_over_than_was_reserved(deal: Deal) -> None:
+def test_a_trade_settles_even_if_less_is_handed_over_than_was_reserved(deal: Deal) -> None:
     deal.agree().handover(1, amount=100)
     deal.goods(1, amount=100)
     deal.money(1)
@@ -203,7 +203,7 @@ def test_a_buyer_may_cancel_a_reserved_but_unconfirmed_trade(deal: Deal) -> None
     assert may(trade, deal.party(1), EntryType.RELEASE)[0].automatic
 
 
-def test_a_trade_without_a_handover_by_the_deadline_is_a_no_show_but_no_violation(
+def test_a_missed_handover_deadline_makes_the_trade_a_no_show_without_a_fault(
     deal: Deal,
 ) -> None:
     deal.agree()
@@ -288,7 +288,7 @@ def test_a_carriers_reservation_without_a_secret_hash_for_returned_goods_is_igno
     assert carried.fold(T0).legs[1].reserve is None
 
 
-def test_a_strangers_steps_are_ignored(deal: Deal) -> None:
+def test_trade_steps_signed_by_a_non_party_are_ignored(deal: Deal) -> None:
     stranger = Party("mallory")
     deal.reserve(1, by=stranger)
     expect(deal, TradeState.PROPOSED)
@@ -341,7 +341,7 @@ def test_a_proposal_that_refers_to_a_request_instead_of_an_offer_has_no_seller(d
     [("reserve", "reserved twice", 1), ("confirm", "confirmed twice", 0),
      ("commit", "committed twice", 1)],
 )  # fmt: skip
-def test_a_repeated_step_is_a_fault_and_the_first_one_counts(
+def test_a_repeated_trade_step_is_a_fault_with_both_entries_as_evidence(
     deal: Deal, step: str, rule: str, number: int
 ) -> None:
     deal.agree()
@@ -434,7 +434,7 @@ def test_a_seller_may_not_release_committed_stock_by_citing_a_sybils_cancellatio
     expect(deal, TradeState.CANCELLED, faults={"released after commit"})
 
 
-def test_a_seller_may_not_release_committed_stock_by_citing_its_own_other_release() -> None:
+def test_a_seller_may_not_justify_a_release_by_citing_its_release_of_another_listing() -> None:
     anna = Party("anna")
     deal = Deal.between(Party("ben"), [anna, anna]).agree()
     first = deal.release(1, at_ms=HANDOVER_UNTIL + 1)

@@ -78,7 +78,7 @@ def test_a_seller_cannot_void_the_carriers_delivery_by_withholding_its_handover_
     assert trade.legs[1].handover
 
 
-def test_a_carrier_may_deliver_goods_after_its_receipt_even_without_the_sellers_handover(
+def test_a_carriers_own_goods_receipt_lets_it_deliver_without_the_sellers_handover_entry(
     carried: Deal,
 ) -> None:
     carried.agree()
@@ -109,7 +109,7 @@ def test_a_carrier_that_releases_while_holding_the_goods_is_at_fault_despite_a_c
     expect(carried, TradeState.DISPUTED, faults={"released with goods in custody"})
 
 
-def test_a_carrier_that_releases_three_days_past_its_deadline_causes_a_dispute_but_no_fault(
+def test_a_carrier_may_release_three_days_after_its_deadline_but_the_trade_is_then_disputed(
     carried: Deal,
 ) -> None:
     carried.agree().handover(1)
@@ -166,7 +166,7 @@ def test_a_return_of_goods_counts_even_after_the_carrier_released_its_reservatio
     expect(carried, TradeState.RETURNED, at_ms + 2)
 
 
-def test_a_second_handover_revealed_later_cannot_frame_the_party_that_returned_the_goods(
+def test_a_seller_cannot_frame_a_carrier_that_returned_the_goods_by_revealing_a_second_handover(
     carried: Deal,
 ) -> None:
     carried.agree().handover(1)
@@ -303,7 +303,7 @@ def test_resolving_an_older_complaint_does_not_end_a_newer_one(deal: Deal) -> No
     expect(deal, TradeState.SETTLED)
 
 
-def test_a_giver_whose_goods_were_returned_need_not_be_paid(two: Deal) -> None:
+def test_a_trade_settles_without_payment_to_a_seller_whose_goods_were_returned(two: Deal) -> None:
     two.agree()
     for number in (1, 2):
         two.handover(number)

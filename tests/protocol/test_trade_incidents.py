@@ -12,7 +12,7 @@ WEEK_S = 7 * 24 * 3600
 FAR = HANDOVER_UNTIL + 100 * DAY
 
 
-def so_far(
+def incidents_at(
     deal: Deal, now_ms: int, lent_s: int | None = None, later_ms: int | None = None
 ) -> list[Mark]:
     """Return a trade's incidents at `now_ms`, and assert that it has no faults."""
@@ -24,8 +24,8 @@ def so_far(
 
 def test_a_loan_is_late_from_its_due_time_until_it_is_returned(deal: Deal) -> None:
     due_ms = deal.agree().handover(1).at_ms + WEEK_S * 1000
-    assert so_far(deal, due_ms, WEEK_S) == []
-    (late,) = so_far(deal, due_ms + 1, WEEK_S)
+    assert incidents_at(deal, due_ms, WEEK_S) == []
+    (late,) = incidents_at(deal, due_ms + 1, WEEK_S)
     assert (late.kind, late.parties, late.since_ms) == (
         MarkKind.LATE,
         (deal.taker.public,),
@@ -33,55 +33,57 @@ def test_a_loan_is_late_from_its_due_time_until_it_is_returned(deal: Deal) -> No
     )
     assert (late.back_ms, late.is_put_right) == (None, False)
     deal.give_back(1, at_ms=due_ms + 3 * DAY)
-    (late,) = so_far(deal, FAR, WEEK_S)
+    (late,) = incidents_at(deal, FAR, WEEK_S)
     assert (late.since_ms, late.back_ms, late.is_put_right) == (due_ms, due_ms + 3 * DAY, True)
 
 
-def test_a_loan_returned_in_time_and_a_sale_have_no_incident(deal: Deal) -> None:
+def test_neither_a_sale_nor_a_loan_returned_in_time_is_an_incident(deal: Deal) -> None:
     due_ms = deal.agree().handover(1).at_ms + WEEK_S * 1000
-    assert so_far(deal, FAR) == []
+    assert incidents_at(deal, FAR) == []
     deal.give_back(1, at_ms=due_ms)
-    assert so_far(deal, FAR, WEEK_S) == []
+    assert incidents_at(deal, FAR, WEEK_S) == []
 
 
-def test_an_agreed_extension_moves_the_due_time_or_clears_the_incident(deal: Deal) -> None:
+def test_an_agreed_loan_extension_moves_the_due_time_and_can_clear_a_late_return_incident(
+    deal: Deal,
+) -> None:
     due_ms = deal.agree().handover(1).at_ms + WEEK_S * 1000
     later_ms = due_ms + 4 * DAY
-    assert so_far(deal, later_ms, WEEK_S, later_ms) == []
-    assert so_far(deal, later_ms + 1, WEEK_S, later_ms)[0].since_ms == later_ms
+    assert incidents_at(deal, later_ms, WEEK_S, later_ms) == []
+    assert incidents_at(deal, later_ms + 1, WEEK_S, later_ms)[0].since_ms == later_ms
     deal.give_back(1, at_ms=due_ms + DAY)
-    assert so_far(deal, FAR, WEEK_S, later_ms) == []
-    assert so_far(deal, FAR, WEEK_S)[0].back_ms == due_ms + DAY
+    assert incidents_at(deal, FAR, WEEK_S, later_ms) == []
+    assert incidents_at(deal, FAR, WEEK_S)[0].back_ms == due_ms + DAY
 
 
 def test_a_late_loan_through_a_carrier_is_attributed_to_the_borrower(carried: Deal) -> None:
     carried.agree().handover(1)
     carried.handover(2)
-    (late,) = so_far(carried, FAR, WEEK_S)
+    (late,) = incidents_at(carried, FAR, WEEK_S)
     assert late.parties == (carried.taker.public,)
 
 
 def test_a_no_show_is_attributed_to_both_parties_until_they_meet(deal: Deal) -> None:
     deal.agree()
-    assert so_far(deal, HANDOVER_UNTIL) == []
-    (mark,) = so_far(deal, HANDOVER_UNTIL + 1)
+    assert incidents_at(deal, HANDOVER_UNTIL) == []
+    (mark,) = incidents_at(deal, HANDOVER_UNTIL + 1)
     assert mark.kind is MarkKind.NOBODY_CAME
     assert set(mark.parties) == {deal.taker.public, deal.party(1).public}
-    assert so_far(deal, HANDOVER_UNTIL + 1, later_ms=HANDOVER_UNTIL + HOUR) == []
+    assert incidents_at(deal, HANDOVER_UNTIL + 1, later_ms=HANDOVER_UNTIL + HOUR) == []
     after = deal.copy()
     after.release(1, at_ms=HANDOVER_UNTIL + 2)
-    assert so_far(after, FAR) == [mark]
+    assert incidents_at(after, FAR) == [mark]
     deal.handover(1, at_ms=HANDOVER_UNTIL + HOUR)
-    assert so_far(deal, HANDOVER_UNTIL + 2 * HOUR) == []
+    assert incidents_at(deal, HANDOVER_UNTIL + 2 * HOUR) == []
 
 
 def test_an_unconfirmed_or_cancelled_trade_is_not_a_no_show(
     deal: Deal,
 ) -> None:
     deal.reserve(1)
-    assert so_far(deal, FAR) == []
+    assert incidents_at(deal, FAR) == []
     deal.cancel()
-    assert so_far(deal, FAR) == []
+    assert incidents_at(deal, FAR) == []
 
 
 def test_a_short_delivery_records_both_amounts_and_is_resolved_by_the_sellers_receipt(
@@ -91,22 +93,22 @@ def test_a_short_delivery_records_both_amounts_and_is_resolved_by_the_sellers_re
     receipt = deal.goods(1, 400)
     now_ms = receipt.at_ms + HOUR
     assert deal.fold(now_ms).state is TradeState.DISPUTED
-    (mark,) = so_far(deal, now_ms)
+    (mark,) = incidents_at(deal, now_ms)
     assert (mark.kind, mark.said, mark.came) == (MarkKind.LESS_CAME, 473, 400)
     assert not mark.is_put_right
     deal.money(1, 0, about=receipt)
     assert deal.fold(now_ms).state is TradeState.SETTLED
-    assert so_far(deal, now_ms) == [mark._replace(is_put_right=True)]
+    assert incidents_at(deal, now_ms) == [mark._replace(is_put_right=True)]
 
 
 def test_a_later_full_receipt_clears_a_short_delivery(deal: Deal) -> None:
     deal.agree().handover(1)
     deal.goods(1, 400)
     deal.goods(1)
-    assert so_far(deal, FAR) == []
+    assert incidents_at(deal, FAR) == []
 
 
-def test_a_first_complaint_after_the_deadline_is_not_an_incident(deal: Deal) -> None:
+def test_a_short_delivery_first_reported_after_the_deadline_is_not_an_incident(deal: Deal) -> None:
     deal.agree().handover(1)
     deal.goods(1, 400, at_ms=HANDOVER_UNTIL + 3 * DAY)
-    assert so_far(deal, FAR) == []
+    assert incidents_at(deal, FAR) == []

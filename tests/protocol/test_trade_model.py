@@ -25,8 +25,8 @@ from passby.protocol.trade_next_steps import (
     turns,
 )
 
-# Where each lot's goods go: one giver, two givers, a carrier, two givers with one carrier,
-# two carriers in a row.
+# Each list gives the receiver of each listing's goods, where 0 is the buyer: one seller, two
+# sellers, a carrier, two sellers with one carrier, and two carriers in a row.
 TOPOLOGIES = ([0], [0, 0], [2, 0], [3, 3, 0], [2, 3, 0])
 SKEW_MS = 45_000
 LONG_AFTER = T0 + 30 * DAY
@@ -82,7 +82,7 @@ class Node:
                     return True
         return False
 
-    def write(  # a branch for each type
+    def write(  # one branch for each entry type
         self, trade: Trade, step: Step, because: tuple[bytes, ...] | None = None
     ) -> bool:
         deal, at_ms, party = self.world.deal, self.date(), self.party
@@ -154,7 +154,7 @@ class Node:
         leg = trade.legs[step.number - 1]
         giver, holder = (leg.to, leg.number) if step.back else (leg.number, leg.to)
         other = self.world.node(holder)
-        if not other.tells(step, giver, holder):
+        if not other.reveals_secret(step, giver, holder):
             return False
         document = trade.confirm if holder == TAKER else trade.legs[holder - 1].reserve
         secret = self.world.deal.secrets.get((giver, holder))
@@ -177,7 +177,7 @@ class Node:
             self.send(self.party.write(step.type, named, stock, facts, at_ms))
         return True
 
-    def tells(self, step: Step, giver: int, holder: int) -> bool:
+    def reveals_secret(self, step: Step, giver: int, holder: int) -> bool:
         """Return whether this party reveals its handover secret to the giver.
 
         An honest party does so only when it is the giver's turn to hand over.
@@ -396,7 +396,9 @@ def test_a_cancellation_is_never_attributed_to_an_honest_party_that_did_not_canc
 
 @given(seeds)
 @settings(max_examples=examples(40))
-def test_no_subset_of_a_history_frames_an_honest_party_or_retracts_a_fault(seed: int) -> None:
+def test_adding_entries_in_random_order_never_accuses_an_honest_party_or_retracts_a_fault(
+    seed: int,
+) -> None:
     world = World(seed)
     world.run()
     honest = {node.party.public for node in world.nodes if node.honest}
@@ -422,7 +424,7 @@ def test_a_cheater_who_forks_cannot_frame_an_honest_party_or_leave_its_stock_res
     world.run()
     honest = {node.party.public for node in world.nodes if node.honest}
     every = {**world.written, **{e.id: e for node in world.nodes for e in node.view.values()}}
-    # Whichever entries of the two branches are folded, in any order, no honest party is blamed and
+    # Whichever entries of the two branches are applied, in any order, no honest party is blamed and
     # no fault is retracted.
     order = sorted(every.values(), key=lambda entry: entry.id)
     world.dice.shuffle(order)

@@ -14,7 +14,7 @@ from passby.protocol.trade_next_steps import cancel_names, why_not
 # --- whose turn it is -------------------------------------------------------------------
 
 
-def test_a_step_out_of_turn_gets_a_message_about_whose_turn_it_is(deal: Deal) -> None:
+def test_a_step_out_of_turn_is_refused_with_a_message_about_whose_turn_it_is(deal: Deal) -> None:
     lister = deal.party(1)
     words = why_not(deal.fold(T0), deal.taker.public, EntryType.HANDOVER, T0, UTC)
     assert words == ("Waiting for the seller to accept or decline by 2023-11-14 22:15.")
@@ -28,7 +28,7 @@ def test_a_non_party_is_told_that_it_is_not_involved(deal: Deal) -> None:
     assert words == "You are not involved in this trade."
 
 
-def test_a_step_in_an_ended_trade_gets_a_message_about_how_it_ended(deal: Deal) -> None:
+def test_a_step_in_an_ended_trade_is_refused_with_a_message_about_how_it_ended(deal: Deal) -> None:
     deal.reserve(1)
     deal.cancel()
     assert why_not(deal.fold(T0), deal.taker.public, EntryType.CONFIRM, T0, UTC) == (

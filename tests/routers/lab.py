@@ -299,10 +299,10 @@ class Lab:
         )
         router.run("nft", "-f", "-", said=rules + LETS_IN_CALLED * lets_in_called)
         if speaks:
-            self._answer_ports(router, speaks, settings)
+            self._start_miniupnpd(router, speaks, settings)
         return House(machine, router, address, f"{net_v6}:1::2" if ipv6 else "")
 
-    def _answer_ports(self, router: Namespace, speaks: str, settings: str) -> None:
+    def _start_miniupnpd(self, router: Namespace, speaks: str, settings: str) -> None:
         """Start this router's own miniupnpd."""
         folder = self._folder / f"router{self._lines}"
         folder.mkdir()

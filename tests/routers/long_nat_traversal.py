@@ -35,7 +35,7 @@ def test_a_failed_hole_punch_is_not_retried_on_the_next_relayed_connection(world
     assert syns.count() == 0
 
 
-def test_a_node_whose_router_admits_only_hosts_that_it_dialled_is_not_considered_public(
+def test_a_node_is_not_considered_public_if_its_router_admits_only_hosts_that_the_node_dialled(
     world: World,
 ) -> None:
     house = world.net.house(lets_in_called=True)
@@ -44,7 +44,7 @@ def test_a_node_whose_router_admits_only_hosts_that_it_dialled_is_not_considered
     assert (home["reached"], home["ip"], home["state"]) == (False, house.address, "relayed")
 
 
-def test_a_punched_connection_outlives_the_routers_idle_timeout(world: World) -> None:
+def test_a_hole_punched_connection_outlives_the_routers_idle_timeout(world: World) -> None:
     houses = [world.net.house(), world.net.house()]
     for house in houses:
         for name, value in (("timeout_established", 12), ("loose", 0)):

@@ -19,7 +19,7 @@ DOWN = """<GetStatusInfoResponse><NewConnectionStatus>Disconnected</NewConnectio
 <NewExternalIPAddress>80.9.9.9</NewExternalIPAddress></GetStatusInfoResponse>"""
 
 
-class Described(BaseHTTPRequestHandler):
+class DescriptionHandler(BaseHTTPRequestHandler):
     """Serves a UPnP description with a disconnected WAN service, and prints its SOAP calls."""
 
     def do_GET(self) -> None:
@@ -45,7 +45,7 @@ class Described(BaseHTTPRequestHandler):
 
 def serve() -> None:
     """Respond to each search from a different port than miniupnpd, as late as `MX: 1` allows."""
-    threading.Thread(target=HTTPServer((ROUTER, 5001), Described).serve_forever).start()
+    threading.Thread(target=HTTPServer((ROUTER, 5001), DescriptionHandler).serve_forever).start()
     heard, said = (socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(2))
     heard.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     heard.bind(("239.255.255.250", 1900))

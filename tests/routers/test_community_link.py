@@ -58,7 +58,7 @@ def peers_by_name(node: Node) -> dict[str, Any]:
     return {peer["name"]: peer for peer in node.says("peers")["peers"]}
 
 
-def test_newcomers_behind_nat_trade_and_one_of_them_has_only_port_443(
+def test_two_newcomers_behind_nat_trade_although_one_can_only_reach_port_443(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     write_certificate(tmp_path / "chain.pem", tmp_path / "key.pem", HOST_NAME)
@@ -95,7 +95,8 @@ def test_newcomers_behind_nat_trade_and_one_of_them_has_only_port_443(
         bo.says("buy", "ladder", "--yes")
         until(lambda: anna.says("trade", "list")["trades"])
         anna.says("accept")
-        # The pickup address arrives through a circuit or is forwarded, whichever is first.
+        # The pickup address arrives over a relayed connection or is forwarded by the community
+        # node.
         until(lambda: "7 Elm Street" in bo.shows("trade", "show"))
         hub_id, bo_id = (node.says("id")["peer_id"] for node in (hub, bo))
         made_by_websocket = f"/ip4/{ip}/tcp/4411/p2p/{hub_id}/p2p-circuit/p2p/{bo_id}"
@@ -149,7 +150,7 @@ def test_kubo_and_passby_dial_each_other_by_websocket(tmp_path: Path) -> None:
         node.up()
         peer_id = node.says("id")["peer_id"]
 
-        # The node can say what kubo is only after identifying it over the WebSocket.
+        # The error can name an IPFS server only if the node has identified kubo over the WebSocket.
         refused = node.run("join", f"/ip4/{kubo.ip}/tcp/4002/ws/p2p/{kubo.peer_id}")
         assert "is an IPFS server" in refused.stderr
         kubo.run("swarm", "connect", f"/ip4/{ip}/tcp/4412/ws/p2p/{peer_id}")

@@ -18,7 +18,7 @@ def _peer_count(node: Node) -> int:
     return len(node.says("peers")["peers"])
 
 
-def test_messages_reach_a_seller_who_has_turned_discovery_off(tmp_path: Path) -> None:
+def test_messages_are_forwarded_to_a_seller_who_has_turned_discovery_off(tmp_path: Path) -> None:
     with lab(tmp_path) as net:
         pair = set_up(net, tmp_path)
         seller, shared = pair.anna, pair.bo

@@ -92,7 +92,9 @@ def confirmed(node, seller):
     return next((trade["id"] for trade in sales if trade["state"] == "CONFIRMED"), None)
 
 
-def test_a_guest_finishes_her_trade_on_another_node_and_loses_no_mail(tmp_path, monkeypatch):
+def test_a_guest_whose_host_is_lost_finishes_her_trade_on_another_node_and_loses_no_mail(
+    tmp_path, monkeypatch
+):
     monkeypatch.setenv("no_proxy", "*")
     with lab(tmp_path) as net:
         names = enumerate(("Elm", "Oak", "Ash"), 4490)
@@ -102,7 +104,7 @@ def test_a_guest_finishes_her_trade_on_another_node_and_loses_no_mail(tmp_path, 
             assert "Elm: Connected" in other.shows("community", "add-node", elm.link)
         until(lambda: oak.states() == {"Elm": "online", "Ash": "online"})
 
-        # Bo has a poster from before there were three nodes. Ina is a guest of Elm.
+        # Bo joins by a link from before the community had three nodes. Ina is a guest on node Elm.
         laptop = net.house().node(tmp_path / "bo", "Bo", "--bootstrap", elm.link)
         laptop.up()
         bo = NodeTransport(Home(laptop.path))
@@ -138,10 +140,11 @@ def test_a_guest_finishes_her_trade_on_another_node_and_loses_no_mail(tmp_path, 
         for saved_page in ("/kept", "/offline/trades"):
             assert f"{oak.origin}/recover" in elm.browse(phone.get, saved_page).page
 
-        # One message is in no backup, and one has not even reached her node.
+        # Arrange that one message to the guest is in no backup, and another has not reached her
+        # node.
         backups = Home(elm.path).backups_path
         backups.rename(backups.with_name("lost-backups"))
-        backups.touch()  # Elm can store no further backup
+        backups.touch()  # blocks further backups on the guest's host
         written_ms = time.time() * 1000
         laptop.says("say", "ina", "Is it heavy")
         until(lambda: chat(bo)["Is it heavy"] == "sent")
@@ -151,12 +154,12 @@ def test_a_guest_finishes_her_trade_on_another_node_and_loses_no_mail(tmp_path, 
         laptop.says("say", "ina", "I will bring a cart")
         until(lambda: chat(bo)["I will bring a cart"] == "held")
         elm.destroy()
-        laptop.says("down")  # so that he cannot send anything again
+        laptop.says("down")  # so that the sender cannot resend anything
 
         sealed = read_kept(Home(oak.path).backups_path, bytes.fromhex(old_device))[1]
         assert Backup.open(sealed, root_from_words(phone.words)).made_at_ms < written_ms
 
-        # Her first attempt is interrupted.
+        # The guest's first attempt to recover her account is interrupted.
         link = oak.origin + oak.browse(ask, oak.origin, "/recover").goes_to
         oak.browse(come_back, link, phone.words, is_interrupted=True)
         until(lambda: can_sign_in(oak, "Ina"))
@@ -179,7 +182,7 @@ def test_a_guest_finishes_her_trade_on_another_node_and_loses_no_mail(tmp_path, 
         assert "Elm" not in oak.shows("community", "remove-node", "Elm")
         until(lambda: ash.states() == {"Oak": "online"})
 
-        # When Ash is full, its invites lead to Oak.
+        # When one node (Ash) is full, its invites lead to the other (Oak).
         ash.fill()
         invitation = urlsplit(ash.api.get("/v1/invitation")["page"]).path
         page = ash.browse(ask, ash.origin, invitation, {}).page

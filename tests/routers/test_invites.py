@@ -24,7 +24,7 @@ def neighbour_with_an_open_port(net: Lab, path: Path) -> Node:
     return node
 
 
-def ends(node: Node, name: str) -> list[str]:
+def peer_addresses(node: Node, name: str) -> list[str]:
     """Return the addresses from which the named neighbour is connected."""
     peers = node.says("peers")["peers"]
     return next((peer["addresses"] for peer in peers if peer["name"] == name), [])
@@ -52,9 +52,9 @@ def test_two_nodes_behind_nat_join_through_a_relay_and_then_connect_directly(
         anna.says("join", rita.says("invite", "--no-qr")["link"])
         made = invite_by_relay(anna)
         assert bo.says("join", made["link"])["vouched"]
-        until(lambda: any(f"/ip4/{here.address}/" in end for end in ends(bo, "Anna")))
-        until(lambda: any(f"/ip4/{there.address}/" in end for end in ends(anna, "Bo")))
-        # Anna's router admits Rita and Bo, whom she has dialled, but no stranger.
+        until(lambda: any(f"/ip4/{here.address}/" in end for end in peer_addresses(bo, "Anna")))
+        until(lambda: any(f"/ip4/{there.address}/" in end for end in peer_addresses(anna, "Bo")))
+        # Anna's router admits the peers that she has dialled, but her port is closed to strangers.
         (reach,) = [one for one in anna.says("doctor")["checks"] if one["name"] == "reach"]
         assert "port 4411 is not reachable" in reach["detail"]
 
@@ -106,6 +106,6 @@ def test_an_invite_between_symmetric_nats_fails_with_advice_until_a_relay_is_ava
         assert "send Anna this link so that they can join you instead: passby://join/" in said
         assert anna.says("join", Invite.link_in(said))["vouched"]
         until(lambda: "stays connected through a relay" in bo.log())
-        assert all("/p2p-circuit" in end for end in ends(bo, "Anna"))
+        assert all("/p2p-circuit" in end for end in peer_addresses(bo, "Anna"))
         bo.says("give", "ladder")
         until(lambda: anna.says("book")["lots"])

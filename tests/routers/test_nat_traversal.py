@@ -119,7 +119,9 @@ def test_kubo_gets_a_direct_connection_when_it_dials_a_node_behind_nat(world: Wo
     until(lambda: home.is_direct(caller.peer_id))
 
 
-def test_a_lost_relay_is_replaced_and_a_neighbours_relay_is_never_announced(world: World) -> None:
+def test_a_lost_public_relay_is_replaced_and_a_neighbours_relay_is_never_announced(
+    world: World,
+) -> None:
     machine, ip = world.net.host()
     home = world.peer(world.net.house().machine, "home")
     neighbour = BarePeer(machine, world.folder / "neighbour.log", is_relay=True)
@@ -130,7 +132,7 @@ def test_a_lost_relay_is_replaced_and_a_neighbours_relay_is_never_announced(worl
     relay_address = f"/ip4/{ip}/tcp/4411/p2p/{neighbour['id']}"
     home.call("connect", relay_address)
     until(lambda: f"{relay_address}/p2p-circuit/p2p/{home['id']}" in home["circuits"])
-    # Losing another stock relay makes the node work out its addresses again.
+    # Losing another kubo relay makes the node recompute its addresses.
     lost = relay_in(home.addresses()[0])
     next(server for server in world.servers if server.peer_id == lost).stop()
     until(lambda: lost not in map(relay_in, home["addresses"]))

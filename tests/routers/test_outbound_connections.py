@@ -41,14 +41,14 @@ def test_a_new_node_contacts_only_the_destinations_in_the_manual(tmp_path: Path)
             heard = house.machine.start(sys.executable, "-c", LISTEN, stdout=output)
         until(lambda: capture.read_text().startswith("listens\n"))
 
-        def called() -> set[str]:
+        def contacted_destinations() -> set[str]:
             return {line.strip() for line in capture.read_text().splitlines()[1:]}
 
         anna = house.node(tmp_path / "anna", "Anna")
         anna.up()
         until(lambda: anna.says("status")["router"]["state"] != "asking")
-        until(lambda: called() >= told)
+        until(lambda: contacted_destinations() >= told)
         anna.run("doctor")
         anna.says("down")
         heard.kill()
-    assert called() == told
+    assert contacted_destinations() == told

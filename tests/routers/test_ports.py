@@ -35,14 +35,14 @@ def router_of(node: Node) -> dict[str, object]:
     return found
 
 
-def reach(node: Node) -> dict[str, object]:
+def reachability_check(node: Node) -> dict[str, object]:
     """Return the reachability check of `passby doctor`."""
     checks = json.loads(node.run("doctor", "--json").stdout)["checks"]
     found: dict[str, object] = next(one for one in checks if one["name"] == "reach")
     return found
 
 
-def opened(house: House) -> str:
+def firewall_rules(house: House) -> str:
     """Return the router's firewall rules for mapped ports."""
     return house.router.run("nft", "list", "chain", "inet", "filter", "miniupnpd")
 
@@ -56,7 +56,7 @@ def test_each_port_mapping_protocol_gives_two_machines_different_external_ports(
         assert one == [way, home.address, 4411, 1200]
         assert two[:2] == [way, home.address]
         assert two[2] != 4411
-    assert "dport" not in opened(home)
+    assert "dport" not in firewall_rules(home)
 
 
 def test_upnp_maps_and_releases_a_port_on_a_slow_router_that_lists_a_disconnected_service(
@@ -73,9 +73,9 @@ def test_upnp_maps_and_releases_a_port_on_a_slow_router_that_lists_a_disconnecte
     node = home.machine.start(*program, "ask", stdin=-1, stdout=-1)
     assert node.stdout
     assert node.stdout.readline().strip() == home.address
-    assert "dport 4411" in opened(home)
+    assert "dport 4411" in firewall_rules(home)
     node.communicate("\n")
-    assert "dport" not in opened(home)
+    assert "dport" not in firewall_rules(home)
     router.kill()
     # No mapping is requested from the dead service, and shutdown does not search again.
     assert router.stdout.read().split() == ["search", "GetStatusInfo", "GetExternalIPAddress"]
@@ -92,7 +92,7 @@ def test_an_invite_from_behind_one_router_works_from_behind_another(
     until(lambda: "run `passby doctor` for advice" in str(router_of(ben)["text"]))
     ben.says("join", anna.says("invite")["link"])
     assert [one["direction"] for one in ben.says("peers")["peers"]] == ["out"]
-    hers, his = reach(anna), reach(ben)
+    hers, his = reachability_check(anna), reachability_check(ben)
     assert hers["ok"]
     assert "this node is reachable from the internet" in str(hers["detail"])
     assert not his["ok"]
@@ -101,7 +101,9 @@ def test_an_invite_from_behind_one_router_works_from_behind_another(
     ben.says("down")
 
 
-def test_homes_connect_over_ipv6_if_the_ipv4_mapping_is_refused(net: Lab, tmp_path: Path) -> None:
+def test_homes_connect_over_ipv6_if_the_router_refuses_the_ipv4_port_mapping(
+    net: Lab, tmp_path: Path
+) -> None:
     refuses = "deny 0-65535 0.0.0.0/0 0-65535"
     home = net.house(speaks="upnp", ipv6="closed", settings=refuses)
     one = home.node(tmp_path / "one", "Clara")
@@ -114,10 +116,10 @@ def test_homes_connect_over_ipv6_if_the_ipv4_mapping_is_refused(net: Lab, tmp_pa
     other.says("join", one.says("invite")["link"])
     (peer,) = other.says("peers")["peers"]
     assert peer["addresses"] == [f"/ip6/{home.address_v6}/tcp/4411"]
-    assert reach(one)["ok"]
-    assert "dport 4411" in opened(home)
+    assert reachability_check(one)["ok"]
+    assert "dport 4411" in firewall_rules(home)
     one.says("down")
-    assert "dport 4411" not in opened(home)
+    assert "dport 4411" not in firewall_rules(home)
 
 
 def test_a_loopback_only_node_sends_no_packets(net: Lab, tmp_path: Path) -> None:
@@ -130,7 +132,7 @@ def test_a_loopback_only_node_sends_no_packets(net: Lab, tmp_path: Path) -> None
     node = home.node(tmp_path, "Emil", *listen)
     node.up()
     assert router_of(node)["state"] == "unneeded"
-    assert "unknown" in str(reach(node)["detail"])
+    assert "unknown" in str(reachability_check(node)["detail"])
     assert "counter packets 0 bytes 0" in home.machine.run("nft", "list", "table", "inet", "c")
     # With a non-loopback listener the node would request a mapping, unless that is turned off.
     node.says("down")
@@ -165,4 +167,4 @@ def test_carrier_grade_nat_is_detected_and_reported(net: Lab, tmp_path: Path) ->
     assert said["state"] == "behind"
     assert "100.64.7.7" in str(said["text"])
     assert not any("100.64.7.7" in one for one in node.says("id")["addresses"])
-    assert "ask them for a public IPv4 address" in str(reach(node)["mend"])
+    assert "ask them for a public IPv4 address" in str(reachability_check(node)["mend"])

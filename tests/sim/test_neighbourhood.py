@@ -18,7 +18,7 @@ SIZE = 20
 STORM = NetworkFaults(delay_s=(0.005, 0.2), loss=0.1, duplication=0.05, stream_break=0.002)
 
 
-class Diary:
+class TrafficDigest:
     """A hash over everything that crossed the network, in order."""
 
     def __init__(self) -> None:
@@ -31,7 +31,7 @@ class Diary:
 
 
 async def storm(
-    seed: int, dice: random.Random, diary: Diary
+    seed: int, dice: random.Random, diary: TrafficDigest
 ) -> tuple[SimulatedCluster, set[bytes]]:
     """Publish offers during packet loss, a partition and a crash, then wait for convergence."""
     world = MemoryWorld(seed, STORM, diary)
@@ -67,13 +67,13 @@ async def storm(
 
 
 @cache  # two tests share one run
-def play(seed: int) -> tuple[SimulatedCluster, set[bytes], Diary]:
-    diary = Diary()
+def play(seed: int) -> tuple[SimulatedCluster, set[bytes], TrafficDigest]:
+    diary = TrafficDigest()
 
-    async def story(dice: random.Random) -> tuple[SimulatedCluster, set[bytes]]:
+    async def scenario(dice: random.Random) -> tuple[SimulatedCluster, set[bytes]]:
         return await storm(seed, dice, diary)
 
-    village, acknowledged = simulate(seed, story)
+    village, acknowledged = simulate(seed, scenario)
     return village, acknowledged, diary
 
 
@@ -102,7 +102,7 @@ def test_the_same_seed_gives_the_same_trace() -> None:
 
 
 def test_a_node_with_a_skewed_clock_signs_nothing_until_the_user_accepts_the_clock() -> None:
-    async def story(dice: random.Random) -> None:
+    async def scenario(dice: random.Random) -> None:
         village = SimulatedCluster(MemoryWorld(3), dice, 4)
         village.villagers[3].skew_ms = 3 * 3_600_000
         late = village.villagers[3]
@@ -124,4 +124,4 @@ def test_a_node_with_a_skewed_clock_signs_nothing_until_the_user_accepts_the_clo
             await late.offer("a thing from the future, on purpose")
             nursery.cancel_scope.cancel()
 
-    simulate(5, story)
+    simulate(5, scenario)

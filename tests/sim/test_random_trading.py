@@ -23,7 +23,9 @@ play = cache(live)
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
-def test_randomly_trading_nodes_agree_whenever_the_network_has_settled(seed: int) -> None:
+def test_randomly_trading_nodes_agree_on_their_trades_whenever_the_network_is_idle(
+    seed: int,
+) -> None:
     found = [one.what for one in play(seed).found]
     assert not found, f"`passby dev simulate people --seed {seed}` tells the shortest way there"
     assert play(seed).moves

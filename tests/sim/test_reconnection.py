@@ -28,7 +28,7 @@ DAY_S = 86_400
 class Person:
     """A node that remembers its peers. Those in `friends` are its contacts."""
 
-    def __init__(self, street: Street, name: str) -> None:
+    def __init__(self, street: SharedNetwork, name: str) -> None:
         self.street, self.name = street, name
         self.key = SigningKey(sha256(name.encode()).digest())
         self.peer = peer_id_of(self.key.public)
@@ -86,13 +86,13 @@ class Person:
     def sees(self, other: Person) -> bool:
         return other.peer in self.network.links
 
-    def misses(self) -> list[tuple[str, float]]:
+    def missing_peers(self) -> list[tuple[str, float]]:
         """Return the unreachable past peers, each with the simulated day it was last seen."""
         missing = self.reconnector.missing()
         return [(one.peer, round((one.seen_ms - T0) / 1000 / DAY_S, 1)) for one in missing]
 
 
-class Street:
+class SharedNetwork:
     """The simulated network that the nodes share."""
 
     def __init__(self, nursery: trio.Nursery) -> None:
@@ -103,28 +103,28 @@ class Street:
         """Second -> connections opened in that second, counted at both ends."""
 
 
-async def met(one: Person, other: Person, within_s: float) -> bool:
+async def connects_within(one: Person, other: Person, within_s: float) -> bool:
     with trio.move_on_after(within_s):
         while not one.sees(other):  # noqa: ASYNC110  # on virtual time, over a whole network
             await trio.sleep(1)
     return one.sees(other)
 
 
-pytestmark = pytest.mark.usefixtures("few_looks")
+pytestmark = pytest.mark.usefixtures("slow_polling")
 
 
 @pytest.fixture
-def few_looks(monkeypatch: pytest.MonkeyPatch) -> None:
+def slow_polling(monkeypatch: pytest.MonkeyPatch) -> None:
     """Poll less often, because simulating weeks of ten-second polls would take minutes."""
     monkeypatch.setattr("passby.node.network.reconnect.RECONNECT_EVERY_S", 3600)
     monkeypatch.setattr("passby.node.network.reconnect.REDIAL_OFTEN", 20)
 
 
-async def test_a_node_reconnects_to_its_inbound_peers_from_a_new_address(
+async def test_a_node_that_restarts_at_a_new_address_reconnects_to_peers_that_had_dialled_it(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:
-        street = Street(nursery)
+        street = SharedNetwork(nursery)
         ann, ben = Person(street, "ann"), Person(street, "ben")
         await ann.start("198.51.100.1")
         await ben.start("203.0.113.1")
@@ -132,9 +132,9 @@ async def test_a_node_reconnects_to_its_inbound_peers_from_a_new_address(
         await trio.sleep(10)
         await ann.stop()
         await trio.sleep(3 * 7 * DAY_S)
-        assert ben.misses() == [(ann.peer, 0.0)]
+        assert ben.missing_peers() == [(ann.peer, 0.0)]
         await ann.start("198.51.100.77")
-        assert await met(ann, ben, 10)
+        assert await connects_within(ann, ben, 10)
         nursery.cancel_scope.cancel()
 
 
@@ -143,7 +143,7 @@ async def test_a_past_peer_that_drops_each_connection_is_dialled_less_and_less_o
 ) -> None:
     monkeypatch.setattr("passby.node.network.reconnect.RECONNECT_EVERY_S", 10)
     async with trio.open_nursery() as nursery:
-        street = Street(nursery)
+        street = SharedNetwork(nursery)
         ann, ben = Person(street, "ann"), Person(street, "ben")
         await ann.start("198.51.100.1")
         await ben.start("203.0.113.1")
@@ -163,7 +163,7 @@ async def test_two_peers_that_both_moved_reconnect_through_a_mutual_peer_weeks_l
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:
-        street = Street(nursery)
+        street = SharedNetwork(nursery)
         ann, ben, cat = (
             Person(street, "ann"),
             Person(street, "ben"),
@@ -181,7 +181,7 @@ async def test_two_peers_that_both_moved_reconnect_through_a_mutual_peer_weeks_l
         await trio.sleep(3 * 7 * DAY_S)
         assert ben.sees(cat)
         await ann.start("198.51.100.77")
-        assert await met(ann, ben, 300)
+        assert await connects_within(ann, ben, 300)
         nursery.cancel_scope.cancel()
 
 
@@ -189,7 +189,7 @@ async def test_a_lost_peer_is_found_as_soon_as_a_mutual_peer_learns_its_address(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:
-        street = Street(nursery)
+        street = SharedNetwork(nursery)
         ann, ben, cat = (Person(street, name) for name in ("ann", "ben", "cat"))
         for person, ip in ((ann, "198.51.100.1"), (ben, "203.0.113.1"), (cat, "192.0.2.1")):
             await person.start(ip)
@@ -203,15 +203,15 @@ async def test_a_lost_peer_is_found_as_soon_as_a_mutual_peer_learns_its_address(
         await trio.sleep(2 * DAY_S)
         await ann.start("198.51.100.77")
         await ann.join(cat)
-        assert await met(ben, ann, 2 * 3600)
+        assert await connects_within(ben, ann, 2 * 3600)
         nursery.cancel_scope.cancel()
 
 
-async def test_two_peers_that_change_ip_address_at_once_report_each_other_missing_and_since_when(
+async def test_two_peers_that_change_ip_address_at_once_report_when_they_last_saw_each_other(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:
-        street = Street(nursery)
+        street = SharedNetwork(nursery)
         ann, ben = Person(street, "ann"), Person(street, "ben")
         await ann.start("198.51.100.1")
         await ben.start("203.0.113.1")
@@ -220,11 +220,11 @@ async def test_two_peers_that_change_ip_address_at_once_report_each_other_missin
         ann.network.move("198.51.100.2")
         ben.network.move("203.0.113.2")
         await trio.sleep(2 * DAY_S)
-        assert ann.misses() == [(ben.peer, 1.0)]
-        assert ben.misses() == [(ann.peer, 1.0)]
+        assert ann.missing_peers() == [(ben.peer, 1.0)]
+        assert ben.missing_peers() == [(ann.peer, 1.0)]
         # A new invitation restores the connection.
         await ben.join(ann)
-        assert not ann.misses()
+        assert not ann.missing_peers()
         nursery.cancel_scope.cancel()
 
 
@@ -232,7 +232,7 @@ async def test_waking_from_sleep_resets_the_reconnection_backoff(
     autojump_clock: trio.testing.MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with trio.open_nursery() as nursery:
-        street = Street(nursery)
+        street = SharedNetwork(nursery)
         ann, ben = Person(street, "ann"), Person(street, "ben")
         await ann.start("198.51.100.1")
         await ben.start("203.0.113.1")
@@ -258,7 +258,7 @@ async def test_reconnections_to_a_popular_peer_are_spread_over_time(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:
-        street = Street(nursery)
+        street = SharedNetwork(nursery)
         hub = Person(street, "hub")
         await hub.start("192.0.2.1")
         guests = [Person(street, f"guest {n}") for n in range(60)]

@@ -106,7 +106,7 @@ class Device:
         (record,) = wait_for(lambda: self.node.say([draft]))
         return record.entry.id
 
-    def hear(self, author: Device, most: int) -> None:
+    def sync_from(self, author: Device, most: int) -> None:
         copy_entries(author.node.chains, self.node.chains, most)
 
     def trade(self, trade: bytes) -> Trade | None:
@@ -150,7 +150,7 @@ class ChangingOffers(RuleBasedStateMachine):
         self.devices = [Device(name, owner, self) for name, owner in owners.items()]
         self.things = [self.devices[at].list() for at in (LAPTOP, PHONE)]
         self.total = [PIECES, PIECES]
-        self.everybody_hears()
+        self.sync_all()
         for ann in self.devices[:BEN]:
             # A seller accepts only one proposal at a time from a stranger.
             for taker in self.devices[BEN:]:
@@ -167,12 +167,12 @@ class ChangingOffers(RuleBasedStateMachine):
                 wait_for(lambda: own.change(thing, {"price": price}))
 
     @rule(which=st.integers(0, 1), amount=st.integers(1, PIECES), renamed=st.booleans())
-    def count_anew(self, which: int, amount: int, renamed: bool) -> None:
+    def change_quantity(self, which: int, amount: int, renamed: bool) -> None:
         own, thing = self.devices[which].node.own_offers, self.things[which]
         if self.devices[which].here:
             more = {"name": f"Jam {amount}"} if renamed else {}
             wait_for(lambda: own.change(thing, {"amount": amount, **more}))
-            self.total[which] = amount + self.promised(which)
+            self.total[which] = amount + self.reserved_amount(which)
 
     @rule(which=st.integers(0, 1), until_ms=st.sampled_from([0, HOUR, DAY]))
     def pause(self, which: int, until_ms: int) -> None:
@@ -206,9 +206,9 @@ class ChangingOffers(RuleBasedStateMachine):
             return  # too little is left, as far as the taker knows
         self.trades.append(trade)
         for _ in range(rounds):
-            self.everybody_hears()
+            self.sync_all()
             self.accept(-1)
-            self.everybody_works()
+            self.sync_and_step_all()
 
     @precondition(lambda self: self.trades)
     @rule(at=st.integers(0, 5))
@@ -221,7 +221,7 @@ class ChangingOffers(RuleBasedStateMachine):
 
     @precondition(lambda self: self.trades)
     @rule(at=st.integers(0, 5), who=st.integers(LAPTOP, CYD))
-    def call_off(self, at: int, who: int) -> None:
+    def cancel_trade(self, at: int, who: int) -> None:
         device, trade = self.devices[who], self.trades[at % len(self.trades)]
         if device.here and device.trade(trade) is not None:
             with suppress(RefusedError):  # not a party, or already handed over
@@ -246,7 +246,7 @@ class ChangingOffers(RuleBasedStateMachine):
 
     @precondition(lambda self: self.agreed())
     @rule(at=st.integers(0, 5), by_lister=st.booleans(), sure=st.booleans())
-    def break_a_promise(self, at: int, by_lister: bool, sure: bool) -> None:
+    def break_commitment(self, at: int, by_lister: bool, sure: bool) -> None:
         """Have a party back out of a confirmed trade with an entry that breaks the protocol."""
         found = self.parties(self.agreed()[at % len(self.agreed())])
         if found is None or not sure:
@@ -272,19 +272,19 @@ class ChangingOffers(RuleBasedStateMachine):
     # --- external events -------------------------------------------------------------------
 
     @rule(who=st.integers(LAPTOP, CYD))
-    def node_works(self, who: int) -> None:
+    def run_automatic_steps(self, who: int) -> None:
         if self.devices[who].here:
             self.devices[who].work()
 
     @rule(hearer=st.integers(0, 3), author=st.integers(0, 3), most=st.sampled_from([1, 3, 100]))
-    def hear(self, hearer: int, author: int, most: int) -> None:
+    def sync_from(self, hearer: int, author: int, most: int) -> None:
         if hearer != author and self.devices[hearer].here:
-            self.devices[hearer].hear(self.devices[author], most)
+            self.devices[hearer].sync_from(self.devices[author], most)
 
     @rule()
-    def all_is_well_for_a_while(self) -> None:
+    def run_healthy_rounds(self) -> None:
         for _ in range(3):
-            self.everybody_works()
+            self.sync_and_step_all()
 
     @rule(ms=st.sampled_from([MINUTE, HOUR, 10 * HOUR, 2 * DAY, 8 * DAY]))
     def time_passes(self, ms: int) -> None:
@@ -331,38 +331,38 @@ class ChangingOffers(RuleBasedStateMachine):
         assert all(first_id(device.node.chains, lot) == self.things[which] for lot in offers)
         return [device.store.lot(lot) for lot in offers]
 
-    def promised(self, which: int) -> int:
+    def reserved_amount(self, which: int) -> int:
         return sum(lot.reserved for lot in self.lots(which))
 
-    def everybody_hears(self) -> None:
+    def sync_all(self) -> None:
         for hearer in self.devices:
             for author in self.devices:
                 if hearer is not author and hearer.here:
-                    hearer.hear(author, 1000)
+                    hearer.sync_from(author, 1000)
 
-    def everybody_works(self) -> None:
-        self.everybody_hears()
+    def sync_and_step_all(self) -> None:
+        self.sync_all()
         for device in self.devices:
             if device.here:
                 device.work()
-        self.everybody_hears()
+        self.sync_all()
 
     def teardown(self) -> None:
         try:
             if not self.devices:  # Hypothesis can stop before `begin`
                 return
-            self.everybody_works()
+            self.sync_and_step_all()
             for which in (LAPTOP, PHONE):
                 if self.devices[which].here:
-                    self.check_thing(which)
+                    self.check_item_stock(which)
             self.now_ms += 40 * DAY
             for _ in range(3):
-                self.everybody_works()
-            self.check_ends()
+                self.sync_and_step_all()
+            self.check_final_state()
         finally:
             self.patched.stop()
 
-    def check_thing(self, which: int) -> None:
+    def check_item_stock(self, which: int) -> None:
         """Assert that each unit is exactly one of reserved, listed or paused."""
         device, lots = self.devices[which], self.lots(which)
         own = device.node.own_offers
@@ -370,11 +370,11 @@ class ChangingOffers(RuleBasedStateMachine):
         assert newest is not None
         put_by = own._put_by(newest)
         left = [lot.remaining for lot in lots if lot.remaining]
-        assert sum(left) + put_by + self.promised(which) == self.total[which]
+        assert sum(left) + put_by + self.reserved_amount(which) == self.total[which]
         assert len(left) <= 1
         assert not (left and self.things[which] in own.paused())
 
-    def check_ends(self) -> None:
+    def check_final_state(self) -> None:
         """Assert that all nodes agree, no trade is open, and only cheaters are accused."""
         left = [device for device in self.devices if device.here]
         for trade_id in self.trades:
@@ -387,7 +387,7 @@ class ChangingOffers(RuleBasedStateMachine):
             assert self.broke - self.revoked_before_lying <= proven <= self.broke, report.findings
 
 
-def test_changing_offers_never_reserve_a_unit_twice() -> None:
+def test_editing_offers_during_trades_never_reserves_a_unit_twice() -> None:
     run_state_machine_as_test(  # type: ignore[no-untyped-call]  # Hypothesis gives it no types
         ChangingOffers, settings=settings(max_examples=examples(40), stateful_step_count=25)
     )

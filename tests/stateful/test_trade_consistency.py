@@ -59,7 +59,7 @@ THINGS: Final = {
 class Device(VirtualHome):
     """One of a user's devices."""
 
-    def __init__(self, street: Street, name: str) -> None:
+    def __init__(self, street: Scenario, name: str) -> None:
         super().__init__(name, street.folder, street.world, street.dice, street.nursery)
         self.person, self.author = name.split("'", maxsplit=1)[0], ""
         if name != self.person:
@@ -83,7 +83,7 @@ class Device(VirtualHome):
         )
 
 
-class Street:
+class Scenario:
     """The scenario: three users with four devices."""
 
     def __init__(self, seed: int, dice: random.Random, nursery: trio.Nursery, folder: Path) -> None:
@@ -128,8 +128,8 @@ class Street:
             self.propose,
             self.propose,
             self.change,
-            self.remark,
-            self.go_or_come,
+            self.amend_trade,
+            self.toggle_online,
         )
         try:
             await self.dice.choice(deeds)(who)
@@ -210,7 +210,7 @@ class Street:
         self.note(f"{who.name}: {kind} {lot['name']} {body}")
         await who.ask("POST", f"/v1/lots/{lot['id']}/{kind}", body)
 
-    async def remark(self, who: Device) -> None:
+    async def amend_trade(self, who: Device) -> None:
         """Propose or accept a new date, cancel, or report a short delivery or payment."""
         trades = await who.trades()
         if not trades:
@@ -227,7 +227,7 @@ class Street:
         self.note(f"{who.name}: {step} {trade['id'][:8]} {body}")
         await who.ask("POST", f"/v1/trades/{trade['id']}/{step}", body)
 
-    async def go_or_come(self, who: Device) -> None:
+    async def toggle_online(self, who: Device) -> None:
         away = [one for one in self.devices if not one.is_up]
         if away:
             self.note(f"{away[0].name} comes back")
@@ -246,7 +246,7 @@ class Street:
             for turn in trade["your_turn"]
         ]
 
-    async def obey(self) -> None:
+    async def take_suggested_step(self) -> None:
         """Take a random trade step that a node suggests, by API, and fail if it is refused."""
         open_turns = await self.turns()
         onward = [one for one in open_turns if "cancel" not in one[2]["command"]]
@@ -326,7 +326,7 @@ class Street:
 async def play(seed: int, dice: random.Random, folder: Path, rounds: int = ROUNDS) -> None:
     async with trio.open_nursery() as nursery:
         with deterministic_patches(dice):
-            street = Street(seed, dice, nursery, folder)
+            street = Scenario(seed, dice, nursery, folder)
             try:
                 await street.move_in()
                 for one in street.devices:
@@ -338,7 +338,7 @@ async def play(seed: int, dice: random.Random, folder: Path, rounds: int = ROUND
                         await street.pass_time(dice.choice([20 * MINUTE, 3 * HOUR, DAY, 4 * DAY]))
                     await street.check()
                     for _ in range(3):
-                        await street.obey()
+                        await street.take_suggested_step()
                         await street.check()
                 for one in street.devices:
                     if not one.is_up:
@@ -357,7 +357,9 @@ async def play(seed: int, dice: random.Random, folder: Path, rounds: int = ROUND
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_both_sides_agree_after_any_sequence_of_actions(seed: int, tmp_path: Path) -> None:
+def test_both_sides_of_a_trade_agree_on_its_state_after_any_sequence_of_actions(
+    seed: int, tmp_path: Path
+) -> None:
     simulate(seed, lambda dice: play(seed, dice, tmp_path))
 
 

@@ -188,7 +188,7 @@ class Person:
                 if self.trade(trade_id) is not None:
                     wait_for(lambda trade_id=trade_id: self.desk._advance(trade_id))
 
-    def hear(self, author: Person, most: int) -> None:
+    def sync_from(self, author: Person, most: int) -> None:
         copy_entries(author.chains, self.chains, most)
 
 
@@ -230,7 +230,7 @@ class Trades(RuleBasedStateMachine):
         self.more = ann.list()
         self.room = cyd.list(category="carriage", carry_to=cell_text(HOME))
         self.eggs = ben.list(name="Eggs", category="food/eggs", unit="H87")
-        self.everybody_hears()
+        self.sync_all()
 
     # --- what people and nodes do ------------------------------------------------------
 
@@ -272,9 +272,9 @@ class Trades(RuleBasedStateMachine):
         except RefusedError:
             return  # too little is left
         self.proposed.append(trade.id)
-        self.everybody_hears(most=3)
+        self.sync_all(most=3)
         if rounds:
-            self.all_is_well_for_a_while(len(self.proposed) - 1, rounds, 1, 0)
+            self.run_healthy_rounds(len(self.proposed) - 1, rounds, 1, 0)
 
     def quoted(self, amount: int) -> int | None:
         """Have Ann quote Ben a lower price for a quantity, if both are online."""
@@ -284,12 +284,12 @@ class Trades(RuleBasedStateMachine):
         if not ann.here or record is None or stock is None or stock.remaining < amount:
             return None
         request = ben.list(side="request", amount=amount)
-        ann.hear(ben, 1000)
+        ann.sync_from(ben, 1000)
         asked = ann.store.record(request)
         if asked is None:
             return None
         said = ann.quoting.quote(asked, record, amount, 7, ann.clock() + HOUR, None)
-        ben.hear(ann, 1000)
+        ben.sync_from(ann, 1000)
         ben.talk._accept_message(said)
         return 7
 
@@ -314,7 +314,8 @@ class Trades(RuleBasedStateMachine):
                 and record.entry.author == person.key
             ):
                 with suppress(RefusedError):
-                    wait_for(lambda p=person, r=record: close(p.chains, r))  # type: ignore[misc]  # mypy: default
+                    # mypy cannot infer the type of a lambda with default arguments.
+                    wait_for(lambda p=person, r=record: close(p.chains, r))  # type: ignore[misc]
 
     @precondition(lambda self: self.proposed)
     @rule(
@@ -332,7 +333,7 @@ class Trades(RuleBasedStateMachine):
                 self.take(person, trade, step, odd=odd)
 
     @rule(which=st.integers(0, 2))
-    def node_works(self, which: int) -> None:
+    def run_automatic_steps(self, which: int) -> None:
         self.people[which].work()
 
     @precondition(lambda self: self.proposed)
@@ -342,7 +343,7 @@ class Trades(RuleBasedStateMachine):
         odd=st.integers(0, 5),
         then_ms=st.sampled_from([0, 3 * HOUR, 30 * MINUTE, 4 * DAY]),
     )
-    def all_is_well_for_a_while(self, at: int, rounds: int, odd: int, then_ms: int) -> None:
+    def run_healthy_rounds(self, at: int, rounds: int, odd: int, then_ms: int) -> None:
         """Run some rounds in which all nodes sync and take the trade's next step.
 
         Time then advances without a sync, so the nodes check their deadlines before they have
@@ -353,7 +354,7 @@ class Trades(RuleBasedStateMachine):
             self.now_ms += 5000
             for person in self.people:
                 person.work()
-                self.everybody_hears()
+                self.sync_all()
             for person in self.people:
                 trade = person.trade(trade_id) if person.here else None
                 steps = person.steps(trade) if trade is not None else []
@@ -361,16 +362,16 @@ class Trades(RuleBasedStateMachine):
                 if trade is not None and steps:
                     self.take(person, trade, steps[0], odd=odd == 0)
                     if number < rounds - 1 or not then_ms:
-                        self.everybody_hears()
+                        self.sync_all()
         if then_ms:
             self.now_ms += then_ms
             for person in self.people:
                 person.work()
 
     @rule(hearer=st.integers(0, 2), author=st.integers(0, 2), most=st.sampled_from([1, 2, 100]))
-    def hear(self, hearer: int, author: int, most: int) -> None:
+    def sync_from(self, hearer: int, author: int, most: int) -> None:
         if hearer != author and self.people[hearer].here:
-            self.people[hearer].hear(self.people[author], most)
+            self.people[hearer].sync_from(self.people[author], most)
 
     @rule(ms=st.sampled_from([1000, MINUTE, 12 * MINUTE, 20 * MINUTE, 2 * HOUR, DAY, 4 * DAY]))
     def time_passes(self, ms: int) -> None:
@@ -420,7 +421,7 @@ class Trades(RuleBasedStateMachine):
                 case _:
                     raise AssertionError(step)
         except RefusedError:
-            pass  # the step of another lot came first, or the terms are not here yet
+            pass  # a step for another listing is due first, or the terms have not arrived yet
         except LocalError:
             # A cheater that has corrupted its own lot's stock cannot continue trading it.
             assert person is self.cheater
@@ -486,11 +487,11 @@ class Trades(RuleBasedStateMachine):
             case _:
                 return None
 
-    def everybody_hears(self, most: int = 1000) -> None:
+    def sync_all(self, most: int = 1000) -> None:
         for hearer in self.people:
             for author in self.people:
                 if hearer is not author and hearer.here:
-                    hearer.hear(author, most)
+                    hearer.sync_from(author, most)
 
     # --- final checks ------------------------------------------------------------------
 
@@ -506,7 +507,7 @@ class Trades(RuleBasedStateMachine):
         for _ in range(2):
             self.now_ms += 40 * DAY
             for _ in range(4):
-                self.everybody_hears()
+                self.sync_all()
                 for person in self.people:
                     person.work()
         left = [person for person in self.people if person.here]
@@ -587,7 +588,7 @@ def test_a_trade_abandoned_at_any_step_still_terminates_and_conserves_stock(
     trades = Trades()
     trades.begin((0, 20, -20), None, rounds)
     trades.propose(shape, 100, 0)
-    trades.all_is_well_for_a_while(0, rounds, 1, then_ms)
+    trades.run_healthy_rounds(0, rounds, 1, then_ms)
     trades.teardown()
 
 
@@ -596,7 +597,7 @@ def test_every_kind_of_trade_can_be_settled(shape: str) -> None:
     trades = Trades()
     trades.begin((0, 20, -20), None, 2)
     trades.propose(shape, 6, 0)
-    trades.all_is_well_for_a_while(0, 8, 1, 0)
+    trades.run_healthy_rounds(0, 8, 1, 0)
     trades.end()
     assert trades.people[GIVER].desk.trade(trades.proposed[0]).state is TradeState.SETTLED
     is_private = trades.people[GIVER].desk.trade(trades.proposed[0]).buyer is not None
@@ -610,7 +611,7 @@ def test_a_waitlisted_buyer_gets_the_reservation_after_a_no_show() -> None:
     trades.propose("fetched", STOCK, 1)
     for person in (*trades.people, *trades.people):
         person.work()
-        trades.everybody_hears()
+        trades.sync_all()
     trades.now_ms += HOUR
     trades.propose("by cyd", STOCK, 0)
     trades.queue(1)
@@ -622,7 +623,7 @@ def test_a_waitlisted_buyer_gets_the_reservation_after_a_no_show() -> None:
     # Ben's two-hour deadline has passed, but Cyd's has not.
     trades.now_ms += HOUR + MINUTE
     trades.people[GIVER].work()
-    trades.everybody_hears()
+    trades.sync_all()
     assert [ann.desk.trade(i).state for i in trades.proposed] == [
         TradeState.NO_SHOW,
         TradeState.RESERVED,

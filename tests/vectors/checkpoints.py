@@ -165,7 +165,7 @@ def requests() -> list[Json]:
     made: list[Json] = []
     held = EMPTY
     for at, (name, asked) in enumerate(story):
-        held, answer = _answered(held, asked, AT_S + 10 * at)
+        held, answer = _apply_verdict(held, asked, AT_S + 10 * at)
         made.append(
             {
                 "name": name,
@@ -195,7 +195,9 @@ def questions() -> list[Json]:
     ]
 
 
-def _answered(held: CosignedTree, asked: AddCheckpoint, now_s: int) -> tuple[CosignedTree, bytes]:
+def _apply_verdict(
+    held: CosignedTree, asked: AddCheckpoint, now_s: int
+) -> tuple[CosignedTree, bytes]:
     verdict = witness(held, asked, chain_key(AUTHOR.public), now_s)
     match verdict:
         case Cosign(stored):
@@ -257,7 +259,7 @@ def forks() -> list[Json]:
     def mixed(element: Element, claim: LeafClaim) -> Proof:
         return Proof(ProofKind.CHECKPOINT, FORK_RULE, (element,), claims=(claim,))
 
-    def told(name: str, proof: Proof, author: str | None, seq: int | None) -> Json:
+    def fork_vector(name: str, proof: Proof, author: str | None, seq: int | None) -> Json:
         return {"name": name, "proof": encode_proof(proof).hex(), "author": author, "seq": seq}
 
     cases = {
@@ -269,11 +271,11 @@ def forks() -> list[Json]:
     made: list[Json] = []
     for name, proof in cases.items():
         verified = verify_proof(proof)
-        made.append(told(name, proof, verified.author.hex(), verified.seq))
+        made.append(fork_vector(name, proof, verified.author.hex(), verified.seq))
     twice, back = mixed(entry(first), leaf(first)), prove_claims(leaf(first), leaf(second)).claims
     uneven = Proof(ProofKind.CHECKPOINT, FORK_RULE, (), claims=(rooted(first), leaf(second)))
     wrong = Proof(ProofKind.CHECKPOINT, FORK_RULE, (), claims=back[::-1])
-    made.append(told("the same entry twice", twice, None, None))
-    made.append(told("a root and a leaf", uneven, None, None))
-    made.append(told("two leaves out of order", wrong, None, None))
+    made.append(fork_vector("the same entry twice", twice, None, None))
+    made.append(fork_vector("a root and a leaf", uneven, None, None))
+    made.append(fork_vector("two leaves out of order", wrong, None, None))
     return made

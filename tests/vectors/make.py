@@ -469,14 +469,16 @@ def refused() -> list[Json]:
     topic = topic_for(CELL)
     made: list[Json] = []
     for name, data in cases.items():
-        made.append(_judged(name, data, topic, T0))
-    made.append(_judged("an offer under another cell", good, topic_for(0x85196957FFFFFFF), T0))
-    made.append(_judged("an offer from the future", good, topic, T0 - HOUR))
-    made.append(_judged("an offer from long ago", good, topic, T0 + HOUR))
+        made.append(_gossip_vector(name, data, topic, T0))
+    made.append(
+        _gossip_vector("an offer under another cell", good, topic_for(0x85196957FFFFFFF), T0)
+    )
+    made.append(_gossip_vector("an offer from the future", good, topic, T0 - HOUR))
+    made.append(_gossip_vector("an offer from long ago", good, topic, T0 + HOUR))
     return made
 
 
-def _judged(name: str, data: bytes, topic: str, now_ms: int) -> Json:
+def _gossip_vector(name: str, data: bytes, topic: str, now_ms: int) -> Json:
     said: str
     match validate_gossip(data, topic, now_ms):
         case Accept():

@@ -15,7 +15,9 @@ from passby.node.lab.bench import name_classification
     "name",
     ["baby sleeping bag", "Babyschlafsack", "BABYSCHLAFSÄCKE", "babyslaapzak", "gigoteuse"],
 )
-def test_a_name_is_understood_in_each_language(name: str) -> None:
+def test_a_product_name_gets_the_same_category_in_english_german_dutch_and_french(
+    name: str,
+) -> None:
     assert shipped_names().meaning(name).category == "baby"
 
 
@@ -74,7 +76,7 @@ def test_a_compound_is_classified_by_its_last_part() -> None:
     assert shipped_names().meaning("Gästezimmerspiegel").thing == "household/mirror"
 
 
-def test_a_misspelt_destination_matches_only_the_intended_ride() -> None:
+def test_a_ride_with_a_misspelt_destination_matches_only_rides_to_that_destination() -> None:
     assert shipped_names().same("ride to the supermarkt", "ride to the station") < SAME
     assert shipped_names().same("ride to the supermarkt", "Fahrt zum Supermarkt") >= SAME
 
@@ -153,7 +155,7 @@ def test_a_phonetic_spelling_is_recognised() -> None:
     assert shipped_names().meaning("skrews").thing == "building/screws"
 
 
-def test_a_destination_is_not_confused_with_a_product_of_the_same_name() -> None:
+def test_a_ride_destination_is_not_confused_with_a_product_of_the_same_name() -> None:
     assert shipped_names().meaning("ride to Cologne").category == "rides"
 
 

@@ -13,7 +13,9 @@ def _finds(query: str, title: str) -> bool:
 
 
 @pytest.mark.parametrize("query", ["Stuhl", "Stühle", "chair", "stoel"])
-def test_chairs_of_every_category_are_found_but_no_lookalikes(query: str) -> None:
+def test_a_search_for_chair_finds_compound_names_of_chairs_but_not_lookalike_words(
+    query: str,
+) -> None:
     chairs = ["Kinderstuhl aus Holz", "Gartenstuhl", "Hochstuhl", "Klappstuhl", "tuinstoel"]
     others = ["Fahrstuhl", "Rollstuhl", "rolstoel", "Webstuhl", "Dachstuhl", "Stuhlkissen"]
     assert [title for title in chairs + others if _finds(query, title)] == chairs
@@ -37,5 +39,5 @@ def test_a_search_for_a_noun_finds_only_compounds_that_name_that_kind_of_product
 
 
 @pytest.mark.parametrize("title", ["Kinderstuhl aus Holz", "Kinderschrank"])
-def test_childrens_furniture_has_a_category(title: str) -> None:
+def test_childrens_furniture_is_assigned_a_category(title: str) -> None:
     assert shipped_names().meaning(title).category == "furniture"

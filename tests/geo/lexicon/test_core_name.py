@@ -155,7 +155,7 @@ def test_a_search_for_varnish_for_a_boat_does_not_match_other_varnish_or_boat_pr
     assert not _matches("varnish for my boat", title)
 
 
-def test_a_match_between_a_phrase_and_its_compound_is_too_uncertain_to_buy_automatically() -> None:
+def test_a_reworded_product_name_matches_with_too_little_confidence_to_buy_automatically() -> None:
     assert shipped_names().same("varnish for my boat", "Boat varnish") < SURE
 
 
@@ -189,7 +189,9 @@ def test_a_match_with_a_title_that_has_extra_words_is_too_uncertain_to_buy_autom
         ("Oil, 1 l", "food/oil"),
     ],
 )
-def test_a_viscosity_grade_makes_oil_a_lubricant(title: str, product: str) -> None:
+def test_oil_with_a_viscosity_grade_in_its_title_is_classified_as_a_lubricant(
+    title: str, product: str
+) -> None:
     assert shipped_names().meaning(title).thing == product
 
 

@@ -47,7 +47,7 @@ def test_products_referenced_by_other_tables_are_in_the_lexicon(table: str) -> N
 
 
 @pytest.mark.slow
-def test_stemming_the_whole_list_equals_stemming_each_word() -> None:
+def test_stemming_all_lexicon_names_in_bulk_equals_stemming_each_word() -> None:
     names = [way for line in _lines() for ways in line.ways for way in ways]
     spelt = StemmedNames.of("\n".join(names))
     assert spelt.written.split("\n") == [" ".join(words(name)) for name in names]

@@ -17,5 +17,7 @@ def test_a_single_typo_is_corrected(typed: str, meant: str) -> None:
 @pytest.mark.parametrize(
     "typed", ["", "rake", "cable", "Fahrrad", "bke", "v70x", "自転車", "x" * 500]
 )
-def test_no_correction_is_suggested_for_known_short_or_foreign_words(typed: str) -> None:
+def test_no_correction_is_suggested_for_known_words_very_short_words_or_other_scripts(
+    typed: str,
+) -> None:
     assert shipped_names().corrections(typed) == []

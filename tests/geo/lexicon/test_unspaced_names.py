@@ -70,7 +70,7 @@ def test_a_product_name_inside_a_title_without_spaces_is_found_and_matched(
     assert _is_found(name, title)
     assert _matches(name, title)
     assert _resolution(name, title) == "sure"
-    assert shipped_names().same(name, title) < SURE  # never bought automatically
+    assert shipped_names().same(name, title) < SURE  # too uncertain to buy automatically
 
 
 @pytest.mark.parametrize(("name", "title"), ACCESSORIES)
@@ -83,7 +83,7 @@ def test_an_accessory_appears_in_text_search_but_does_not_match_a_request_for_th
 
 
 @pytest.mark.parametrize(("name", "title"), UNRELATED)
-def test_characters_in_another_order_or_with_other_marks_are_not_found(
+def test_a_title_with_similar_but_reordered_or_differently_marked_characters_does_not_match(
     name: str, title: str
 ) -> None:
     assert not _is_found(name, title)

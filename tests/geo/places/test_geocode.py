@@ -80,7 +80,7 @@ def test_a_town_is_found_despite_typos_alternative_spellings_and_foreign_names(
         ("90210", LOS_ANGELES, (34.101, -118.415)),
     ],
 )
-def test_a_postcode_is_read_as_its_country_writes_it(
+def test_postcodes_are_recognised_in_each_countrys_own_format(
     text: str, home: Point | None, at: Point
 ) -> None:
     found = find_place(text, home)
@@ -120,7 +120,7 @@ def test_a_bare_postcode_resolves_if_unique_and_otherwise_lists_several_countrie
     assert {"FR", "IT"} <= {place.country for place in search_places("04100", None, 30)}
 
 
-def test_an_unknown_postcode_resolves_to_the_closest_one_with_a_note() -> None:
+def test_an_unknown_postcode_gets_a_note_that_names_the_closest_known_postcode() -> None:
     assert (
         find_place("D-10998", None).note
         == "Postcode 10998 was not found. The closest match is 10997."
@@ -144,7 +144,7 @@ def test_a_foreign_postcode_without_a_country_raises_an_error_that_asks_for_the_
         ("Hyderabad", BERLIN, ("Hyderabad, Telangana, India", "Hyderabad, Sindh, Pakistan")),
     ],
 )
-def test_an_ambiguous_name_lists_both_places_and_each_suggestion_resolves(
+def test_an_ambiguous_place_name_raises_an_error_whose_suggestions_each_resolve(
     text: str, home: Point, either: tuple[str, str]
 ) -> None:
     with pytest.raises(UsageError, match=f"Which {text}") as refused:
@@ -178,7 +178,7 @@ def test_a_search_lists_the_most_likely_place_first() -> None:
         ((0, -30), 8, ""),
     ],
 )
-def test_a_cell_is_named_after_its_town(at: Point, resolution: int, name: str) -> None:
+def test_a_cell_is_given_the_name_of_its_town(at: Point, resolution: int, name: str) -> None:
     assert place_near(cell_at(*at, resolution)) == name
 
 
@@ -232,7 +232,9 @@ def test_each_sample_query_gives_the_expected_place_valid_choices_or_a_not_found
 @pytest.mark.parametrize(
     ("at", "country"), [((45.52, -122.68), "US"), ((35.69, 139.69), "JP"), ((0, -30), "")]
 )
-def test_a_point_has_the_country_of_the_nearest_place(at: Point, country: str) -> None:
+def test_a_point_is_assigned_the_country_of_the_nearest_known_place(
+    at: Point, country: str
+) -> None:
     assert country_at(at) == country
 
 
@@ -250,6 +252,6 @@ def test_a_district_is_found_by_its_town_and_short_name(text: str, home: Point |
     assert find_place(text, home).name == "Chorlton cum Hardy"
 
 
-def test_an_unknown_district_is_reported_with_the_choice_of_towns() -> None:
+def test_the_error_for_an_unknown_district_of_an_ambiguous_town_mentions_the_district() -> None:
     with pytest.raises(AmbiguousPlaceError, match=r"find the district.*postcode"):
         find_place("Springfield, Xqzzyton", None)
